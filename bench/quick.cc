@@ -591,9 +591,7 @@ struct measured {
 
 bool run_batch(scene *all, int way, measured *of)
 {
-    const bench::besides &besides = way == FLOOR   ? bench::SET
-                                    : way == ALONE ? bench::TAKES
-                                                   : bench::NOTHING;
+    const char *besides = way == FLOOR ? "set" : "";
     uint64_t said = all->commands(way);
     bench::sent before = bench::sent_to(all->context(), besides);
     bool good = all->run(way, BATCH);

@@ -491,44 +491,25 @@ struct sent {
 };
 
 /* It counts what scripts call like what it was sent, so that only names count which no script
- * calls; what else dlock sends would be seen in dlock_stats alone, so whoever counts commands takes
- * the larger of the two. */
-const std::vector<const char *> OUTSIDE = {
-    "evalsha", "eval",           "ping",   "subscribe", "unsubscribe", "auth",  "hello",
-    "select",  "client|setname", "client", "wait",      "script|load", "multi", "exec"};
-
-/* More of them, for where no script calls these, either. `within`: in transactions, whose time has
- * theirs. */
-struct besides {
-    std::vector<const char *> names;
-    bool within;
-};
-const besides NOTHING = {{}, false};
-const besides SET = {{"set"}, false};
-/* dlock's own, while nobody else wants the lock: then its acquire script is hardly asked. */
-const besides TAKES = {{"exists", "set", "zadd"}, true};
-
-inline sent sent_to(redisContext *context, const besides &more = NOTHING)
+ * calls; a plain SET among them would be seen in dlock_stats alone, so whoever counts commands
+ * takes the larger of the two. `besides` is one more name, for where no script calls it. */
+inline sent sent_to(redisContext *context, const char *besides = "")
 {
     redisReply *reply = static_cast<redisReply *>(redisCommand(context, "INFO commandstats"));
     std::string text = reply != nullptr && reply->str != nullptr ? reply->str : "";
     freeReplyObject(reply);
     sent all = {0, 0};
-    auto add = [&](const char *name, bool timed) {
+    for (const char *name :
+         {"evalsha", "eval", "ping", "subscribe", "unsubscribe", "auth", "hello", "select",
+          "client|setname", "client", "wait", "script|load", besides}) {
         std::string label = std::string("\ncmdstat_") + name + ":calls=";
         size_t at = text.find(label);
         unsigned long long calls = 0, us = 0;
         if (at != std::string::npos &&
             sscanf(text.c_str() + at + label.size(), "%llu,usec=%llu", &calls, &us) == 2) {
             all.commands += calls;
-            all.us += timed ? us : 0;
+            all.us += us;
         }
-    };
-    for (const char *name : OUTSIDE) {
-        add(name, true);
-    }
-    for (const char *name : more.names) {
-        add(name, !more.within);
     }
     return all;
 }

@@ -219,10 +219,8 @@ static inline long fuzz_element(const char *bytes, size_t count, struct fuzz_rep
     return (long)line + (long)number + 2;
 }
 
-/* One reply or command at `bytes`; the answer is that of fuzz_element. In a mixed array there may
- * be whatever a command answers; nothing is a text without bytes. */
-static inline long fuzz_parse_mixed(const char *bytes, size_t count, struct fuzz_reply *to,
-                                    bool mixed)
+/* One reply or command at `bytes`; the answer is that of fuzz_element. */
+static inline long fuzz_parse(const char *bytes, size_t count, struct fuzz_reply *to)
 {
     size_t line = fuzz_line(bytes, count);
     size_t used = line;
@@ -246,22 +244,16 @@ static inline long fuzz_parse_mixed(const char *bytes, size_t count, struct fuzz
     }
     to->count = (int)number;
     for (int i = 0; i < to->count; i++) {
-        bool nothing = mixed && count - used >= 5 && memcmp(bytes + used, "$-1\r\n", 5) == 0;
-        long more = nothing ? 5 : fuzz_element(bytes + used, count - used, to, i);
+        long more = fuzz_element(bytes + used, count - used, to, i);
         if (more <= 0) {
             return more;
         }
-        if (!mixed && bytes[used] != ':' && bytes[used] != '$') {
+        if (bytes[used] != ':' && bytes[used] != '$') {
             return -1;
         }
         used += (size_t)more;
     }
     return (long)used;
-}
-
-static inline long fuzz_parse(const char *bytes, size_t count, struct fuzz_reply *to)
-{
-    return fuzz_parse_mixed(bytes, count, to, false);
 }
 
 static inline bool fuzz_word_is(const struct fuzz_reply *reply, int n, const char *text)
@@ -282,7 +274,6 @@ struct fuzz_command {
     const char *owner;   /* DLOCKI_OWNER_LENGTH bytes; NULL: it has none */
     bool has_label;      /* EXTEND */
     bool exactly;        /* EXTEND */
-    int part;            /* TAKE: the fourth letter of MULTI, EXISTS, ZADD or EXEC */
 };
 
 static inline int fuzz_script_kind(const struct fuzz_reply *words)
@@ -363,11 +354,7 @@ static inline bool fuzz_command_look(const struct fuzz_reply *words, struct fuzz
                  {"SELECT", DLOCKI_COMMAND_SELECT, 2, 2},
                  {"CLIENT", DLOCKI_COMMAND_SETNAME, 3, 3},
                  {"PING", DLOCKI_COMMAND_PING, 1, 1},
-                 {"SUBSCRIBE", DLOCKI_COMMAND_SUBSCRIBE, 2, 2},
-                 {"MULTI", DLOCKI_COMMAND_TAKE, 1, 1},
-                 {"EXISTS", DLOCKI_COMMAND_TAKE, 2, 2},
-                 {"ZADD", DLOCKI_COMMAND_TAKE, 6, 6},
-                 {"EXEC", DLOCKI_COMMAND_TAKE, 1, 1}};
+                 {"SUBSCRIBE", DLOCKI_COMMAND_SUBSCRIBE, 2, 2}};
     memset(command, 0, sizeof *command);
     if (words->type != '*' || words->count < 1) {
         return false;
@@ -378,7 +365,6 @@ static inline bool fuzz_command_look(const struct fuzz_reply *words, struct fuzz
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
         if (fuzz_word_is(words, 0, plain[i].name)) {
             command->kind = plain[i].kind;
-            command->part = plain[i].kind == DLOCKI_COMMAND_TAKE ? plain[i].name[3] : 0;
             return words->count >= plain[i].least && words->count <= plain[i].most;
         }
     }

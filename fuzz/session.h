@@ -9,7 +9,7 @@
 enum {
     SOCKETS = 4,         /* that are open at the same time: two, and what is being replaced */
     THINGS = 12,         /* descriptors of all kinds */
-    COMMANDS = 512,      /* of one socket that are not answered */
+    COMMANDS = 256,      /* of one socket that are not answered */
     OWNERS = 2048,
     GRANTS = 8,          /* fences that are remembered of one owner */
     DOWN_MAX = 200000,   /* bytes of the server that nobody has read */
@@ -34,8 +34,6 @@ struct sent {
     int64_t expiry_ms;
     int64_t at;   /* when its last byte left */
     int owner;    /* -1 = it has none */
-    bool queued;  /* in a transaction */
-    bool ends;    /* one: what it answers is about the SET in there */
 };
 
 struct bytes {
@@ -57,8 +55,6 @@ struct socket {
     int answered;  /* the oldest that the server has not answered */
     int count;
     struct sent commands[COMMANDS];
-    bool takes;    /* a transaction has begun: */
-    struct sent taken;   /* its SET; fenced, if a fence is drawn, too */
     struct bytes sent;   /* by the library, and not yet a whole command */
     struct bytes down;   /* by the server, and not yet read */
     struct bytes read;   /* by the library, and not yet a whole reply */
@@ -174,28 +170,6 @@ static inline void owner_given(struct owner *owner, uint64_t fence)
     }
 }
 
-/* Is this command in a transaction, or the end of one? */
-static inline void witness_transaction(struct socket *socket, struct sent *sent, int part)
-{
-    sent->queued = socket->takes;
-    if (part == 'T') {
-        socket->takes = true;
-    } else if (part == 'D') {
-        socket->taken.fenced = true;
-    } else if (sent->queued && sent->kind == DLOCKI_COMMAND_SET) {
-        socket->taken = *sent;
-        socket->taken.fenced = false;
-    } else if (part == 'C') {
-        int64_t at = sent->at;
-        *sent = socket->taken;
-        sent->at = at;
-        sent->kind = DLOCKI_COMMAND_TAKE;
-        sent->queued = false;
-        sent->ends = true;
-        socket->takes = false;
-    }
-}
-
 /* The library has sent a whole command. */
 static inline void witness_command(struct world *world, struct socket *socket,
                                    const struct fuzz_command *command)
@@ -219,7 +193,6 @@ static inline void witness_command(struct world *world, struct socket *socket,
         memcpy(owner->text, command->owner, DLOCKI_OWNER_LENGTH);
         sent->owner = world->owner_count++;
     }
-    witness_transaction(socket, sent, command->part);
     if (command->kind == DLOCKI_COMMAND_ASK || command->kind == DLOCKI_COMMAND_SET) {
         FUZZ_CHECK(!world->owners[sent->owner].given_back);   /* never used again */
         world->owners[sent->owner].expiry_ms = command->expiry_ms;
@@ -259,14 +232,7 @@ static inline void witness_answer(struct world *world, struct socket *socket,
     socket->first = (socket->first + 1) % COMMANDS;
     socket->count--;
     socket->answered -= socket->answered > 0;
-    if (sent->queued) {
-        return;
-    }
-    if (sent->ends && reply->type == '*' && reply->count >= 2 && reply->is_text[1]) {
-        owner_given(owner, sent->fenced ? strtoull(reply->texts[2], NULL, 10) : 0);
-        owner_lasts(owner, sent->at, sent->expiry_ms);
-    } else if (sent->kind == DLOCKI_COMMAND_SET && reply->type == '+' &&
-               fuzz_word_is(reply, 0, "OK")) {
+    if (sent->kind == DLOCKI_COMMAND_SET && reply->type == '+' && fuzz_word_is(reply, 0, "OK")) {
         owner_given(owner, 0);
         owner_lasts(owner, sent->at, sent->expiry_ms);
     } else if (sent->kind == DLOCKI_COMMAND_ASK && reply->type == ':' && n[0] > 0 && sent->fenced) {
@@ -311,9 +277,8 @@ static inline void witness_reads(struct world *world, struct socket *socket, con
     bytes_put(&socket->read, bytes, count);
     while (!socket->lost && socket->read.to > socket->read.from) {
         struct fuzz_reply reply;
-        long used = fuzz_parse_mixed(socket->read.at + socket->read.from,
-                                     socket->read.to - socket->read.from, &reply,
-                                     socket->count > 0 && socket->commands[socket->first].ends);
+        long used = fuzz_parse(socket->read.at + socket->read.from,
+                               socket->read.to - socket->read.from, &reply);
         if (used == 0) {
             break;
         }
@@ -675,21 +640,6 @@ static inline int server_ask(struct world *world, const struct sent *sent, unsig
     return snprintf(line, size, "*1\r\n:%d\r\n", how == 8 ? 2 : 3);
 }
 
-/* What a transaction did: it took the lock, perhaps past somebody, or did not. */
-static inline int server_exec(struct world *world, const struct sent *sent, unsigned how,
-                              char *line, size_t size)
-{
-    const char *set = how == 5 ? "$-1" : "+OK";
-    if (!sent->fenced) {
-        return snprintf(line, size, "*2\r\n:%d\r\n%s\r\n", how == 4, set);
-    }
-    if (how >= 6) {
-        return snprintf(line, size, "*3\r\n:0\r\n+OK\r\n%s\r\n", how == 6 ? "$-1" : "$2\r\n12");
-    }
-    return snprintf(line, size, "*3\r\n:%d\r\n%s\r\n$16\r\n%" PRIu64 "\r\n", how == 4, set,
-                    ++world->fence);
-}
-
 /* One answer to the oldest command that has none. */
 static inline void server_answer(struct world *world, struct socket *socket, unsigned how)
 {
@@ -705,10 +655,6 @@ static inline void server_answer(struct world *world, struct socket *socket, uns
     }
     sent = &socket->commands[(socket->first + socket->answered) % COMMANDS];
     socket->answered++;
-    if (sent->queued) {
-        server_say(socket, "+QUEUED\r\n", 9);
-        return;
-    }
     if (how >= 10 || (how >= 8 && sent->kind != DLOCKI_COMMAND_ASK)) {
         server_error(socket, much);
         return;
@@ -719,10 +665,6 @@ static inline void server_answer(struct world *world, struct socket *socket, uns
         break;
     case DLOCKI_COMMAND_SET:
         length = snprintf(line, sizeof line, how < 5 ? "+OK\r\n" : "$-1\r\n");
-        break;
-    case DLOCKI_COMMAND_TAKE:
-        length = sent->ends ? server_exec(world, sent, how, line, sizeof line)
-                            : snprintf(line, sizeof line, "+OK\r\n");
         break;
     case DLOCKI_COMMAND_EXTEND:
         length = snprintf(line, sizeof line, ":%d\r\n", extends[how & 7]);

@@ -338,40 +338,11 @@ static void stream_try(const struct mode *mode, struct fuzz_input *input)
 
 /* ------------------------------------------------------------------------------------ commands */
 
-static void command_check(const dlocki_command *command, const char *bytes, size_t count);
-
-/* A transaction: a SET with some around it. */
-static void take_check(const dlocki_command *command, const char *bytes, size_t count)
-{
-    static const char *const names[] = {"MULTI", "EXISTS", "SET", "ZADD", "EXEC"};
-    size_t at = 0;
-    for (int i = 0; i < 5; i++) {
-        struct fuzz_reply words;
-        long used;
-        if (i == 3 && !command->fenced) {
-            continue;
-        }
-        used = fuzz_parse(bytes + at, count - at, &words);
-        FUZZ_CHECK(used > 0 && fuzz_word_is(&words, 0, names[i]));
-        if (i == 2) {
-            dlocki_command set = *command;
-            set.kind = DLOCKI_COMMAND_SET;
-            command_check(&set, bytes + at, (size_t)used);
-        }
-        at += (size_t)used;
-    }
-    FUZZ_CHECK(at == count);
-}
-
 /* The bytes that were written, read again. */
 static void command_check(const dlocki_command *command, const char *bytes, size_t count)
 {
     struct fuzz_reply words;
     struct fuzz_command seen;
-    if (command->kind == DLOCKI_COMMAND_TAKE) {
-        take_check(command, bytes, count);
-        return;
-    }
     FUZZ_CHECK(fuzz_parse(bytes, count, &words) == (long)count);
     FUZZ_CHECK(fuzz_command_look(&words, &seen) && seen.kind == command->kind);
     FUZZ_CHECK(seen.key_length == command->key_length &&
@@ -397,10 +368,7 @@ static void command_check(const dlocki_command *command, const char *bytes, size
 static void write_try(struct fuzz_input *input)
 {
     dlocki_out *out = (dlocki_out *)calloc(1, sizeof *out);
-    static const int kinds[] = {
-        DLOCKI_COMMAND_SET,     DLOCKI_COMMAND_ASK,   DLOCKI_COMMAND_EXTEND, DLOCKI_COMMAND_RELEASE,
-        DLOCKI_COMMAND_INSPECT, DLOCKI_COMMAND_BREAK, DLOCKI_COMMAND_TAKE};
-    dlocki_command command = {.kind = kinds[fuzz_byte(input) % 7]};
+    dlocki_command command = {.kind = DLOCKI_COMMAND_SET + (int)(fuzz_byte(input) % 6)};
     unsigned flags = fuzz_byte(input);
     size_t full;
     char *key;

@@ -188,8 +188,7 @@ private:
 struct library {
     const char *name;
     team *program;
-    bench::besides sends;   /* what no script of its own calls, ... */
-    bool only_alone;        /* ... or only while others want the lock, too */
+    const char *sends;   /* besides what bench::sent_to counts, and no script of its own calls it */
 };
 
 /* One batch. */
@@ -277,12 +276,10 @@ bool run_batch(redisContext *context, const library &with, const peers::scenario
     with.program->tell(std::string(with.name) + " " + std::to_string(in.hold_ms) + " " +
                            std::to_string(now->until) + "\n",
                        in.processes);
-    const bench::besides &besides =
-        in.processes == 1 || !with.only_alone ? with.sends : bench::NOTHING;
     sleep_until(now->from);
-    uint64_t sent = bench::sent_to(context, besides).commands;
+    uint64_t sent = bench::sent_to(context, with.sends).commands;
     sleep_until(now->until);
-    now->commands = bench::sent_to(context, besides).commands - sent;
+    now->commands = bench::sent_to(context, with.sends).commands - sent;
     bool good = with.program->hear(in.processes, &now->turns, said);
     std::sort(now->turns.begin(), now->turns.end(),
               [](const turn &one, const turn &other) { return one.acquired < other.acquired; });
@@ -480,12 +477,9 @@ int main(int argc, char **argv)
         }
     }
     std::vector<library> libraries = {
-        {"dlock", &own, bench::TAKES, true},
-        {"redis-semaphore", &node, bench::SET, false},
-        {"redlock", &node, bench::NOTHING, false},
-        {"redlock-universal", &node, bench::SET, false},
-        {"redis-py", &python, bench::SET, false},
-        {"redis-plus-plus", &redis_plus_plus, bench::SET, false},
+        {"dlock", &own, ""},          {"redis-semaphore", &node, "set"},
+        {"redlock", &node, ""},       {"redlock-universal", &node, "set"},
+        {"redis-py", &python, "set"}, {"redis-plus-plus", &redis_plus_plus, "set"},
     };
     redisContext *context = server.connect();
     bench::settings facts;

@@ -308,23 +308,12 @@ static bool is_doubled(const struct world *world, const struct hand *hand)
     return false;
 }
 
-/* Was it given by an old master that has not seen the last fence, and whose clock is behind it? */
-static bool is_led_back(struct world *world, const struct hand *hand, const struct place *place)
-{
-    struct server *old = &world->servers[OLD_MASTER];
-    const struct model_key *key =
-        old->model != NULL ? server_key(world, old, hand->key, NULL) : NULL;
-    return key != NULL && !key->sorted && strcmp(key->bytes, hand->lock._owner) == 0 &&
-           server_clock(old, world->now) <= (int64_t)place->told;
-}
-
 /* Whoever is given the lock later has a larger fence, whatever took over in between. */
 static void judge_growth(struct world *world, const struct hand *hand, struct place *place)
 {
     uint64_t fence = dlock_fence(&hand->lock);
     if (fence != 0 && fence <= place->told && place->granted_at > place->told_at &&
-        !place->may_repeat && strcmp(place->holder, hand->lock._owner) == 0 &&
-        !is_led_back(world, hand, place)) {
+        !place->may_repeat && strcmp(place->holder, hand->lock._owner) == 0) {
         find(world, "client %d.%d has fence %llu for lock%d, and somebody before had %llu",
              hand->client->number, hand->number, (unsigned long long)fence, hand->key,
              (unsigned long long)place->told);
@@ -343,10 +332,6 @@ static void judge_grant(struct world *world, struct hand *hand)
     /* A replica has taken over meanwhile, and this lock came back with its data: it was given
      * before others whom that one does not know. */
     bool returned = server->haunted && hand->struck;
-    if (hand->jumped[0] != 0 && strcmp(hand->jumped, hand->lock._owner) == 0) {
-        find(world, "client %d.%d keeps lock%d, and saw that somebody was in line",
-             hand->client->number, hand->number, hand->key);
-    }
     hand->held_at = world->now;
     hand->extended = false;
     world->counts->doubled += is_doubled(world, hand);

@@ -203,8 +203,8 @@ static void deliver(void *user, struct model_client *to, const char *bytes, size
 static void tell_command(struct world *world, const struct socket *socket,
                          const struct order *order, const struct model_reply *reply)
 {
-    static const char *const names[] = {"",        "SET",    "take",    "acquire",
-                                        "release", "extend", "inspect", "break"};
+    static const char *const names[] = {"",       "SET",     "acquire", "release",
+                                        "extend", "inspect", "break"};
     static const char *const machines[] = {"", "'s replica", "'s proxy", "'s old master"};
     int machine = socket->server == OLD_MASTER ? 3 : socket->model.machine;
     const struct request *request = &order->request;
@@ -256,7 +256,6 @@ static void server_execute(struct world *world, struct server *server, struct so
     judge_before(world, server, order, &scene);
     model_execute(server->model, &socket->model, order->request.count, order->request.words,
                   order->request.lengths, clock, reply);
-    scene.jumps = order->command == COMMAND_TAKE && reply->length > 5 && reply->bytes[5] == '1';
     tell_command(world, socket, order, reply);
     digest(world, &world->now, sizeof world->now);
     digest(world, reply->bytes, reply->length);
@@ -299,21 +298,6 @@ int64_t server_next(const struct world *world, const struct server *server)
     return at;
 }
 
-/* What a transaction is about happens when it ends. */
-static void look_inside(struct socket *socket, struct order *order)
-{
-    if (order->command == COMMAND_SET) {
-        socket->takes = order->key;
-        memcpy(socket->taker, order->owner, sizeof socket->taker);
-        order->command = COMMAND_OTHER;
-        order->key = -1;
-    } else if (word_is(&order->request, 0, "EXEC")) {
-        order->command = COMMAND_TAKE;
-        order->key = socket->takes;
-        memcpy(order->owner, socket->taker, sizeof order->owner);
-    }
-}
-
 /* All that has arrived on one connection. How many commands? */
 static int server_read(struct world *world, struct server *server, struct socket *socket)
 {
@@ -334,9 +318,6 @@ static int server_read(struct world *world, struct server *server, struct socket
             break;   /* and what stands behind it waits, too */
         }
         order_look(&order);
-        if (socket->model.in_multi) {
-            look_inside(socket, &order);
-        }
         socket->arrived_at = stream_next(up, (size_t)size - 1);
         server_execute(world, server, socket, &order);
         if (socket->served) {

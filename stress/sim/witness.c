@@ -182,12 +182,9 @@ static void judge_change(struct world *world, struct server *server, const struc
         world->counts->handed_over += strcmp(holder, order->owner) != 0;
         scene->place->given = stored > scene->place->given ? stored : scene->place->given;
     }
-    if (scene->jumps && after != NULL) {
-        memcpy(after->jumped, holder, sizeof after->jumped);
-    }
     /* With one attempt and no fence it is a plain SET, which knows of no queue. */
     if (free && scene->first[0] != 0 && order->command != COMMAND_SET &&
-        order->command != COMMAND_TAKE && strcmp(holder, scene->first) != 0) {
+        strcmp(holder, scene->first) != 0) {
         find(world, "lock%d of server %d %s although %s was first in line", order->key,
              server->number, holder[0] == 0 ? "is free" : "was given to somebody else",
              scene->first + OWNER_LENGTH - 4);
@@ -348,7 +345,7 @@ static void judge_ask(struct world *world, struct server *server, const struct s
             memcpy(hand->own, holder, sizeof hand->own);
             hand->own_at = world->now;
         }
-        hand->refusals += order->command != COMMAND_TAKE;   /* the script is asked for that */
+        hand->refusals++;
         hand->refused_at = world->now;
         judge_pause(world, server, hand, key, place);
     }
@@ -384,8 +381,7 @@ void judge_after(struct world *world, struct server *server, const struct socket
     if (strcmp(holder, scene->holder) != 0) {
         judge_change(world, server, socket, order, scene, holder);
     }
-    if (order->command == COMMAND_ASK || order->command == COMMAND_TAKE ||
-        order->command == COMMAND_SET) {
+    if (order->command == COMMAND_ASK || order->command == COMMAND_SET) {
         judge_ask(world, server, socket, order, scene, holder);
     } else if (order->command == COMMAND_GIVE_BACK && server->reply.bytes[0] == ':') {
         undone_add(world, order->owner)->connected_at = socket->connects_at;

@@ -183,8 +183,6 @@ struct socket {
     int64_t given_up_at;                          /* by a client that goes on; 0 = it was not  */
     int64_t waits_until;                          /* its WAIT ends then at the latest; 0 = none */
     int64_t waits_since;
-    int takes;                                    /* the lock in its transaction               */
-    char taker[OWNER_LENGTH + 1];                 /* that is taken for this owner              */
     size_t looked;                                /* so much has arrived, and is no command    */
     int host;                                     /* of a fleet; -1 = none of its servers      */
     size_t heard;                                 /* bytes that the client has read            */
@@ -272,8 +270,6 @@ struct hand {
     int64_t own_at;                               /* and that was told then                    */
     bool lined_up;
     char ticket[OWNER_LENGTH + 1];                /* with this owner                           */
-    char jumped[OWNER_LENGTH + 1];                /* got it though somebody was in line: that
-                                                     one has to be given back                  */
     bool unheard;                                 /* though no release found its inbox         */
     bool misled;                                  /* it was sent to a server that only reads   */
     bool struck;                                  /* a fault outside the promise may have hit  */
@@ -552,8 +548,6 @@ int64_t lock_valid_until(const struct hand *hand);
 enum command {
     COMMAND_OTHER,
     COMMAND_SET,
-    COMMAND_TAKE,                                 /* EXEC: a SET behind the question whether
-                                                     somebody is in line                       */
     COMMAND_ASK,
     COMMAND_GIVE_BACK,
     COMMAND_EXTEND,
@@ -609,7 +603,6 @@ struct scene {
     char holder[OWNER_LENGTH + 1];
     char first[OWNER_LENGTH + 1];                 /* in line, alive                            */
     bool in_line;                                 /* who asks                                  */
-    bool jumps;                                   /* and heard that somebody is                */
 };
 void judge_before(struct world *world, struct server *server, const struct order *order,
                   struct scene *scene);

@@ -296,18 +296,4 @@ static inline void ghost_line_up(struct world *world, const char *key, int n, do
     free(reply.bytes);
 }
 
-/* The last fence of "k" is this number; "": there is none. */
-static inline void ghost_set_fence(struct world *world, const char *score)
-{
-    static struct model_client nobody;
-    struct model_reply reply = {NULL, 0, 0};
-    const char *words[4] = {"ZADD", "{k}:fence", score, "f"};
-    size_t lengths[4] = {4, 9, strlen(score), 1};
-    world_delete(world, "{k}:fence");
-    if (score[0] != 0) {
-        model_execute(world->model, &nobody, 4, words, lengths, server_now_us(world), &reply);
-        free(reply.bytes);
-    }
-}
-
 #endif /* CROWD_H */

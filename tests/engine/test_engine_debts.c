@@ -130,7 +130,7 @@ static void an_ask_is_not_sent_without_a_place_for_its_undo(void **state)
     static const char *const keys[] = {"a", "b", "c", "d"};
     (void)state;
     memset(locks, 0, sizeof locks);
-    works_again(factory, "other");
+    works_again(factory, "a");
     factory->alloc = no_memory;
     world->latency_ms = 50;
     for (int i = 0; i < 3; i++) {
@@ -158,7 +158,7 @@ static void a_place_is_kept_for_what_may_have_been_obeyed(void **state)
     static const char *const keys[] = {"a", "b", "c"};
     (void)state;
     memset(locks, 0, sizeof locks);
-    works_again(factory, "other");
+    works_again(factory, "a");
     world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_ASK);
     for (int i = 0; i < 3; i++) {
         assert_true(call_acquire(factory, &locks[i], keys[i], &no_wait));
@@ -227,7 +227,7 @@ static void the_undo_of_a_try_travels_ahead_of_the_next_one(void **state)
         dlock_factory *factory = world_open(world, NULL);
         dlock_lock lock = DLOCK_INIT;
         dlock_options twice = {.expiry_ms = 10000, .retry_count = 1, .retry_delay_ms = delay};
-        works_again(factory, "other");
+        works_again(factory, "k");
         world->latency_ms = 5;
         world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK);
         world_at(world, 7, goes_down);

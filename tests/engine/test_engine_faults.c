@@ -303,7 +303,7 @@ static void an_answer_without_memory_for_it_is_called_so(void **state)
     dlock_lock lock = DLOCK_INIT;
     bool answer;
     (void)state;
-    works_again(factory, "other");
+    works_again(factory, "k");
     memset(longer, 'x', sizeof longer - 1);
     memcpy(longer, "-ERR ", 5);
     memcpy(longer + sizeof longer - 3, "\r\n", 2);

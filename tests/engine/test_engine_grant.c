@@ -537,6 +537,19 @@ static void what_is_taken_away_before_an_ask_arrives_leaves_no_ticket(void **sta
 
 /* ------------------------------------------------------------------------------- fences: G1, G4 */
 
+static void set_counter(struct world *world, const char *score)
+{
+    static struct model_client nobody;
+    struct model_reply reply = {NULL, 0, 0};
+    const char *words[4] = {"ZADD", "{k}:fence", score, "f"};
+    size_t lengths[4] = {4, 9, strlen(score), 1};
+    world_delete(world, "{k}:fence");
+    if (score[0] != 0) {
+        model_execute(world->model, &nobody, 4, words, lengths, server_now_us(world), &reply);
+        free(reply.bytes);
+    }
+}
+
 /* A counter that was lost, or is behind (a failover), or ahead (a clock that was set). */
 static void a_fence_is_above_the_clock_and_the_counter(void **state)
 {
@@ -557,13 +570,13 @@ static void a_fence_is_above_the_clock_and_the_counter(void **state)
             struct call *first;
             struct call *second;
             int64_t clock;
-            ghost_set_fence(world, handed ? "" : cases[i].counter);
+            set_counter(world, handed ? "" : cases[i].counter);
             clock = server_now_us(world);
             first = crowd_take(crowd, 0, "k", &no_wait);
             if (handed) {
                 second = crowd_acquire(crowd, 1, "k", &waits);
                 crowd_run(crowd, 30);
-                ghost_set_fence(world, cases[i].counter);
+                set_counter(world, cases[i].counter);
                 clock = server_now_us(world);
                 crowd_release(first);
                 crowd_finish(crowd, second);
@@ -590,7 +603,7 @@ static void a_counter_that_cannot_grow_refuses_and_does_not_hold_up_a_release(vo
     struct call *second = crowd_acquire(crowd, 1, "k", &waits);
     (void)state;
     crowd_run(crowd, 30);
-    ghost_set_fence(world, "9007199254740992");
+    set_counter(world, "9007199254740992");
     crowd_release(first);
     crowd_finish(crowd, first);
     assert_yes(first->answer, &first->lock);
@@ -650,6 +663,23 @@ static void fences_grow_over_whatever_happens(void **state)
     }
 }
 
+/* After a failover the old master hands out fences from its clock. A fence that was only counted up
+ * would be smaller than those. */
+static void every_fence_is_as_large_as_the_servers_clock(void **state)
+{
+    static const dlock_options one_attempt = {.expiry_ms = 10000};
+    struct crowd *crowd = crowd_begin(1, 1);
+    (void)state;
+    for (int i = 0; i < 10; i++) {
+        uint64_t clock = (uint64_t)server_now_us(crowd->world);
+        struct call *call = crowd_take(crowd, 0, "k", &one_attempt);
+        assert_true(call->fence >= clock);
+        crowd_release(call);
+        crowd_finish(crowd, call);
+    }
+    crowd_close(crowd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -669,6 +699,7 @@ int main(void)
         cmocka_unit_test(a_fence_is_above_the_clock_and_the_counter),
         cmocka_unit_test(a_counter_that_cannot_grow_refuses_and_does_not_hold_up_a_release),
         cmocka_unit_test(fences_grow_over_whatever_happens),
+        cmocka_unit_test(every_fence_is_as_large_as_the_servers_clock),
     };
     watchdog(300);
     return cmocka_run_group_tests(tests, NULL, NULL);

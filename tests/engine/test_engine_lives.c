@@ -129,7 +129,7 @@ static void an_ask_that_comes_in_after_the_lease_revives_nothing(void **state)
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     (void)state;
-    works_again(factory, "other");
+    works_again(factory, "k");
     ask_late(world, factory, &lock, "k", &brief);
     assert_true(call_finish(world, factory, &lock));
     world_sleep(world, 4000);
@@ -156,7 +156,7 @@ static void line_up(struct world *world, dlock_factory *factory, int count)
 /* Somebody waits for "j", so that the inbox stands, and an ask has a ticket from the first. */
 static void open_inbox(struct world *world, dlock_factory *factory, dlock_lock *listener)
 {
-    works_again(factory, "other");
+    works_again(factory, "k");
     ghost_hold(world, "j", 1000000);
     assert_true(call_acquire(factory, listener, "j", &waits));
     line_up(world, factory, 1);

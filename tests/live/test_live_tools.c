@@ -1346,36 +1346,32 @@ static void obey_the_page(struct server *server)
     server_do(server, words);
 }
 
-/* Those rights are enough for everything, and fewer than MULTI and EXEC for all but speed. */
 static void the_documented_rights_are_enough(void **state)
 {
     static const dlock_options waits = {.wait_ms = 20000, .label = "me"};
     static const dlock_config user = {.username = "locker", .password = "password"};
     struct live *live = live_of(state);
     obey_the_page(&live->server);
-    for (int i = 0; i < 2; i++) {
-        dlock_factory *first = open_factory(live->server.url, &user);
-        dlock_factory *second = open_factory(live->server.url, &user);
-        dlock_lock held = DLOCK_INIT;
-        dlock_lock next = DLOCK_INIT;
-        struct told told = {0};
-        for (int j = 0; j < 5; j++) {
-            assert_yes(dlock_acquire(first, &held, "orders:1", &once), &held);
-            assert_yes(dlock_release(&held), &held);
-        }
-        assert_yes(dlock_acquire(first, &held, "orders:1", &waits), &held);
-        assert_yes(dlock_extend(&held, 0), &held);
-        assert_true(dlock_acquire_start(second, &next, "orders:1", &waits, tell, &told));
-        loop_soon(second, &live->server, "ZCARD {orders:1}:queue", 1);
+    dlock_factory *first = open_factory(live->server.url, &user);
+    dlock_factory *second = open_factory(live->server.url, &user);
+    dlock_lock held = DLOCK_INIT;
+    dlock_lock next = DLOCK_INIT;
+    struct told told = {0};
+    for (int j = 0; j < 5; j++) {
+        assert_yes(dlock_acquire(first, &held, "orders:1", &once), &held);
         assert_yes(dlock_release(&held), &held);
-        (void)loop_until(second, &told.count, 1);
-        assert_yes(told.answer, &next);
-        assert_true(dlock_inspect(first, "orders:1", 0, NULL, NULL));
-        assert_true(dlock_break(first, "orders:1", 0, NULL));
-        dlock_close(second);
-        dlock_close(first);
-        server_do(&live->server, "ACL SETUSER locker -multi -exec");
     }
+    assert_yes(dlock_acquire(first, &held, "orders:1", &waits), &held);
+    assert_yes(dlock_extend(&held, 0), &held);
+    assert_true(dlock_acquire_start(second, &next, "orders:1", &waits, tell, &told));
+    loop_soon(second, &live->server, "ZCARD {orders:1}:queue", 1);
+    assert_yes(dlock_release(&held), &held);
+    (void)loop_until(second, &told.count, 1);
+    assert_yes(told.answer, &next);
+    assert_true(dlock_inspect(first, "orders:1", 0, NULL, NULL));
+    assert_true(dlock_break(first, "orders:1", 0, NULL));
+    dlock_close(second);
+    dlock_close(first);
     live_end(live);
 }
 

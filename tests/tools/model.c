@@ -5,7 +5,6 @@
 #include <lua.h>
 #include <lualib.h>
 
-#include <assert.h>
 #include <errno.h>
 #include <math.h>
 #include <stdarg.h>
@@ -107,25 +106,13 @@ struct command {
     void (*run)(struct call *call);
 };
 
-enum { QUEUED_WORDS = 16 };
-
-/* A command of a transaction. */
-struct model_queued {
-    struct model_queued *next;
-    const struct command *command;
-    int argc;
-    char *argv[QUEUED_WORDS];
-    size_t lengths[QUEUED_WORDS];
-};
-
 enum {
     WRITES = 1,
     NEEDS_MEMORY = 2,
     NOT_IN_SCRIPTS = 4,
     WHILE_SUBSCRIBED = 8,
     SENTINELS_TOO = 16,
-    SENTINELS_ONLY = 32,
-    AT_ONCE = 64 /* in a transaction, too */
+    SENTINELS_ONLY = 32
 };
 
 /* -------------------------------------------------------------------------------------- bytes */
@@ -754,28 +741,11 @@ static void unsubscribe(struct model *model, struct model_client *client,
     give(&model->lua->pool, one);
 }
 
-/* The transaction is over. */
-static void forget_queued(struct model *model, struct model_client *client)
-{
-    struct pool *pool = &model->lua->pool;
-    while (client->queued != NULL) {
-        struct model_queued *first = client->queued;
-        client->queued = first->next;
-        for (int i = 0; i < first->argc; i++) {
-            give(pool, first->argv[i]);
-        }
-        give(pool, first);
-    }
-    client->in_multi = false;
-    client->aborted = false;
-}
-
 void model_client_close(struct model *model, struct model_client *client)
 {
     while (client->subscriptions != NULL) {
         unsubscribe(model, client, &client->subscriptions);
     }
-    forget_queued(model, client);
 }
 
 /* ------------------------------------------------------------------------- commands: strings */
@@ -1018,33 +988,6 @@ static void zadd_one(struct call *call, struct zadd *how, struct model_key *key,
     how->updated++;
 }
 
-/* Adds argv[at] to the score of the member behind it; `only_old`: if that is there. */
-static void increase(struct call *call, int at, bool only_old)
-{
-    struct model_key *key;
-    struct zadd how = {false, false, false, 0, 0};
-    double score;
-    if (!score_at(call, at, &score) || !key_of_kind(call, true, &key)) {
-        return;
-    }
-    if (only_old &&
-        (key == NULL || member_find(key, call->argv[at + 1], call->lengths[at + 1]) == NOWHERE)) {
-        put_null(call->out);
-        return;
-    }
-    score += model_key_score(key, call->argv[at + 1], call->lengths[at + 1], 0);
-    if (isnan(score)) {
-        put_error(call, "ERR resulting score is not a number (NaN)");
-        return;
-    }
-    if (key == NULL) {
-        key = key_new(call->model, call->database, call->argv[1], call->lengths[1]);
-        key->sorted = true;
-    }
-    zadd_one(call, &how, key, at + 1, score);
-    put_score(call->out, score);
-}
-
 static void run_zadd(struct call *call)
 {
     struct zadd how = {false, false, false, 0, 0};
@@ -1053,10 +996,6 @@ static void run_zadd(struct call *call)
     int at = 2;
     int count;
     bool right = true;
-    if (call->argc == 6 && word_is_like(call, 2, "XX") && word_is_like(call, 3, "INCR")) {
-        increase(call, 4, true);
-        return;
-    }
     for (;; at++) {
         if (word_is_like(call, at, "NX")) {
             how.only_new = true;
@@ -1096,7 +1035,23 @@ static void run_zadd(struct call *call)
 
 static void run_zincrby(struct call *call)
 {
-    increase(call, 2, false);
+    struct model_key *key;
+    struct zadd how = {false, false, false, 0, 0};
+    double score;
+    if (!score_at(call, 2, &score) || !key_of_kind(call, true, &key)) {
+        return;
+    }
+    score += model_key_score(key, call->argv[3], call->lengths[3], 0);
+    if (isnan(score)) {
+        put_error(call, "ERR resulting score is not a number (NaN)");
+        return;
+    }
+    if (key == NULL) {
+        key = key_new(call->model, call->database, call->argv[1], call->lengths[1]);
+        key->sorted = true;
+    }
+    zadd_one(call, &how, key, 3, score);
+    put_score(call->out, score);
 }
 
 /* A sorted set without members is no key. */
@@ -1468,75 +1423,6 @@ static void run_script_flush(struct call *call)
     put_status(call, "OK");
 }
 
-/* ------------------------------------------------------------------------------ transactions */
-
-static void run_multi(struct call *call)
-{
-    if (call->client->in_multi) {
-        put_error(call, "ERR MULTI calls can not be nested");
-        return;
-    }
-    call->client->in_multi = true;
-    put_status(call, "OK");
-}
-
-static void run_discard(struct call *call)
-{
-    if (!call->client->in_multi) {
-        put_error(call, "ERR DISCARD without MULTI");
-        return;
-    }
-    forget_queued(call->model, call->client);
-    put_status(call, "OK");
-}
-
-/* What was queued runs now, whatever the server has come to forbid. */
-static void run_exec(struct call *call)
-{
-    int count = 0;
-    if (!call->client->in_multi || call->client->aborted) {
-        put_error(call, call->client->in_multi
-                            ? "EXECABORT Transaction discarded because of previous errors."
-                            : "ERR EXEC without MULTI");
-        forget_queued(call->model, call->client);
-        return;
-    }
-    for (struct model_queued *one = call->client->queued; one != NULL; one = one->next) {
-        count++;
-    }
-    put_number(call->out, '*', count);
-    for (struct model_queued *one = call->client->queued; one != NULL; one = one->next) {
-        struct call inner = *call;
-        inner.command = one->command;
-        inner.argc = one->argc;
-        inner.argv = (const char *const *)one->argv;
-        inner.lengths = one->lengths;
-        inner.command->run(&inner);
-        call->database = inner.database;
-    }
-    forget_queued(call->model, call->client);
-}
-
-static void queue(struct call *call)
-{
-    struct pool *pool = &call->model->lua->pool;
-    struct model_queued **last = &call->client->queued;
-    struct model_queued *one = (struct model_queued *)take(pool, sizeof *one);
-    assert(call->argc <= QUEUED_WORDS);
-    one->command = call->command;
-    one->argc = call->argc;
-    one->next = NULL;
-    for (int i = 0; i < call->argc; i++) {
-        one->argv[i] = copy_of(pool, call->argv[i], call->lengths[i]);
-        one->lengths[i] = call->lengths[i];
-    }
-    while (*last != NULL) {
-        last = &(*last)->next;
-    }
-    *last = one;
-    put_status(call, "QUEUED");
-}
-
 /* --------------------------------------------------------------------------- which command */
 
 /* Those that scripts use stand first. */
@@ -1575,9 +1461,6 @@ static const struct command commands[] = {
     {"keys", 2, 0, run_keys},
     {"info", -1, SENTINELS_TOO, run_info},
     {"wait", 3, NOT_IN_SCRIPTS, run_wait},
-    {"multi", 1, NOT_IN_SCRIPTS | AT_ONCE, run_multi},
-    {"exec", 1, NOT_IN_SCRIPTS | AT_ONCE, run_exec},
-    {"discard", 1, NOT_IN_SCRIPTS | AT_ONCE, run_discard},
     {"sentinel|get-master-addr-by-name", 3, SENTINELS_ONLY, run_get_master},
 };
 
@@ -1623,8 +1506,7 @@ static bool is_forbidden(const struct call *call)
     return (run == run_publish && switches->no_publish) ||
            (run == run_numsub && switches->no_pubsub) ||
            (run == run_subscribe && switches->no_subscribe) ||
-           (run == run_eval && switches->no_scripts) ||
-           ((run == run_multi || run == run_exec) && switches->no_multi);
+           (run == run_eval && switches->no_scripts);
 }
 
 static bool is_forbidden_channel(const struct call *call)
@@ -1674,16 +1556,6 @@ static void put_unknown(struct call *call)
               (int)(call->lengths[0] < 128 ? call->lengths[0] : 128), call->argv[0], words);
 }
 
-/* A transaction that grows does, whatever is in it; but no replica asks. */
-static bool lacks_memory(const struct call *call)
-{
-    const struct model_switches *switches = &call->model->switches;
-    void (*run)(struct call *) = call->command->run;
-    return switches->out_of_memory && !switches->read_only &&
-           ((call->command->flags & NEEDS_MEMORY) != 0 ||
-            (call->client->in_multi && run != run_exec && run != run_discard));
-}
-
 static const char out_of_memory[] = "OOM command not allowed when used memory > 'maxmemory'.";
 static const char read_only[] = "-READONLY You can't write against a read only replica.";
 
@@ -1710,22 +1582,17 @@ void model_execute(struct model *model, struct model_client *client, int argc,
                          "as arguments");
     } else if (model->switches.read_only && (call.command->flags & WRITES) != 0) {
         put_error(&call, "%s", read_only + 1);
-    } else if (lacks_memory(&call)) {
+    } else if (model->switches.out_of_memory && (call.command->flags & NEEDS_MEMORY) != 0) {
         put_error(&call, "%s", out_of_memory);
     } else if (client->channel_count > 0 && (call.command->flags & WHILE_SUBSCRIBED) == 0) {
         put_error(&call,
                   "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / "
                   "RESET are allowed in this context",
                   call.command->name);
-    } else if (client->in_multi && (call.command->flags & AT_ONCE) == 0) {
-        queue(&call);
-        return;
     } else {
         call.command->run(&call);
         client->database = call.database;
-        return;
     }
-    client->aborted = client->in_multi;
 }
 
 /* -------------------------------------------------------------------------- Lua: replies to it */

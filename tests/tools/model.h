@@ -5,9 +5,8 @@
  *
  * Commands: PING SELECT SET GET DEL EXISTS STRLEN GETRANGE TYPE PTTL PEXPIRE TIME KEYS * FLUSHALL
  * ZADD ZINCRBY ZREM ZPOPMIN ZRANGE ZRANK ZSCORE ZCARD PUBLISH SUBSCRIBE UNSUBSCRIBE PUBSUB NUMSUB
- * EVAL EVALSHA SCRIPT LOAD|EXISTS|FLUSH CLIENT SETNAME INFO MULTI EXEC DISCARD, and WAIT, which
- * does not wait. AUTH is the caller's business. Options that no script of ours uses are syntax
- * errors.
+ * EVAL EVALSHA SCRIPT LOAD|EXISTS|FLUSH CLIENT SETNAME INFO WAIT, which does not wait. AUTH is the
+ * caller's business. Options that no script of ours uses are syntax errors.
  *
  * It can be a sentinel instead, with SENTINEL GET-MASTER-ADDR-BY-NAME and what both have.
  *
@@ -72,7 +71,6 @@ void model_lua_close(struct model_lua *lua);
 struct model;
 
 struct model_subscription;
-struct model_queued;
 
 /* To which machine a connection leads. All have the same keys, but each counts its own subscribers.
  * What is published on the server reaches its replica, too; what is published there stays there. */
@@ -84,9 +82,6 @@ struct model_client {
     int database;
     int channel_count;
     struct model_subscription *subscriptions;
-    bool in_multi;
-    bool aborted;                   /* and one of its commands was refused                  */
-    struct model_queued *queued;    /* they, in the order in which they came                */
     void *user;                     /* the caller's                                         */
 };
 
@@ -116,7 +111,6 @@ struct model_switches {
     bool no_subscribe;              /* SUBSCRIBE                                            */
     bool no_channels;               /* the right to any channel: PUBLISH, SUBSCRIBE         */
     bool no_scripts;                /* EVAL, EVALSHA                                        */
-    bool no_multi;                  /* MULTI, EXEC                                          */
     int databases;                  /* 0 = 16                                               */
     int monitors;                   /* subscribed to all channels by PSUBSCRIBE *: PUBLISH
                                        counts them, PUBSUB NUMSUB does not                  */

@@ -114,9 +114,7 @@ static inline int request_kind(const struct request *request)
                  {"CLIENT", DLOCKI_COMMAND_SETNAME},      {"PING", DLOCKI_COMMAND_PING},
                  {"SUBSCRIBE", DLOCKI_COMMAND_SUBSCRIBE}, {"UNSUBSCRIBE", DLOCKI_COMMAND_SUBSCRIBE},
                  {"SENTINEL", DLOCKI_COMMAND_SEEK},       {"INFO", DLOCKI_COMMAND_ROLE},
-                 {"WAIT", DLOCKI_COMMAND_WAIT},           {"SET", DLOCKI_COMMAND_SET},
-                 {"MULTI", DLOCKI_COMMAND_TAKE},          {"EXISTS", DLOCKI_COMMAND_TAKE},
-                 {"ZADD", DLOCKI_COMMAND_TAKE},           {"EXEC", DLOCKI_COMMAND_TAKE}};
+                 {"WAIT", DLOCKI_COMMAND_WAIT},           {"SET", DLOCKI_COMMAND_SET}};
     const struct script *script = request_script(request);
     for (size_t i = 0; i < sizeof plain / sizeof plain[0]; i++) {
         if (word_is(request, 0, plain[i].name)) {

@@ -738,13 +738,6 @@ static const char *const plain_commands[] = {
     "ZADD Q 1e3 a",
     "ZADD Q 0x10 a",
     "ZADD Q -0 a",
-    "ZADD F XX INCR 1 f",
-    "ZADD F XX INCR -5 f",
-    "ZADD F XX INCR 1 other",
-    "ZADD F XX INCR inf f",
-    "ZADD F XX INCR -inf f",
-    "ZADD F XX INCR x f",
-    "ZADD K XX INCR 1 f",
     "ZINCRBY F 1 f",
     "ZINCRBY F -5 f",
     "ZINCRBY F inf f",
@@ -865,15 +858,6 @@ static void line_meant(struct line *line, const char *word, size_t length, int l
     }
 }
 
-static void line_words_of(struct line *line, const char *words, int lock)
-{
-    while (*words != 0) {
-        size_t length = strcspn(words, " ");
-        line_meant(line, words, length, lock);
-        words += length + (words[length] == ' ');
-    }
-}
-
 static void step_plain(int lock)
 {
     struct line line = {0};
@@ -882,27 +866,12 @@ static void step_plain(int lock)
     while (!both.is_7_0 && (strncmp(words, "ZRANK", 5) == 0 || strstr(words, "inf") != NULL)) {
         words = plain_commands[pick(PLAIN_COMMANDS)];
     }
-    line_words_of(&line, words, lock);
-    ask_both(&line, NO_LEASE);
-}
-
-/* What a lock needs of them, and what may go wrong there. */
-static void step_transaction(int lock)
-{
-    static const char *const words[] = {
-        "EXISTS Q",     "SET K O NX PX L", "ZADD F XX INCR 1 f", "ZADD K 1 f", "ZADD F", "MULTI",
-        "SET K v PX 0", "NONSENSE",        "PUBLISH I hello",    "DEL K",      "DISCARD"};
-    int count = 1 + pick(6);
-    for (int i = 0; i <= count + 1; i++) {
-        struct line line = {0};
-        int which = pick(one_in(2) ? 3 : (int)(sizeof words / sizeof *words));
-        if ((i == 0 && !one_in(8)) || i == count + 1) {
-            line_add(&line, i == 0 ? "MULTI" : "EXEC");
-        } else {
-            line_words_of(&line, words[which], lock);
-        }
-        ask_both(&line, NO_LEASE);
+    while (*words != 0) {
+        size_t length = strcspn(words, " ");
+        line_meant(&line, words, length, lock);
+        words += length + (words[length] == ' ');
     }
+    ask_both(&line, NO_LEASE);
 }
 
 static void step_lease(int lock)
@@ -1276,10 +1245,8 @@ static void step(void)
         step_extend(lock);
     } else if (what < 60) {
         step_look(lock);
-    } else if (what < 71) {
-        step_plain(lock);
     } else if (what < 74) {
-        step_transaction(lock);
+        step_plain(lock);
     } else if (what < 80) {
         step_odd(lock);
     } else if (what < 83) {

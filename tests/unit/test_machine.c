@@ -2547,27 +2547,6 @@ static void a_handle_without_a_call_says_what_became_of_it(void **state)
 
 /* ------------------------------------------------------------------------------------- commands */
 
-static void plain_commands_are_for_who_has_nothing_on_the_server(void **state)
-{
-    dlock_lock lock = new_acquire(0, 1);
-    (void)state;
-    assert_true(dlocki_lock_command(&lock, true).plain);
-    lock._unknown = 1;
-    assert_false(dlocki_lock_command(&lock, true).plain);
-    lock._unknown = 0;
-    lock._ticket = true;
-    assert_false(dlocki_lock_command(&lock, true).plain);
-    lock._ticket = false;
-    lock._strays = true;
-    assert_false(dlocki_lock_command(&lock, true).plain);
-    lock._strays = false;
-    lock._score = 7;   /* the place that its last owner had */
-    assert_false(dlocki_lock_command(&lock, true).plain);
-    lock._score = 0;
-    lock._verb = DLOCKI_VERB_RELEASE;
-    assert_false(dlocki_lock_command(&lock, true).plain);
-}
-
 static void a_plain_set_is_for_one_attempt_without_a_fence_and_without_doubt(void **state)
 {
     dlock_lock lock = new_acquire(0, 0);
@@ -2709,7 +2688,6 @@ int main(void)
         cmocka_unit_test(who_goes_on_without_a_lock_leaves_the_line),
         cmocka_unit_test(a_lock_is_looked_at_by_asking_for_the_lease_it_is_believed_to_have),
         cmocka_unit_test(a_handle_without_a_call_says_what_became_of_it),
-        cmocka_unit_test(plain_commands_are_for_who_has_nothing_on_the_server),
         cmocka_unit_test(a_plain_set_is_for_one_attempt_without_a_fence_and_without_doubt),
         cmocka_unit_test(a_grant_without_the_ticket_leaves_it_standing),
         cmocka_unit_test(a_release_takes_the_ticket_that_may_stand),

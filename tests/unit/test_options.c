@@ -81,7 +81,6 @@ typedef struct world {
     int extends;
     int releases;
     int tickets_back;      /* of the releases, with a ticket                           */
-    int takes;             /* commands of a transaction that has begun                 */
     bool unreachable;
     bool no_random;
     bool no_wake_fd;
@@ -231,23 +230,9 @@ static void answer(world *in, connection *on, const struct request *command)
     case DLOCKI_COMMAND_PING:
         reply(on, on->is_inbox ? "*2\r\n$4\r\npong\r\n$0\r\n\r\n" : "+PONG\r\n");
         break;
-    case DLOCKI_COMMAND_TAKE:   /* a transaction finds that somebody holds it, a script does not */
-        in->takes++;
-        if (!word_is(command, 0, "EXEC")) {
-            reply(on, "+QUEUED\r\n");
-            break;
-        }
-        reply(on, in->takes == 5 ? "*3\r\n:0\r\n$-1\r\n$-1\r\n" : "*2\r\n:0\r\n$-1\r\n");
-        in->takes = 0;
-        break;
     case DLOCKI_COMMAND_SET:
     case DLOCKI_COMMAND_ASK:
-        if (in->takes > 0) {
-            in->takes++;
-            reply(on, "+QUEUED\r\n");
-        } else {
-            grant(in, on, command);
-        }
+        grant(in, on, command);
         break;
     case DLOCKI_COMMAND_EXTEND:
         in->px = word_number(command, 5);

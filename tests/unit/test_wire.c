@@ -113,8 +113,6 @@ static void a_string_is_framed_by_its_length_whatever_it_holds(void **state)
 #define K_AND_HELPERS "$1\r\nk\r\n$9\r\n{k}:queue\r\n$9\r\n{k}:fence\r\n"
 #define TAGGED "$5\r\n{u}:x\r\n$17\r\n{u}:x:dlock:queue\r\n$17\r\n{u}:x:dlock:fence\r\n"
 #define NUL_AND_HELPERS "$1\r\n\0\r\n$9\r\n{\0}:queue\r\n$9\r\n{\0}:fence\r\n"
-#define MULTI "*1\r\n$5\r\nMULTI\r\n"
-#define EXEC "*1\r\n$4\r\nEXEC\r\n"
 #define NX_PX "$2\r\nNX\r\n$2\r\nPX\r\n"
 #define NOT_FENCED "$0\r\n\r\n$1\r\n0\r\n$1\r\n0\r\n"
 
@@ -131,14 +129,6 @@ static const struct {
      IN("*6\r\n$3\r\nSET\r\n$1\r\nk\r\n" BULK_OWNER NX_PX "$5\r\n30000\r\n")},
     {DLOCKI_COMMAND_SET, false, IN("a\0\r\n"), 3,
      IN("*6\r\n$3\r\nSET\r\n$4\r\na\0\r\n\r\n" BULK_OWNER NX_PX "$1\r\n3\r\n")},
-    {DLOCKI_COMMAND_TAKE, false, IN("k"), 30000,
-     IN(MULTI "*2\r\n$6\r\nEXISTS\r\n$9\r\n{k}:queue\r\n"
-              "*6\r\n$3\r\nSET\r\n$1\r\nk\r\n" BULK_OWNER NX_PX "$5\r\n30000\r\n" EXEC)},
-    {DLOCKI_COMMAND_TAKE, true, IN("{u}:x"), 3,
-     IN(MULTI "*2\r\n$6\r\nEXISTS\r\n$17\r\n{u}:x:dlock:queue\r\n"
-              "*6\r\n$3\r\nSET\r\n$5\r\n{u}:x\r\n" BULK_OWNER NX_PX "$1\r\n3\r\n"
-              "*6\r\n$4\r\nZADD\r\n$17\r\n{u}:x:dlock:fence\r\n$2\r\nXX\r\n$4\r\nINCR\r\n"
-              "$1\r\n1\r\n$1\r\nf\r\n" EXEC)},
     {DLOCKI_COMMAND_ASK, true, IN("k"), 30000,
      IN("*8\r\n" ASK K_AND_HELPERS BULK_OWNER "$5\r\n30000\r\n")},
     {DLOCKI_COMMAND_ASK, false, IN("{u}:x"), 2592000000,
@@ -348,9 +338,9 @@ static void the_whole_script_stands_where_its_sha1_stood(void **state)
     }
 }
 
-static const int all_kinds[] = {
-    DLOCKI_COMMAND_SET,     DLOCKI_COMMAND_TAKE,    DLOCKI_COMMAND_ASK,  DLOCKI_COMMAND_EXTEND,
-    DLOCKI_COMMAND_RELEASE, DLOCKI_COMMAND_INSPECT, DLOCKI_COMMAND_BREAK};
+static const int all_kinds[] = {DLOCKI_COMMAND_SET,     DLOCKI_COMMAND_ASK,
+                                DLOCKI_COMMAND_EXTEND,  DLOCKI_COMMAND_RELEASE,
+                                DLOCKI_COMMAND_INSPECT, DLOCKI_COMMAND_BREAK};
 
 /* There is room for a command if there is room for the longest one: so that none is ever cut. */
 static void the_longest_command_fits_its_limit(void **state)
@@ -499,8 +489,6 @@ typedef struct outcome {
     dlocki_reply reply;
 } outcome;
 
-static bool answers_exec;   /* the next reply does */
-
 /* Reads up to the first reply; the bytes come in pieces of `piece`, the first one of `first`. */
 static outcome read_in_pieces(const char *bytes, size_t length, size_t first, size_t piece)
 {
@@ -518,7 +506,6 @@ static outcome read_in_pieces(const char *bytes, size_t length, size_t first, si
     memset(reply.lengths, 0x55, sizeof reply.lengths);
     memset(reply.parts, 0x55, sizeof reply.parts);
     reply.texts = 0x55;
-    reply.mixed = answers_exec;
     reply.type = 77;
     reply.count = 77;
     while (at < length && result.kind == NOTHING) {
@@ -1616,68 +1603,6 @@ static void a_plain_set_tells_no_lease(void **state)
     assert_int_equal(verdict.lease_ms, -1);
 }
 
-#define TWO "*2\r\n"
-#define THREE "*3\r\n"
-#define NOBODY ":0\r\n"
-#define DONE "+OK\r\n"
-#define NOTHING "$-1\r\n"
-#define FENCE "$3\r\n124\r\n"
-#define FAILS "-WRONGTYPE no\r\n"
-
-/* The answer to EXEC, where the last fence was 123. */
-static void a_take_is_granted_if_all_its_commands_were_obeyed(void **state)
-{
-    static const struct {
-        const char *bytes;
-        bool fenced;
-        int kind;
-    } cases[] = {
-        {THREE NOBODY DONE FENCE, true, DLOCKI_VERDICT_GRANTED},
-        {TWO NOBODY DONE, false, DLOCKI_VERDICT_GRANTED},
-        /* somebody holds it: nothing stands there, and the script says more */
-        {THREE NOBODY NOTHING FENCE, true, DLOCKI_VERDICT_AGAIN},
-        {THREE ":1\r\n" NOTHING NOTHING, true, DLOCKI_VERDICT_AGAIN},
-        {TWO NOBODY NOTHING, false, DLOCKI_VERDICT_AGAIN},
-        {THREE FAILS FAILS FAILS, true, DLOCKI_VERDICT_AGAIN},
-        /* it stands there, or may, and must not */
-        {THREE ":1\r\n" DONE FENCE, true, DLOCKI_VERDICT_SPOILT},
-        {TWO ":1\r\n" DONE, false, DLOCKI_VERDICT_SPOILT},
-        {THREE FAILS DONE FENCE, true, DLOCKI_VERDICT_SPOILT},
-        {THREE NOBODY DONE FAILS, true, DLOCKI_VERDICT_SPOILT},
-        {THREE NOBODY DONE NOTHING, true, DLOCKI_VERDICT_SPOILT},
-        {THREE NOBODY DONE "$3\r\n123\r\n", true, DLOCKI_VERDICT_SPOILT},
-        {THREE NOBODY DONE "$5\r\n1e+15\r\n", true, DLOCKI_VERDICT_SPOILT},
-        {THREE NOBODY DONE "$16\r\n9007199254740992\r\n", true, DLOCKI_VERDICT_SPOILT},
-        {THREE NOBODY DONE "$0\r\n\r\n", true, DLOCKI_VERDICT_SPOILT},
-        {THREE NOBODY DONE ":124\r\n", true, DLOCKI_VERDICT_SPOILT},
-        {"-EXECABORT Transaction discarded\r\n", true, DLOCKI_VERDICT_SPOILT},
-        {"-ERR EXEC without MULTI\r\n", false, DLOCKI_VERDICT_SPOILT},
-        /* nobody answers that */
-        {TWO NOBODY DONE, true, DLOCKI_VERDICT_GARBAGE},
-        {THREE NOBODY DONE FENCE, false, DLOCKI_VERDICT_GARBAGE},
-        {DONE, true, DLOCKI_VERDICT_GARBAGE},
-        {NOBODY, true, DLOCKI_VERDICT_GARBAGE},
-        {NOTHING, true, DLOCKI_VERDICT_GARBAGE},
-        {FENCE, true, DLOCKI_VERDICT_GARBAGE},
-    };
-    size_t i;
-    (void)state;
-    for (i = 0; i < COUNT(cases); i++) {
-        bool granted = cases[i].kind == DLOCKI_VERDICT_GRANTED;
-        dlocki_verdict verdict;
-        outcome is;
-        answers_exec = true;
-        is = read_whole(cases[i].bytes, strlen(cases[i].bytes));
-        answers_exec = false;
-        assert_int_equal(is.kind, REPLY);
-        verdict = dlocki_judge_take(cases[i].fenced, 123, 30000, &is.reply);
-        assert_int_equal(verdict.kind, cases[i].kind);
-        assert_true(verdict.fence == (granted && cases[i].fenced ? 124u : 0u));
-        assert_int_equal(verdict.lease_ms, granted ? 30000 : 0);
-        assert_int_equal(verdict.says != NULL, *cases[i].bytes == '-');
-    }
-}
-
 /* A NUL ends our copy of a text, but not what the server said. */
 static void a_text_with_a_nul_is_not_its_beginning(void **state)
 {
@@ -2000,10 +1925,7 @@ static unsigned random_below(unsigned most)
 /* What holds for every reply to every command. */
 static void check_any_verdict(const dlocki_reply *reply)
 {
-    dlocki_verdict take = dlocki_judge_take(random_below(2) == 1, 5, 30000, reply);
     int kind;
-    assert_true(take.kind == DLOCKI_VERDICT_GARBAGE || take.kind <= DLOCKI_VERDICT_SPOILT);
-    assert_true(take.fence == 0 || take.fence > 5);
     for (kind = DLOCKI_COMMAND_AUTH; kind <= DLOCKI_COMMAND_BREAK; kind++) {
         bool fenced = random_below(2) == 1;
         dlocki_verdict is = dlocki_judge(kind, fenced, 30000, reply);
@@ -2166,7 +2088,6 @@ int main(void)
         cmocka_unit_test(an_inspection_and_a_subscription_take_no_plain_reply),
         cmocka_unit_test(a_release_answers_what_its_script_can_say),
         cmocka_unit_test(a_plain_set_tells_no_lease),
-        cmocka_unit_test(a_take_is_granted_if_all_its_commands_were_obeyed),
         cmocka_unit_test(a_text_with_a_nul_is_not_its_beginning),
         cmocka_unit_test(an_error_is_classified_by_its_first_word),
         cmocka_unit_test(every_class_of_errors_was_met),
