@@ -202,7 +202,8 @@ static void change_master(struct world *world)
     int64_t known_at = world->now + pick(world, SECOND);
     struct memory *memory;
     fleet->switches_at = NEVER;
-    if (heir < 0) {
+    if (heir < 0) {   /* a master that stands still is not replaced after all */
+        hinder(world, ALL, 0, world->servers[0].stopped_until);
         return;
     }
     tell(world, "%s takes over from %s", hosts[heir], hosts[fleet->master]);

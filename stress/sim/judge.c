@@ -11,6 +11,7 @@
 
 enum {
     UNREAD_US = 15000,
+    ABANDONED_US = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * 980,   /* clocks drift */
     TOLD_US = 100000,
     HEARS_US = 1500000,
     MOVED_US = 55000000,
@@ -85,11 +86,14 @@ void judge_strike(struct world *world, struct server *server)
     }
 }
 
-/* Nobody leaves a master that is well. */
+/* No client leaves a healthy master. But a call may end before its connection has carried a byte,
+ * and a later call replaces that connection if its time-out has passed. */
 void judge_giver_up(struct world *world, const struct socket *socket)
 {
+    bool abandoned = !socket->used && world->now - socket->dialled_at >= ABANDONED_US;
     if (socket->host >= 0 && socket->host == world->fleet.master && net_is_sound(socket) &&
-        socket->connects_at > world->strict_at && !world->clients[socket->client].hurries) {
+        !abandoned && socket->connects_at > world->strict_at &&
+        !world->clients[socket->client].hurries) {
         find(world, "client %d gives up a connection to the master for nothing", socket->client);
     }
 }
@@ -98,7 +102,8 @@ void judge_giver_up(struct world *world, const struct socket *socket)
 static int64_t told_since(const struct world *world, const struct socket *socket)
 {
     const struct sentinel *sentinel = &world->fleet.sentinels[socket->server - SENTINEL];
-    bool told = socket->is_inbox && socket->subscribed_at < sentinel->learned_at &&
+    bool told = socket->is_inbox && !socket->discredited &&
+                socket->subscribed_at < sentinel->learned_at &&
                 sentinel->names == world->fleet.master && net_is_sound(socket) &&
                 socket->down.held_until < sentinel->learned_at;
     return told ? sentinel->learned_at + TOLD_US : NEVER;
@@ -124,11 +129,13 @@ static int64_t unread_since(const struct world *world, int client, int host)
 }
 
 /* Nothing is sent to a master that is none any more as soon as a sentinel has said so; and that is
- * read first, if it may have been lying there for a while. */
+ * read first, if it may have been lying there for a while. A connection may be so old that its host
+ * is the master again. */
 void judge_sender(struct world *world, struct socket *socket)
 {
     const struct client *client = &world->clients[socket->client];
-    if (socket->server == OLD_MASTER && client->told_host >= 0) {
+    if (socket->server == OLD_MASTER && socket->host != world->fleet.master &&
+        client->told_host >= 0) {
         int64_t since = unread_since(world, client->number, socket->host);
         socket->astray_for = client->told_host != socket->host ? 1 : most(0, world->now - since);
     }

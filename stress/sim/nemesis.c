@@ -419,6 +419,25 @@ static void strike(struct world *world, int fault)
     }
 }
 
+/* Broken connections end. Delayed bytes stay delayed, and hinder their client until they arrive. */
+static void heal_sockets(struct world *world)
+{
+    for (int i = 0; i < world->socket_count; i++) {
+        struct socket *socket = &world->sockets[i];
+        socket->up.breaks_after = -1;
+        socket->down.breaks_after = -1;
+        if (socket->up.dead || socket->down.dead || socket->ends_at < NEVER ||
+            socket->model.machine == MODEL_STRANGER) {
+            socket->ends_at = least(socket->ends_at, world->now);
+            socket->leaves_at = least(socket->leaves_at, world->now);
+        }
+        if (socket->open && !socket->is_inbox) {
+            hinder(world, socket->client, socket->server,
+                   most(socket->up.held_until, socket->down.held_until));
+        }
+    }
+}
+
 /* Everything is well again, and whoever had not noticed is told. */
 static void heal(struct world *world)
 {
@@ -462,16 +481,7 @@ static void heal(struct world *world)
             *strays = least(*strays, world->now);
         }
     }
-    for (int i = 0; i < world->socket_count; i++) {
-        struct socket *socket = &world->sockets[i];
-        socket->up.breaks_after = -1;
-        socket->down.breaks_after = -1;
-        if (socket->up.dead || socket->down.dead || socket->ends_at < NEVER ||
-            socket->model.machine == MODEL_STRANGER) {
-            socket->ends_at = least(socket->ends_at, world->now);
-            socket->leaves_at = least(socket->leaves_at, world->now);
-        }
-    }
+    heal_sockets(world);
 }
 
 void nemesis_strike(struct world *world)

@@ -94,6 +94,7 @@ int net_connect(struct client *client, int server)
     socket->client = client->number;
     socket->server = server;
     socket->host = -1;
+    socket->dialled_at = world->now;
     socket->model.user = socket;
     socket->ends_at = NEVER;
     socket->leaves_at = NEVER;
@@ -112,6 +113,7 @@ int net_connect(struct client *client, int server)
 long net_send(struct world *world, struct socket *socket, const void *bytes, size_t count)
 {
     judge_sender(world, socket);
+    socket->used = socket->used || count > 0;
     if (world->now >= socket->ends_at) {
         bool late = socket->reset || socket->told;
         socket->told = true;   /* the kernel takes one before it notices */
@@ -137,7 +139,7 @@ static void net_tell(struct client *client, struct socket *socket, size_t count)
 void net_note(struct socket *socket, int host)
 {
     const struct stream *stream = &socket->down.stream;
-    if (host >= 0 && !socket->down.dead) {
+    if (host >= 0 && !socket->down.dead && !socket->discredited) {
         socket->news_count = (int)least(socket->news_count, 3);
         socket->news[socket->news_count].ends = socket->heard + stream->to - stream->from;
         socket->news[socket->news_count++].host = host;

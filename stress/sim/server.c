@@ -263,7 +263,9 @@ static void server_execute(struct world *world, struct server *server, struct so
     if (server->number == OLD_MASTER) {
         judge_astray(world, server, order);
     } else if (server->number >= SENTINEL) {
-        if (word_is(&order->request, 0, "SENTINEL") && reply->bytes[0] == '*') {
+        if (word_is(&order->request, 1, "GET-MASTER-ADDR-BY-NAME")) {
+            /* After an error or nil the client hangs up, and parses nothing that follows. */
+            socket->discredited = socket->discredited || strncmp(reply->bytes, "*2", 2) != 0;
             net_note(socket, world->fleet.sentinels[server->number - SENTINEL].names);
         }
     } else {
@@ -272,6 +274,7 @@ static void server_execute(struct world *world, struct server *server, struct so
     if (server->number == 0 && order->command != COMMAND_OTHER) {
         fleet_written(world);
     }
+    socket->proven = socket->proven || (order->command != COMMAND_OTHER && reply->bytes[0] != '-');
     world->counts->commands++;
 }
 
@@ -401,6 +404,9 @@ void server_move(struct world *world, struct server *server)
         if (socket->server == server->number && socket->served &&
             socket->model.machine == MODEL_SERVER) {
             socket->model.machine = MODEL_REPLICA;
+            if (socket->open && !socket->is_inbox && !socket->proven) {
+                hinder(world, socket->client, server->number, world->now);   /* it backs off */
+            }
         }
     }
     model_forget_scripts(server->model);

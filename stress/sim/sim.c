@@ -29,9 +29,10 @@ static struct settings {
     int64_t seeds;
     int64_t seconds;
     bool led;
+    bool trials;
     const char *faults;
     bool chosen[FAULT_COUNT];
-} settings = {-1, -1, -1, false, "all", {false}};
+} settings = {-1, -1, -1, false, false, "all", {false}};
 
 static const char usage[] =
     "usage: sim [options]\n"
@@ -48,6 +49,7 @@ static const char usage[] =
     "  --faults LIST     names with commas between them, \"all\", or \"none\" (all); a seed is\n"
     "                    another life with other faults\n"
     "  --list-faults     which there are\n"
+    "  --check-judge     test the judge on scripted situations instead\n"
     "  --help            this\n"
     "\n"
     "Exit status: 0 never broken, 1 broken, 2 it could not run, 128 + N ended early by signal N "
@@ -77,10 +79,14 @@ static void list_faults(FILE *out)
 }
 
 static const struct setting options[] = {
-    {"seconds", .number = &settings.seconds, 1}, {"seeds", .number = &settings.seeds, 1},
+    {"seconds", .number = &settings.seconds, 1},
+    {"seeds", .number = &settings.seeds, 1},
     {"seed", .number = &settings.seed, 0},   /* the only one that is told */
-    {"sentinels", .given = &settings.led},       {"faults", .text = &settings.faults},
-    {"list-faults", .list = list_faults},        {NULL},
+    {"sentinels", .given = &settings.led},
+    {"faults", .text = &settings.faults},
+    {"list-faults", .list = list_faults},
+    {"check-judge", .given = &settings.trials},
+    {NULL},
 };
 
 static bool choose_faults(const char *list)
@@ -320,7 +326,9 @@ int main(int argc, char **argv)
         complain("no memory for a world");
         return COULD_NOT_RUN;
     }
-    if (settings.seed >= 0) {
+    if (settings.trials) {
+        status = trials_run(run.world, stdout) ? GOOD : VIOLATED;
+    } else if (settings.seed >= 0) {
         status = replay();
     } else {
         live_all();

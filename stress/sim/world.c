@@ -84,7 +84,7 @@ static int32_t draw_drift_ppm(struct world *world)
     return world->pace_us[FAULT_DRIFT] != 0 ? (int32_t)between(world, -4900, 4900) : 0;
 }
 
-static void life_begin(struct world *world, uint64_t seed, bool led)
+void life_begin(struct world *world, uint64_t seed, bool led)
 {
     int scale_ms;
     int64_t longest_us;
@@ -131,7 +131,7 @@ static void life_begin(struct world *world, uint64_t seed, bool led)
     }
 }
 
-static void life_end(struct world *world)
+void life_end(struct world *world)
 {
     for (int i = 0; i < world->client_count; i++) {
         if (world->clients[i].alive) {

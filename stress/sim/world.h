@@ -19,6 +19,7 @@
  *   witness.c  what must not be on servers
  *   sleeper.c  who asks too late, and sleeps beside a free lock, or too often
  *   judge.c    what must not be for clients
+ *   trials.c   tests of the judge itself
  *
  * Instants are the true time in microseconds since the world began, unless they say whose clock
  * they are read from. */
@@ -167,6 +168,7 @@ struct socket {
     bool open;                                    /* the client has it                         */
     bool served;                                  /* the server has it                         */
     bool is_inbox;
+    bool proven;                                  /* a command about a lock has succeeded      */
     int64_t subscribed_at;                        /* the last time                             */
     bool reset;                                   /* its end is an error, not an end of file   */
     bool told;                                    /* one send after the end went well          */
@@ -174,6 +176,9 @@ struct socket {
     int client;
     int server;
     int connect_errno;
+    bool used;                                    /* the client has sent something             */
+    bool discredited;                             /* its sentinel did not name a master        */
+    int64_t dialled_at;
     int64_t connects_at;
     int64_t ends_at;                              /* the client sees that it is over           */
     int64_t leaves_at;                            /* the server does                           */
@@ -405,6 +410,10 @@ void world_close(struct world *world);
 /* Lives one life, with sentinels if it is `led`; false: a rule was broken, and world->finding says
  * which. */
 bool world_live(struct world *world, uint64_t seed, bool led, FILE *trace);
+
+/* The two ends of a life, for a caller that takes the steps between them itself. */
+void life_begin(struct world *world, uint64_t seed, bool led);
+void life_end(struct world *world);
 
 /* 0 to most - 1 */
 int64_t pick(struct world *world, int64_t most);
@@ -677,5 +686,10 @@ void judge_lost(struct hand *hand);
 /* All the time, and when all are home. */
 void judge_patience(struct world *world);
 void judge_end(struct world *world);
+
+/* --- trials.c */
+
+/* Prints a line for each trial; false: the judge was wrong in one. */
+bool trials_run(struct world *world, FILE *out);
 
 #endif /* WORLD_H */

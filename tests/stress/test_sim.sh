@@ -40,6 +40,10 @@ check 'a full disk: status 2' is "$status" 2
 
 # -------------------------------------------------------------------------------- whole runs
 
+run 300 "$sim" --check-judge
+check '--check-judge: status 0' is "$status" 0
+check '--check-judge: names its trials' says '^ok  *a client is excused only if '
+
 run 300 "$sim" --seeds 200
 check '--seeds: status 0' is "$status" 0
 check '--seeds: as many lives' says '^200 lives, seeds 1 to 200, '
