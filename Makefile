@@ -1,16 +1,31 @@
-# dlock is one header, so that to build means to build its tests, its examples and its benchmarks.
+# dlock is one header. This file builds its command, tests, examples and benchmarks, under build/.
 #
-# CC CXX CPPFLAGS CFLAGS CXXFLAGS LDFLAGS LDLIBS PREFIX DESTDIR are yours. What is ours has other
-# names and stands first, so that yours wins. V=1 shows the commands. Everything built is under
-# build/. A target that builds something first installs what it needs and does not find.
+# You may set CC CXX CPPFLAGS CFLAGS CXXFLAGS LDFLAGS LDLIBS PREFIX DESTDIR. Your flags come after
+# those of this file, and override them. V=1 shows the commands. Every target but install first
+# installs the packages that it needs.
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .SUFFIXES:
 .SECONDARY:
 MAKEFLAGS += --no-builtin-rules
-.PHONY: help deps demo test lint asan tsan matrix fuzz fuzz-replay stress stress-network sim \
-    mutants coverage bench bench-quick bench-peers format install uninstall dist deb clean
+COMMANDS := $(shell sed -n 's/^\([a-z-]*\):.*  [\#][\#] .*/\1/p' Makefile)
+.PHONY: $(COMMANDS)
+
+# One job for each processor, unless a number was given. -j on the command line overrides this line.
+# Before make 4.4 only the shell sees the -j of the environment, or of a make that called this one.
+ifeq ($(filter -j% --jobs%,$(MAKEFLAGS) $(shell echo " $$MAKEFLAGS")),)
+MAKEFLAGS += -j$(shell nproc 2>/dev/null || echo 1)
+endif
+
+# Several goals run one after the other, each with parallel jobs: `make clean test` must not remove
+# what it builds, and `make test bench` must not measure during the tests.
+ifneq ($(and $(word 2,$(MAKECMDGOALS)),$(filter $(COMMANDS),$(MAKECMDGOALS))),)
+.NOTPARALLEL:
+.PHONY: $(MAKECMDGOALS)
+$(sort $(MAKECMDGOALS)):
+	@$(MAKE) --no-print-directory $@
+else
 
 PREFIX ?= /usr/local
 Q := $(if $(V),,@)
@@ -21,13 +36,15 @@ SOURCES := $(sort $(shell find dlock.h tests fuzz stress examples bench \
 SCRIPTS := $(wildcard tests/*/*.sh fuzz/*.sh .ci/run)
 # $(call TESTS_IN,folders): the programs with tests that stand there. Each is built as build/*/NAME.
 TESTS_IN = $(basename $(notdir $(wildcard $(1:%=tests/%/test_*.c))))
+# $(call TESTS_WITH,text): those whose source contains the text.
+TESTS_WITH = $(basename $(notdir $(shell grep -l '$(1)' tests/*/test_*.c)))
 TESTS := $(call TESTS_IN,*)
-TEST_SCRIPTS := $(wildcard tests/building/test_*.sh tests/tools/test_*.sh)
 vpath test_%.c $(wildcard tests/*/)
 EXAMPLES := $(basename $(notdir $(wildcard examples/*.c examples/*.cc)))
 BENCHES := $(filter-out bench/quick,$(basename $(wildcard bench/*.c bench/*.cc)))
 PEERS := $(basename $(wildcard bench/peers/*.cc))
 TARGETS := $(notdir $(wildcard fuzz/corpus/*))
+FUZZ_TARGETS ?= $(TARGETS)
 
 help:  ## list the targets
 	@awk -F ':.*  ## ' '/^[a-z-]+:.*  ## / { printf "make %-14s %s\n", $$1, $$2 }' Makefile
@@ -36,11 +53,14 @@ help:  ## list the targets
 
 CONFIGURATIONS := debug release asan tsan hiredis fuzz coverage
 OUR_FLAGS := -I. -Wall -Wextra -MMD -MP
-debug_FLAGS := -O1 -g
+# Each test program compiles the whole header, which takes longer than most of them run: four times
+# as long with -O1. Only programs that compute for long are optimized.
+debug_FLAGS := -O0 -g
 release_FLAGS := -O2 -g
-asan_FLAGS := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
-tsan_FLAGS := -O1 -g -fsanitize=thread
-fuzz_FLAGS := $(asan_FLAGS) -fsanitize=fuzzer-no-link
+SANITIZERS := -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
+asan_FLAGS := -O0 -g $(SANITIZERS)
+tsan_FLAGS := -O0 -g -fsanitize=thread
+fuzz_FLAGS := -O1 -g $(SANITIZERS) -fsanitize=fuzzer-no-link
 # No count is lost where threads meet, nor (%c in LLVM's manual) in a child that is killed.
 coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic \
     -Xclang -mllvm -Xclang -runtime-counter-relocation
@@ -99,7 +119,7 @@ build/$(1)/%.o: %.c | deps
 	    $$(CPPFLAGS) $$(CFLAGS) -c -o $$@ $$<
 build/$(1)/test_%: build/$(1)/test_%.o $(SHARED:%=build/$(1)/%)
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
-build/$(1)/test_live_sentinel build/$(1)/sentinels: build/$(1)/tests/tools/fleet.o
+$(addprefix build/$(1)/,sentinels $(call TESTS_WITH,tools/fleet.h)): build/$(1)/tests/tools/fleet.o
 build/$(1)/sentinels: build/$(1)/tests/tools/sentinels.o
 $(patsubst %,build/$(1)/%,$(call TESTS_IN,stress)): \
     $(patsubst %,build/$(1)/%,$(filter-out %/mutex.o,$(MUTEX)))
@@ -107,13 +127,14 @@ build/$(1)/mutex: $(MUTEX:%=build/$(1)/%)
 build/$(1)/network: $(NETWORK:%=build/$(1)/%)
 build/$(1)/sim: $(SIM:%=build/$(1)/%)
 build/$(1)/dlock: $(COMMAND:%=build/$(1)/%)
-build/$(1)/mutex build/$(1)/network build/$(1)/sim build/$(1)/dlock build/$(1)/sentinels:
+build/$(1)/neighbour: build/$(1)/tests/live/neighbours/neighbour.o
+$(addprefix build/$(1)/,mutex network sim dlock sentinels neighbour):
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
 build/$(1)/replay_%: build/$(1)/fuzz/%.o build/$(1)/fuzz/replay.o
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
 build/$(1)/replay_ops build/$(1)/ops: $(SHARED:%=build/$(1)/%)
 build/$(1)/%: build/$(1)/fuzz/%.o
-	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1),$$(if $$(filter $(TARGETS),$$*),-fsanitize=fuzzer))
+	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1),$$(if $$(filter-out record,$$*),-fsanitize=fuzzer))
 build/$(1)/guard: build/$(1)/tests/building/compile/calls.o
 	$$(Q)$$(CXX) $$(CXXFLAGS) $$(call LINK,$(1))
 build/$(1)/bench/%: build/$(1)/bench/%.o
@@ -125,157 +146,161 @@ $(foreach name,$(CONFIGURATIONS),$(eval $(call CONFIGURATION,$(name))))
 -include $(foreach name,$(CONFIGURATIONS) lint,$(wildcard \
     $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d)))
 
-PROGRAMS = $(TESTS:%=build/$(1)/%) $(EXAMPLES:%=build/$(1)/%) $(TARGETS:%=build/$(1)/replay_%) \
-    build/$(1)/mutex build/$(1)/sim build/$(1)/dlock build/$(1)/sentinels
-# $(call RUN,configuration,scripts) runs the tests of one configuration: first what takes longest.
-RUN = sh tests/tools/run.sh build/$(1)/log 'tests/examples/test_dinner.sh build/$(1)/dinner' \
+# --- suites ------------------------------------------------------------------------------------
+# A suite is a command line for run.sh, in quotes if it has several words. Each list begins with the
+# suites that take longest. Where a list is a function, its argument is the configuration.
+
+# RUNNER=true builds the programs of a target and does not run them.
+RUNNER := sh tests/tools/run.sh
+# $(call BUILT_FOR,suites): the programs that they name.
+BUILT_FOR = $(filter-out %/,$(filter build/%,$(subst ',,$(1))))
+# The fuzzers' seeds, and every input that once found a bug. The second argument is for options.
+REPLAY = $(foreach target,$(TARGETS),'build/$(1)/replay_$(target) $(2) fuzz/corpus/$(target)')
+# Scripts that test whole programs, and the programs that they use without naming them.
+WHOLE = 'tests/examples/test_dinner.sh build/$(1)/dinner' \
+    'tests/examples/test_examples.sh build/$(1)/' \
     $(patsubst %,'% build/$(1)/mutex',$(wildcard tests/stress/test_mutex*.sh)) \
-    'tests/stress/test_sim.sh build/$(1)/sim' \
-    'tests/examples/test_examples.sh build/$(1)' $(2) \
-    $(patsubst %,'% build/$(1)/dlock',$(wildcard tests/examples/test_command*.sh)) \
-    $(TESTS:%=build/$(1)/%) $(call REPLAY,$(1))
-# $(call REPLAY,configuration): the fuzzers' seeds, and every input that once broke something.
-REPLAY = $(foreach target,$(TARGETS),'build/$(1)/replay_$(target) fuzz/corpus/$(target)')
-# Those in which threads of one process meet.
-THREADED := $(sort test_live_renew \
-    $(basename $(notdir $(shell grep -l pthread_create tests/*/test_*.c))))
+    $(patsubst %,'% build/$(1)/dlock',$(wildcard tests/examples/test_command*.sh))
+UNNAMED = $(addprefix build/$(1)/,$(EXAMPLES) sentinels)
+# Tests of random schedules; DLOCK_SEEDS sets their number.
+SEEDED := $(filter-out test_model,$(call TESTS_WITH,DLOCK_SEEDS))
+
+# make test
+CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
+    $(call TESTS_IN,engine unit)
+CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh rooms.sh)
+CORE := $(CORE_TESTS:%=build/debug/%) $(CORE_SCRIPTS) \
+    'tests/stress/test_sim_short.sh build/debug/sim 60' $(call REPLAY,debug,--mutations 20)
+# make test-rest
+REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
+    'tests/stress/test_sim.sh build/release/sim' $(call WHOLE,debug) \
+    'tests/stress/test_network.sh build/debug/network' \
+    $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(TESTS))) \
+    'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
+    $(SEEDED:%=build/release/%) $(call REPLAY,debug) $(wildcard tests/tools/test_*.sh)
+# make test-all: both, without the short runs of what REST runs at full length.
+ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS)
+SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 200' $(call WHOLE,asan) \
+    $(addprefix build/asan/,$(call TESTS_IN,stress live tools engine unit)) $(call REPLAY,asan)
+# Tests in which a process has several threads.
+THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
 # Those that show what another hiredis, or another server, does otherwise.
 PARSING := $(filter-out test_machine_random,$(call TESTS_IN,unit engine)) test_live_acquire \
     test_live_queue
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
 
 # --- dependencies ------------------------------------------------------------------------------
-# A header or a command, and the Debian package that brings it. gcc brings its sanitizers; those of
-# clang, its fuzzer and its counters are clang_rt. gcc comes without the C library's headers.
+# For each target: what it needs, and the Debian package for it, as tests/tools/deps.sh reads them.
 
 NEEDS_cc := $(firstword $(CC))=$(patsubst cc,gcc,$(notdir $(firstword $(CC)))) stdio.h=libc6-dev \
     hiredis/hiredis.h=libhiredis-dev
-NEEDS_demo := $(NEEDS_cc) redis-server=redis-server
-NEEDS_tls := openssl/ssl.h=libssl-dev openssl=openssl
-NEEDS_asan := $(NEEDS_demo) cmocka.h=libcmocka-dev uv.h=libuv1-dev event2/event.h=libevent-dev \
-    lua5.1/lua.h=liblua5.1-0-dev $(NEEDS_tls)
-NEEDS_tsan := $(NEEDS_asan)
-NEEDS_matrix := $(NEEDS_asan)
-NEEDS_sim := $(NEEDS_cc) lua5.1/lua.h=liblua5.1-0-dev
-NEEDS_dist := git=git
-NEEDS_deb := $(NEEDS_cc) $(NEEDS_tls) dpkg-deb=dpkg
-NEEDS_test := $(NEEDS_asan) $(NEEDS_dist) $(NEEDS_deb) gcc=gcc g++=g++ clang=clang \
-    pkg-config=pkg-config cmake=cmake meson=meson musl-gcc=musl-tools
-NEEDS_lint := $(NEEDS_asan) gcc=gcc g++=g++ clang=clang clang-format=clang-format \
-    benchmark/benchmark.h=libbenchmark-dev
-NEEDS_fuzz := $(NEEDS_asan) clang=clang clang_rt=libclang-rt-dev
-NEEDS_fuzz-replay := $(NEEDS_asan)
-NEEDS_stress := $(NEEDS_demo) $(NEEDS_tls)
-NEEDS_stress-network := $(NEEDS_stress)
-NEEDS_mutants := $(NEEDS_test)
-NEEDS_coverage := $(NEEDS_test) llvm-cov=llvm clang_rt=libclang-rt-dev
-NEEDS_format := clang-format=clang-format patch=patch
-NEEDS_bench := $(NEEDS_demo) $(NEEDS_tls) g++=g++ benchmark/benchmark.h=libbenchmark-dev
-NEEDS_bench-quick := $(NEEDS_demo) g++=g++ valgrind=valgrind
-NEEDS_asan += g++=g++
-# For the samples of docs/event-loops.md.
-NEEDS_test += ev.h=libev-dev asio.hpp=libasio-dev glib-2.0/glib.h=libglib2.0-dev \
-    systemd/sd-event.h=libsystemd-dev
-# For the locks of other libraries in test_neighbours.sh; redis.py is a module of Python's.
-NEEDS_test += redis.py=python3-redis node=nodejs npm=npm
-NEEDS_bench-peers := $(NEEDS_demo) g++=g++ redis.py=python3-redis node=nodejs npm=npm \
-    gnuplot=gnuplot-nox
-NEEDS_deps := $(foreach target,test lint fuzz coverage format bench bench-quick \
-    bench-peers,$(NEEDS_$(target)))
-NEEDS := $(sort $(foreach goal,$(MAKECMDGOALS),$(NEEDS_$(goal))))
+NEEDS_cxx := $(firstword $(CXX))=$(if $(findstring clang,$(CXX)),clang,g++)
+NEEDS_command := $(NEEDS_cc) openssl/ssl.h=libssl-dev
+NEEDS_loops := uv.h=libuv1-dev event2/event.h=libevent-dev
+NEEDS_compilers := gcc=gcc g++=g++ clang=clang
+NEEDS_neighbours := redis.py=python3-redis node=nodejs npm=npm
+# gcc brings its sanitizers along; clang does not.
+NEEDS_clang_rt := clang=clang clang_rt=libclang-rt-dev
+NEEDS_sanitizers := $(if $(findstring clang,$(CC)),$(NEEDS_clang_rt))
 
-# Redis's package on Debian starts a server for the whole machine and at every boot. Nobody here
-# asked for that, so it is stopped and disabled, but only if it came with this installation.
-deps:  ## install what all the targets need (Debian, Ubuntu), or say what is missing
-	@missing=; \
-	for need in $(NEEDS); do \
-	    case $$need in \
-	    *.h=* | *.hpp=*) printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$${need%=*}" | \
-	        $(CC) $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) -E - ;; \
-	    clang_rt=*) echo 'int main(void) { return 0; }' | \
-	        clang -fsanitize=address -x c -o /dev/null - ;; \
-	    *.py=*) /usr/bin/python3 -c "import $${need%.py=*}" ;; \
-	    *) command -v "$${need%=*}" ;; \
-	    esac >/dev/null 2>&1 || missing="$$missing $${need#*=}"; \
-	done; \
-	[ -n "$$missing" ] || exit 0; \
-	root=; [ "$$(id -u)" -eq 0 ] || root=sudo; \
-	if ! command -v apt-get >/dev/null || ! command -v $${root:-env} >/dev/null; then \
-	    echo "missing, by the names of Debian's packages:$$missing" >&2; exit 1; \
-	fi; \
-	echo "installing:$$missing"; \
-	apt="$$root env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300"; \
-	mkdir -p build; \
-	{ $$apt update && $$apt install -y --no-install-recommends $$missing; } >build/apt.log 2>&1 \
-	    </dev/null || { cat build/apt.log; exit 1; }; \
-	case $$missing in *redis-server*) \
-	    $$root service redis-server stop; $$root update-rc.d redis-server disable ;; \
-	esac >/dev/null 2>&1; true
+NEEDS_demo := $(NEEDS_cc) redis-server=redis-server
+NEEDS_sim := $(NEEDS_cc) lua5.1/lua.h=liblua5.1-0-dev
+NEEDS_fuzz-replay := $(NEEDS_sim) $(NEEDS_command) cmocka.h=libcmocka-dev
+NEEDS_fuzz := $(NEEDS_fuzz-replay) $(NEEDS_clang_rt)
+NEEDS_matrix := $(NEEDS_fuzz-replay) $(NEEDS_demo)
+NEEDS_test := $(NEEDS_matrix) $(NEEDS_cxx)
+NEEDS_tsan := $(NEEDS_matrix) $(NEEDS_sanitizers) openssl=openssl
+NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops)
+NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools
+NEEDS_dist := git=git
+NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
+# The last two lines are for the samples in the docs.
+NEEDS_test-all := $(NEEDS_mutants) $(NEEDS_loops) $(NEEDS_neighbours) $(NEEDS_dist) $(NEEDS_deb) \
+    pkg-config=pkg-config cmake=cmake meson=meson $(NEEDS_clang_rt) ev.h=libev-dev \
+    asio.hpp=libasio-dev glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
+NEEDS_test-rest := $(NEEDS_test-all)
+NEEDS_lint := $(NEEDS_fuzz-replay) $(NEEDS_loops) $(NEEDS_compilers) clang-format=clang-format \
+    benchmark/benchmark.h=libbenchmark-dev
+NEEDS_stress-network := $(NEEDS_command) $(NEEDS_demo)
+# With --url it starts no server.
+NEEDS_stress := $(NEEDS_command) $(if $(filter --url%,$(STRESS_FLAGS)),,$(NEEDS_demo))
+NEEDS_coverage := $(NEEDS_test) $(NEEDS_clang_rt) openssl=openssl llvm-cov=llvm
+NEEDS_format := clang-format=clang-format patch=patch
+NEEDS_bench := $(NEEDS_demo) $(NEEDS_command) $(NEEDS_cxx) openssl=openssl \
+    benchmark/benchmark.h=libbenchmark-dev
+NEEDS_bench-quick := $(NEEDS_demo) $(NEEDS_cxx) valgrind=valgrind
+NEEDS_bench-peers := $(NEEDS_demo) $(NEEDS_cxx) $(NEEDS_neighbours) gnuplot=gnuplot-nox
+DEPS_FOR := $(filter-out deps,$(COMMANDS))
+NEEDS_deps := $(foreach target,$(DEPS_FOR),$(NEEDS_$(target)))
+NEEDS := $(sort $(foreach goal,$(patsubst build/fuzz/%,fuzz,$(MAKECMDGOALS)),$(NEEDS_$(goal))))
+
+deps:  ## install the packages for all targets, or those in DEPS_FOR
+	@sh tests/tools/deps.sh install $(NEEDS)
 
 # --- what people run ---------------------------------------------------------------------------
 
-demo: build/release/dinner  ## five people, one table, one private server: who sat when
+demo: build/release/dinner  ## show five processes competing for one lock
 	@build/release/dinner
 
-test: $(call PROGRAMS,debug) build/debug/network build/debug/neighbour  ## build and run every test
-	@$(call RUN,debug,'tests/stress/test_network.sh build/debug/network' $(TEST_SCRIPTS))
+test: $(call BUILT_FOR,$(CORE))  ## run the core tests, in under two minutes
+	@DLOCK_SEEDS=1000 $(RUNNER) build/debug/log $(CORE)
 
-build/debug/neighbour: build/debug/tests/live/neighbours/neighbour.o
-	$(Q)$(CC) $(CFLAGS) $(call LINK,debug)
-TEST_SCRIPTS += 'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour'
+test-all: $(call BUILT_FOR,$(ALL)) $(call UNNAMED,debug)  ## run all tests
+	@$(RUNNER) build/debug/log $(ALL)
 
-# Random schedules take several times as long here; DLOCK_SEEDS is how many there are.
-asan: $(call PROGRAMS,asan)  ## the tests under AddressSanitizer and UndefinedBehaviorSanitizer
+test-rest: $(call BUILT_FOR,$(REST)) $(call UNNAMED,debug)  ## run what test-all adds to test
+	@$(RUNNER) build/debug/log $(REST)
+
+asan: $(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan)  ## run the tests under ASan and UBSan
 	@ASAN_OPTIONS=detect_stack_use_after_return=1 UBSAN_OPTIONS=print_stacktrace=1 \
-	    DLOCK_SEEDS=4000 $(call RUN,asan)
+	    DLOCK_SEEDS=4000 $(RUNNER) build/asan/log $(SANITIZED)
 
-tsan: $(THREADED:%=build/tsan/%)  ## the tests with threads under ThreadSanitizer
-	@DLOCK_SEEDS=4000 sh tests/tools/run.sh build/tsan/log $^
+tsan: $(THREADED:%=build/tsan/%)  ## run the tests that use threads under ThreadSanitizer
+	@DLOCK_SEEDS=4000 $(RUNNER) build/tsan/log $^
 
-matrix: $(PARSING:%=build/hiredis/%) $(SERVED:%=build/debug/%)  ## newer hiredis, Redis, Valkey
+matrix: $(PARSING:%=build/hiredis/%) $(SERVED:%=build/debug/%)  ## test newer hiredis and servers
 	@DLOCK_SEEDS=4000 sh tests/tools/matrix.sh run build/matrix $(PARSING) with $(SERVED)
 
 build/matrix/ready: tests/tools/matrix.sh | deps
 	@sh tests/tools/matrix.sh fetch build/matrix
-$(call PROGRAMS,hiredis): | build/matrix/ready
 $(TESTS:%=build/hiredis/%.o) $(SHARED:%=build/hiredis/%): | build/matrix/ready
 $(EXAMPLES:%=build/hiredis/examples/%.o): | build/matrix/ready
 
-fuzz: $(TARGETS:%=build/fuzz/%)  ## each fuzz target for FUZZ_SECONDS (60)
-	@sh fuzz/run.sh build/fuzz $(TARGETS)
+fuzz: $(FUZZ_TARGETS:%=build/fuzz/%)  ## fuzz each of FUZZ_TARGETS for FUZZ_SECONDS (60)
+	@sh fuzz/run.sh build/fuzz $(FUZZ_TARGETS)
 
-fuzz-replay: $(TARGETS:%=build/debug/replay_%)  ## the fuzzers' seeds and findings, as plain tests
-	@sh tests/tools/run.sh build/debug/log $(call REPLAY,debug)
+fuzz-replay: $(TARGETS:%=build/debug/replay_%)  ## run the fuzzers' seeds as plain tests
+	@$(RUNNER) build/debug/log $(call REPLAY,debug)
 
-stress: build/release/mutex  ## many processes, a real server, real faults: a verdict (STRESS_FLAGS)
+stress: build/release/mutex  ## test many processes under real faults (STRESS_FLAGS)
 	@build/release/mutex $(STRESS_FLAGS)
 
-stress-network: build/release/network  ## one lock, and cables that are pulled (STRESS_FLAGS; root)
+stress-network: build/release/network  ## test under network faults; needs root (STRESS_FLAGS)
 	@build/release/network $(STRESS_FLAGS)
 
-sim: build/release/sim  ## random lives in a simulated world: a verdict (SIM_FLAGS)
+sim: build/release/sim  ## simulate clients, servers and faults (SIM_FLAGS)
 	@build/release/sim $(SIM_FLAGS)
 
-mutants: deps  ## small defects in the header, one at a time: which suite notices? (MUTANTS_FLAGS)
+mutants: deps  ## check that the tests catch planted bugs (MUTANTS_FLAGS)
 	@sh tests/tools/mutants.sh $(MUTANTS_FLAGS)
 
 COVERING := guard $(call TESTS_IN,unit engine live)
 COVERED := $(patsubst %,build/coverage/%,$(COVERING) $(TARGETS:%=replay_%))
-coverage: $(COVERED)  ## which lines and branches of the header do the tests reach?
+coverage: $(COVERED)  ## measure line and branch coverage of the header
 	@rm -f build/coverage/*.profraw
 	@LLVM_PROFILE_FILE='$(CURDIR)/build/coverage/%m%c.profraw' DLOCK_SEEDS=4000 \
-	    sh tests/tools/run.sh build/coverage/log $(COVERING:%=build/coverage/%) \
+	    $(RUNNER) build/coverage/log $(COVERING:%=build/coverage/%) \
 	    $(call REPLAY,coverage); \
 	tested=$$?; sh tests/tools/coverage.sh build/coverage $(COVERED) && exit $$tested
 
 build/release/bench/%.o: OUR_FLAGS += -DBENCH_BUILD='"$(release_FLAGS)"'
-bench: $(BENCHES:%=build/release/%)  ## run the benchmarks
+bench: $(BENCHES:%=build/release/%)  ## run the benchmarks (BENCH_FLAGS)
 	@for program in $^; do echo "$$program"; $$program $(BENCH_FLAGS) || exit 1; done
 
-bench-quick: build/release/bench/quick  ## has a change made the lock dearer? (bench/limits.txt)
+bench-quick: build/release/bench/quick  ## check the cost of a lock against bench/limits.txt
 	@build/release/bench/quick bench/limits.txt
 
-bench-peers: $(PEERS:%=build/release/%)  ## what a lock costs here, with dlock and with others
+bench-peers: $(PEERS:%=build/release/%)  ## compare dlock with other lock libraries
 	@sh tests/tools/npm.sh
 	@NODE_PATH='$(CURDIR)/build/neighbours/node_modules' build/release/bench/peers/peers $(BENCH_FLAGS)
 
@@ -317,38 +342,38 @@ build/lint/clang-%.o: tests/building/compile/calls.c
 build/lint/clang++-%.o: tests/building/compile/calls.cc
 	$(Q)clang++ $(CLANGXX_WARNINGS) $(STRICT)
 
-lint: $(LINT) $(OWN) $(OWNXX)  ## strict warnings of gcc and clang, the format, the scripts' syntax
+lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings, formatting and shell syntax
 	@sh tests/tools/format.sh check $(SOURCES) || bad=1; \
+	sh tests/tools/mutants.sh --check || bad=1; \
 	! LC_ALL=C.UTF-8 grep -nE '.{101}' $(SOURCES) $(SCRIPTS) Makefile || bad=1; \
 	for file in $(SCRIPTS); do $$(sed -n "1s/^#!//p" $$file) -n $$file || bad=1; done; \
 	if [ "$$bad" ]; then exit 1; fi; echo 'lint: clean'
 
-format: deps  ## bring the sources into the format that lint asks for
+format: deps  ## format the sources
 	@sh tests/tools/format.sh fix $(SOURCES)
 
 # --- for other programs ------------------------------------------------------------------------
 
-# A file, and where it goes below PREFIX: make install copies it there, make uninstall removes it,
-# make deb packs it. What is under build/ is built first. The files for pkg-config are written in
-# their place, for one has to know PREFIX.
+# Each file, and its place below PREFIX. The files for pkg-config are written in place, because one
+# of them contains PREFIX.
 INSTALLED := dlock.h=include/dlock.h LICENSE=share/doc/dlock/copyright \
     cmake/dlock-config.cmake=share/cmake/dlock/dlock-config.cmake \
     cmake/dlock-config-version.cmake=share/cmake/dlock/dlock-config-version.cmake
-# The command, if it was built. A package has it in any case, and what was installed is removed even
-# if build/ is empty by then.
-ifneq ($(wildcard build/release/dlock)$(filter deb uninstall,$(MAKECMDGOALS)),)
-INSTALLED += build/release/dlock=bin/dlock examples/dlock/dlock.1=share/man/man1/dlock.1 \
+INSTALLED_COMMAND := examples/dlock/dlock.1=share/man/man1/dlock.1 \
     examples/dlock/dlock.bash=share/bash-completion/completions/dlock
-endif
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
+# $(call COPY,files) copies them to their places below the root.
+COPY = for pair in $(1); do install -D -m 644 "$${pair%=*}" "$$root/$${pair\#*=}"; done
+# Puts the command into the directory $work: the one in build/ if that is up to date. A new one is
+# not built there, because after `sudo make install` build/ would belong to root.
+GET_COMMAND = if [ "$$(find dlock.h examples/dlock/*.[ch] -newer build/release/dlock 2>&1)" ]; \
+    then $(CC) -std=gnu11 -I. $(release_FLAGS) $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) \
+    -o "$$work/dlock" $(COMMAND:.o=.c) $(HIREDIS_LIBS) $(TLS_LIBS) -lpthread $(LDLIBS); \
+    else cp build/release/dlock "$$work"; fi
 
-install: $(filter build/%,$(subst =, ,$(INSTALLED)))  ## for pkg-config and CMake, to DESTDIR/PREFIX
-	@set -e; umask 022; $(ROOT); \
-	for pair in $(INSTALLED); do \
-	    case $$pair in *=bin/*) mode=755 ;; *) mode=644 ;; esac; \
-	    install -D -m $$mode "$${pair%=*}" "$$root/$${pair#*=}"; \
-	done; \
+install:  ## install the header and the command in DESTDIR/PREFIX
+	@set -e; umask 022; $(ROOT); $(call COPY,$(INSTALLED)); \
 	prefix='$(PREFIX)'; [ -n '$(DESTDIR)' ] || prefix=$$(cd "$$root" && pwd); \
 	mkdir -p "$$root/share/pkgconfig"; \
 	printf '%s\n' "prefix=$$prefix" 'Name: dlock' 'Version: $(VERSION)' \
@@ -357,25 +382,35 @@ install: $(filter build/%,$(subst =, ,$(INSTALLED)))  ## for pkg-config and CMak
 	printf '%s\n' 'Name: dlock-tls' 'Version: $(VERSION)' 'Description: dlock with TLS' \
 	    'Requires: dlock openssl' 'Cflags: -DDLOCK_TLS' >"$$root/share/pkgconfig/dlock-tls.pc"; \
 	echo "installed in $$root: dlock $(VERSION)"
+	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	if $(GET_COMMAND) >"$$work/log" 2>&1; then \
+	    install -D -m 755 "$$work/dlock" "$$root/bin/dlock"; $(call COPY,$(INSTALLED_COMMAND)); \
+	    echo "installed the command: $$root/bin/dlock"; \
+	else \
+	    missing=$$(sh tests/tools/deps.sh missing $(NEEDS_command)); \
+	    why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
+	    [ -z "$$missing" ] || why="it needs $$missing (Debian's package names)"; \
+	    echo "the command dlock was not installed: $$why"; \
+	fi
 
 uninstall:  ## remove what make install copied to DESTDIR/PREFIX
 	@$(ROOT); \
-	for pair in $(INSTALLED) =share/pkgconfig/dlock.pc =share/pkgconfig/dlock-tls.pc; do \
+	for pair in $(INSTALLED) $(INSTALLED_COMMAND) =bin/dlock =share/pkgconfig/dlock.pc \
+	    =share/pkgconfig/dlock-tls.pc; do \
 	    file=$$root/$${pair#*=}; rm -f "$$file" || exit 1; \
 	    case $${pair#*=} in */dlock/*) rmdir "$${file%/*}" 2>/dev/null ;; esac; \
 	done; true
 
-dist: deps  ## a tarball of what is committed, in build/
+dist: deps  ## pack the last commit as a tarball in build/
 	@mkdir -p build; git archive --prefix=dlock-$(VERSION)/ -o build/dlock-$(VERSION).tar.gz HEAD
 	@git diff --quiet HEAD || echo 'not in it: changes that are not committed' >&2
 	@echo build/dlock-$(VERSION).tar.gz
 
 # The -dev packages bring the libraries, too, of the release that the package was made on.
-deb: deps build/release/dlock  ## a Debian package of what make install copies, in build/
+deb: deps build/release/dlock  ## build a Debian package in build/
 	@rm -rf build/deb
 	@$(MAKE) --no-print-directory install DESTDIR=build/deb PREFIX=/usr >/dev/null
-	@set -e; umask 022; architecture=all; \
-	[ ! -d build/deb/usr/bin ] || architecture=$$(dpkg --print-architecture); \
+	@set -e; umask 022; architecture=$$(dpkg --print-architecture); \
 	mkdir build/deb/DEBIAN; \
 	printf '%s\n' 'Package: dlock' 'Version: $(VERSION)' "Architecture: $$architecture" \
 	    'Maintainer: the maintainers of dlock.h' 'Section: libdevel' 'Priority: optional' \
@@ -386,3 +421,5 @@ deb: deps build/release/dlock  ## a Debian package of what make install copies, 
 
 clean:  ## remove everything that was built
 	rm -rf build
+
+endif # one goal

@@ -1,15 +1,16 @@
 #!/bin/sh
-# Runs fuzz targets one after the other, each for FUZZ_SECONDS (60).
+# Runs fuzz targets, one for each processor at a time, each for FUZZ_SECONDS (60).
 #
 #     run.sh DIRECTORY TARGET...
 #
-# DIRECTORY/TARGET are the programs, built with -fsanitize=fuzzer; what they find worth keeping goes
-# to DIRECTORY/corpus, which may be thrown away, and is where the next run begins. An input that
-# breaks something is copied to fuzz/findings/, with what to do about it. The last line is
-# "N passed, N failed".
+# DIRECTORY/TARGET is the program, built with -fsanitize=fuzzer. Its seeds are in
+# fuzz/corpus/TARGET, and its dictionary, if it has one, is fuzz/TARGET.dict. New inputs are kept in
+# DIRECTORY/corpus, where the next run picks them up. An input that finds a bug is moved to
+# fuzz/findings/. The last line is "N passed, N failed".
 
 seconds=${FUZZ_SECONDS:-60}
 here=$(dirname "$0")
+. "$here/../tests/tools/load.sh"
 directory=$1
 if [ $# -lt 2 ] || [ "$directory" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0" >&2
@@ -18,42 +19,49 @@ fi
 shift
 passed=0
 failed=0
-child=
-trap '[ -z "$child" ] || kill "$child" 2>/dev/null; exit 130' INT TERM HUP
+running= # TARGET:PID, for each fuzzer that runs
+trap 'for one in $running; do kill "${one#*:}" 2>/dev/null; done; exit 130' INT TERM HUP
 
-# The last number behind a word in the log of a target.
+# The last number after a word in the log of a target.
 said() {
     sed -n "s/.*$1:* \{1,\}\([0-9]\{1,\}\).*/\1/p" "$log" | tail -n 1
 }
 
 keep() {
     mkdir -p "$here/findings" || exit 1
-    for input in "$found"*; do
+    for input in "$directory/work-$target/found-"*; do
         [ -e "$input" ] || continue
         kept=$here/findings/$target-$(basename "$input" | sed 's/^found-//')
         mv "$input" "$kept"
         echo "    kept as $kept"
-        echo "    again: $directory/$target $kept"
-        echo "    when it is mended: move it to $here/corpus/$target/, under a name that says more"
+        echo "    to repeat it: $directory/$target $kept"
+        echo "    after the fix: move it to $here/corpus/$target/, under a descriptive name"
     done
 }
 
-for target; do
-    log=$directory/$target.log
-    found=$directory/work-$target/found-
+start() {
     rm -rf "$directory/work-$target"
     mkdir -p "$directory/work-$target" "$directory/corpus/$target" || exit 1
-    printf '%-8s %s s ... ' "$target" "$seconds"
-    "$directory/$target" -max_total_time="$seconds" -timeout=20 -rss_limit_mb=2048 \
-        -max_len=4096 -len_control=20 -entropic=0 -dict="$here/$target.dict" \
-        -artifact_prefix="$found" -print_final_stats=1 "$directory/corpus/$target" \
-        "$here/corpus/$target" >"$log" 2>&1 </dev/null &
-    child=$!
-    wait "$child"
+    set -- "$directory/corpus/$target"
+    [ ! -d "$here/corpus/$target" ] || set -- "$@" "$here/corpus/$target"
+    [ ! -f "$here/$target.dict" ] || set -- -dict="$here/$target.dict" "$@"
+    echo "fuzzing $target for $seconds s"
+    "$directory/$target" -max_total_time="$seconds" -timeout="$(stretched 20)" -rss_limit_mb=2048 \
+        -max_len=4096 -len_control=20 -entropic=0 -print_final_stats=1 \
+        -artifact_prefix="$directory/work-$target/found-" "$@" \
+        >"$directory/$target.log" 2>&1 </dev/null &
+    running="$running $target:$!"
+}
+
+# finish TARGET:PID
+finish() {
+    target=${1%:*}
+    log=$directory/$target.log
+    wait "${1#*:}"
     status=$?
-    child=
-    echo "$(said 'number_of_executed_units') runs, $(said 'average_exec_per_sec') a second," \
-        "coverage: $(said cov) edges, $(said ft) features; status $status"
+    running=${running#" $1"}
+    echo "$target: $(said 'number_of_executed_units') runs, $(said 'average_exec_per_sec') a" \
+        "second, coverage: $(said cov) edges, $(said ft) features; status $status"
     if [ "$status" -eq 0 ]; then
         passed=$((passed + 1))
     else
@@ -62,6 +70,13 @@ for target; do
         keep
     fi
     rm -rf "$directory/work-$target"
+}
+
+while [ $# -gt 0 ]; do
+    target=$1
+    shift
+    start
+    [ $(($# % processors)) -ne 0 ] || for one in $running; do finish "$one"; done
 done
 
 echo "$passed passed, $failed failed"

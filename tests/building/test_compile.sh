@@ -3,57 +3,8 @@
 # warnings as errors, and runs them. What must not compile has to say why.
 
 cd "$(dirname "$0")/../.." || exit 1
-here=tests/building/compile
-libraries=${HIREDIS_LIBS:--lhiredis}
-TLS_LIBS=${TLS_LIBS:--lssl -lcrypto}
-. tests/tools/checks.sh
+. tests/building/compile.sh
 mkdir "$work/gcc" "$work/clang"
-
-# compile FILE: an object of it, by $c or $cxx, with their standards $c_std and $cxx_std and $flags.
-# Strict standards hide POSIX's names, so POSIX is asked for.
-posix=-D_POSIX_C_SOURCE=200809L
-compile() {
-    case $1 in
-    *.cc) set -- "$1" "$cxx" "-std=$cxx_std" ;;
-    *) set -- "$1" "$c" "-std=$c_std $posix" ;;
-    esac
-    # shellcheck disable=SC2086 # flags are words
-    $2 $3 $flags $HIREDIS_CFLAGS -I. -Wall -Wextra -Wpedantic -Werror -g -c -o "$place/${1%.*}.o" \
-        "$here/$1"
-}
-
-# works WHAT FILE...: they compile, link, run, and the program finds nothing wrong.
-works() {
-    what=$1
-    shift
-    objects=
-    linker=$c
-    for file; do
-        case $file in *.cc) linker=$cxx ;; esac
-        said=$(compile "$file" 2>&1)
-        status=$?
-        if [ $status -ne 0 ]; then
-            verdict $status "$what" "$said"
-            return
-        fi
-        objects="$objects $place/${file%.*}.o"
-    done
-    # shellcheck disable=SC2086 # objects and libraries are words
-    said=$($linker -o "$place/program" $objects $libraries $threads 2>&1 && "$place/program" 2>&1)
-    verdict $? "$what" "$said
-(the exit status counts what was wrong)"
-}
-
-# refuses WHAT TEXT FILE: it does not compile, and the compiler repeats the header's text.
-refuses() {
-    if said=$(compile "$3" 2>&1); then
-        verdict 1 "$1" 'it compiled'
-    else
-        echo "$said" | grep -q "error.*dlock.h.*$2"
-        verdict $? "$1" "expected an error with the text: $2
-$said"
-    fi
-}
 
 # suite C-COMPILER C++-COMPILER
 suite() {
@@ -141,18 +92,6 @@ for c in gcc clang; do
     passed=$((passed + more_passed))
     failed=$((failed + more_failed))
 done
-
-# As installed, found by pkg-config, in a place where no header of ours is near.
-installed=$work/installed
-cp $here/calls.[ch] "$work" || exit 1
-if said=$(MAKEFLAGS='' make --no-print-directory install DESTDIR="$installed" PREFIX=/usr 2>&1) &&
-    words=$(PKG_CONFIG_PATH=$installed/usr/share/pkgconfig pkg-config \
-        --define-variable=prefix="$installed/usr" --cflags --libs dlock 2>&1); then
-    # shellcheck disable=SC2086 # words
-    said=$( (cd "$work" && ${CC:-cc} -o program calls.c $words && ./program) 2>&1)
-fi
-verdict $? 'make install, pkg-config --cflags --libs dlock' "$said
-$words"
 
 echo "$passed passed, $failed failed"
 [ $failed -eq 0 ]

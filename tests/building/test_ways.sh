@@ -5,6 +5,7 @@
 cd "$(dirname "$0")/../.." || exit 1
 . tests/tools/checks.sh
 unset MAKEFLAGS MAKELEVEL GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE
+export CFLAGS=-O0 # the command is built twice
 version=$(sed 's/.* - v//; s/ .*//; q' dlock.h)
 
 # does WHAT COMMANDS: they succeed, one after the other.
@@ -119,7 +120,9 @@ pkg_config_goes() {
 prefix="$work/a prefix"
 does 'make install: PREFIX' "make -C '$repository' install PREFIX='$prefix'"
 # shellcheck disable=SC2086 # words
-check 'make install: all files are there' has "$prefix" $files
+check 'make install: all files are there' has "$prefix" $files $command
+does 'make install: the command runs' "'$prefix/bin/dlock' --version"
+check 'make install: leaves no build/, which might belong to root' [ ! -e "$repository/build" ]
 pkg_config_goes 'make install' "$prefix"
 does 'make uninstall' "make -C '$repository' uninstall PREFIX='$prefix'"
 check 'make uninstall: no file and no folder of ours is left' \
@@ -131,15 +134,14 @@ does 'make dist' "make -C '$repository' dist
     mkdir '$work/unpacked' '$root'
     tar -xf '$repository/build/dlock-$version.tar.gz' -C '$work/unpacked'"
 does 'make deb' "cd '$work/unpacked/dlock-$version'
-    make install DESTDIR='$work/a tarball' PREFIX=/usr
     make deb
     dpkg-deb -x build/dlock_${version}_$(dpkg --print-architecture).deb '$root'
     make install DESTDIR='$work/a build' PREFIX=/usr"
 # shellcheck disable=SC2086 # words
-check 'make dist: all files are installed' has "$work/a tarball/usr" $files
-# shellcheck disable=SC2086 # words
-check 'make deb: the command, too' has "$root/usr" $files $command
-check 'make install: the same files, if the command was built' diff -r "$work/a build" "$root"
+check 'make deb: all files are in the package' has "$root/usr" $files $command
+check 'make install: pkg-config gets PREFIX without DESTDIR' \
+    grep -qx prefix=/usr "$work/a build/usr/share/pkgconfig/dlock.pc"
+check 'make install: the same files' diff -r "$work/a build" "$root"
 does 'the command of the package runs' "'$root/usr/bin/dlock' --version"
 check 'it is of this version' says "dlock $version"
 does 'make uninstall: where nothing was built' \

@@ -37,7 +37,7 @@ start_server
 url=unix://$socket
 
 # ThreadSanitizer may have a thread of its own.
-case ${build##*/} in
+case $(basename "$build") in
     tsan) most=2 ;;
     *) most=1 ;;
 esac

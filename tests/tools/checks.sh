@@ -2,6 +2,8 @@
 # For the test scripts, which read it with ".": counting what passes, running a program, looking at
 # what it said and what it left behind.
 
+. tests/tools/load.sh
+
 work=$(mktemp -d) || exit 2
 out=$work/out     # what the last run said
 : >"$out"
@@ -50,7 +52,7 @@ $(cat "$out")"
 
 # run SECONDS COMMAND...: sets status, took. `timeout` makes the status 124, which nothing expects.
 run() {
-    limit=$1
+    limit=$(stretched "$1")
     shift
     start timeout "$limit" "$@"
     finish
@@ -124,11 +126,11 @@ leaves_nothing() {
 
 says() { grep -qF -- "$1" "$out"; }
 is() { [ "$1" = "$2" ]; }
-fast() { [ "$took" -le "$1" ]; }
+fast() { [ "$took" -le "$(stretched "$1")" ]; }
 
 # until_true SECONDS COMMAND...
 until_true() {
-    tries=$(($1 * 10))
+    tries=$(($(stretched "$1") * 10))
     shift
     while ! "$@"; do
         tries=$((tries - 1))

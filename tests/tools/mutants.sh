@@ -7,9 +7,10 @@
 #         --only NAME     only this mutant; both options take several, separated by commas
 #         --suites LIST   only these suites, separated by commas
 #         --all           run every suite on every mutant, not only until the first red one
-#         --jobs N        so many at a time; by default one for each processor
+#         --jobs N        so many at a time; by default one more than there are processors
 #         --keep          leave the work directory there, and say where it is
 #         --list          the mutants, by room
+#         --check         only check the list: texts, names and suites
 #         --help          this text
 #
 # The mutants are in mutants.txt, which says how they are written. A mutant is caught if a suite is
@@ -20,7 +21,10 @@
 here=$(CDPATH='' cd "$(dirname "$0")/../.." && pwd) || exit 1
 list=$here/tests/tools/mutants.txt
 header=$here/dlock.h
+. "$here/tests/tools/load.sh"
+# Compiling is most of the work, and without optimization clang needs half the time of gcc.
 cc=${CC:-cc}
+[ "$cc" != cc ] || ! command -v clang >/dev/null || cc=clang
 hiredis_cflags=${HIREDIS_CFLAGS-$(pkg-config --cflags hiredis 2>/dev/null)}
 hiredis_libs=${HIREDIS_LIBS:-$(pkg-config --libs hiredis 2>/dev/null || echo -lhiredis)}
 lua_cflags=$(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
@@ -29,10 +33,11 @@ tls_libs=$(pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
 rooms=
 names=
 suites=
-jobs=$(nproc 2>/dev/null || echo 1)
+jobs=$((processors + 1))
 all=
 keep=
 show=
+check=
 
 die() {
     echo "mutants.sh: $*" >&2
@@ -50,13 +55,14 @@ while [ $# -gt 0 ]; do
     case $1 in
     --all) all=yes ;;
     --keep) keep=yes ;;
+    --check) check=yes ;;
     --list) show=yes ;;
     --help | -h)
         sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
         exit 0
         ;;
     --room | --only | --suites | --jobs)
-        [ $# -gt 1 ] || die "$1 needs a word behind it"
+        [ $# -gt 1 ] || die "$1 needs a value"
         case $1 in
         --room) rooms=$2 ;;
         --only) names=$2 ;;
@@ -65,7 +71,7 @@ while [ $# -gt 0 ]; do
         esac
         shift
         ;;
-    *) die "what is $1? --help tells" ;;
+    *) die "unknown option $1; see --help" ;;
     esac
     shift
 done
@@ -264,7 +270,11 @@ build() (
 run() {
     (
         cd "$1" || exit 1
-        exec timeout -k 5 "$3" "out/$2" >"out/$2.log" 2>&1 </dev/null
+        # The first failing test ends the suite.
+        export CMOCKA_TEST_ABORT=1
+        # shellcheck disable=SC3045 # every shell of Linux has it
+        ulimit -c 0
+        exec timeout -k 5 "$(stretched "$3")" "out/$2" >"out/$2.log" 2>&1 </dev/null
     ) &
     program=$!
     wait "$program" 2>/dev/null
@@ -280,8 +290,8 @@ said() {
     esac
     what=$(sed -n 's/^\[  FAILED  \] \([a-z][A-Za-z0-9_]*\).*/\1/p
         s/^not ok - //p' "$2" | head -n 1)
-    if [ -z "$what" ] && [ "$1" -gt 128 ]; then
-        what="signal $(($1 - 128)) in $(sed -n 's/^\[ RUN  *\] //p' "$2" | tail -n 1)"
+    if [ -z "$what" ]; then
+        what=$(sed -n 's/^\[ RUN  *\] //p' "$2" | tail -n 1)
     fi
     echo "${what:-exit status $1}"
 }
@@ -293,7 +303,7 @@ is_green() {
     if mkdir "$claim" 2>/dev/null; then
         since=$(date +%s)
         if build "$work/base" "$1" >"$work/base/out/$1.log" 2>&1 && run "$work/base" "$1" 600; then
-            echo $((20 + 10 * ($(date +%s) - since))) >"$claim/new"
+            echo $((10 + 4 * ($(date +%s) - since))) >"$claim/new"
         else
             sed 's/^/    /' "$work/base/out/$1.log" | tail -n 12 >&2
             echo red >"$claim/new"
@@ -312,10 +322,10 @@ digest() (
     cd "$1" || exit 1
     scripts=$(sed -n 's/^#define DLOCKI_LUA_\([A-Z_]*\)_SHA1 .*/\1/p' dlock.h)
     for script in $scripts; do
+        # Compiles the one string, not the whole header.
         printf '%s\n' '#define DLOCK_IMPLEMENTATION' '#include "dlock.h"' \
-            "int main(void) { return fputs(DLOCKI_LUA_$script, stdout) < 0; }" >out/digest.c
-        # shellcheck disable=SC2086 # libraries are words
-        compile -o out/digest out/digest.c $hiredis_libs -lpthread || exit 1
+            "int main(void) { return __builtin_printf(\"%s\", DLOCKI_LUA_$script) < 0; }" |
+            compile -E -P - | sed -n '/^int main/,$p' | compile -x c -o out/digest - || exit 1
         sum=$(out/digest | sha1sum | cut -c 1-40)
         sed -i "s/^\(#define DLOCKI_LUA_${script}_SHA1 \).*/\1\"$sum\"/" dlock.h
     done
@@ -407,6 +417,7 @@ while read -r name room hints; do
         case " $known " in *" $suite "*) ;; *) die "$name: there is no suite $suite" ;; esac
     done
 done <"$work/mutants"
+[ -z "$check" ] || exit 0
 
 mkdir "$work/claims" "$work/of" "$work/taken"
 : >"$work/results"

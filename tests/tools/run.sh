@@ -1,16 +1,21 @@
 #!/bin/sh
-# Runs test programs and test scripts, two at a time for each processor, for most of them wait most
-# of the time, and counts.
+# Runs test suites and counts their results. Most suites spend their time waiting, so three run at a
+# time for each processor.
 #
-#     run.sh [-s title] directory program...
+#     run.sh [-s title] directory suite...
 #
-# A program is a word; with arguments behind it if it needs some, in the same word.
-# What each prints is kept in directory/NAME.log, and shown, but for what passed, if it failed. The
-# last line is "N passed, N failed", and the one before it names the programs that failed, if any
-# did. With -s there is one line for them all, which begins with the title.
-# A program says how it went as cmocka does or in a line "N passed, N failed". One that ends badly,
-# says nothing, or skips a test has failed: a test that cannot be made is not a test that passed.
-# TEST_JOBS is how many run at a time, TEST_LIMIT (600) how many seconds each may take.
+# A suite is one argument: a program or a script, followed by its own arguments. It reports as
+# cmocka does, or in a line "N passed, N failed". A suite fails if it exits with an error, reports
+# nothing, or skips a test.
+#
+# Its output is kept in directory/NAME.log; the failures in it are shown. The last line is
+# "N passed, N failed", and the line before it names the suites that failed, if any. With -s there
+# is only one line for all suites that pass, which begins with the title.
+#
+# TEST_JOBS is the number of suites that run at a time. TEST_LIMIT is the time limit of each, in
+# seconds: by default 600, and more on a loaded machine.
+
+. "$(dirname "$0")/load.sh"
 
 title=
 if [ "$1" = -s ]; then
@@ -20,9 +25,20 @@ fi
 directory=$1
 shift
 mkdir -p "$directory" || exit 1
-limit=${TEST_LIMIT:-600}
-jobs=${TEST_JOBS:-$((2 * $(nproc 2>/dev/null || echo 1)))}
+jobs=${TEST_JOBS:-$((3 * processors))}
+for number in "$jobs" "${TEST_LIMIT:-600}"; do
+    case $number in
+    *[!0-9]* | 0*)
+        echo "run.sh: TEST_JOBS and TEST_LIMIT must be positive numbers, not '$number'" >&2
+        exit 2
+        ;;
+    esac
+done
+total=$#
 work=$(mktemp -d) || exit 1
+: >"$work/counts"
+erase= # in a terminal: what removes the progress line
+[ ! -t 1 ] || [ "$TERM" = dumb ] || erase=$(printf '\r\033[K')
 running= # whom this shell waits for: its workers, or a worker's program
 
 # Whoever is told to end passes it on and waits: the programs stop their servers, and tidy up.
@@ -55,15 +71,29 @@ without_passes() {
          END { printf "%s", held }' "$1"
 }
 
-# What there is to say of one program, in one piece: others speak, too.
+# show TEXT: in one write, because other workers print too. In a terminal the progress follows.
+show() {
+    printf '%s' "$erase${1:+$1
+}${erase:+$(grep -c . "$work/counts") of $total suites }"
+}
+
+# The settings that a suite needs to run alone as it ran here.
+settings() {
+    env | grep -E '^(DLOCK_SEEDS|DLOCK_TEST_SERVER|LD_LIBRARY_PATH|[A-Z]*SAN_OPTIONS)=' |
+        tr '\n' ' '
+}
+
+# report NAME STATUS SECONDS: of the suite $program.
 report() {
     name=$1
     log=$directory/$name.log
     # shellcheck disable=SC2046 # two words
     set -- "$2" "$3" $(count "$log")
     why=
-    if [ "$1" -eq 124 ] || [ "$1" -eq 137 ]; then
-        why=", not finished after $limit s"
+    if [ "$1" -eq 124 ] || { [ "$1" -eq 137 ] && [ "$2" -ge "$limit" ]; }; then
+        why=", stopped by its time limit of $limit s (TEST_LIMIT)"
+    elif [ "$1" -eq 142 ]; then
+        why=', stopped by its own time limit'
     elif [ "$1" -gt 128 ]; then
         why=", ended by signal $(($1 - 128))"
     elif [ "$1" -ne 0 ] && [ "$4" -eq 0 ]; then
@@ -73,14 +103,18 @@ report() {
     fi
     failed=$4
     [ -z "$why" ] || failed=$((failed + 1))
+    repeated=$(grep -c 'the test is repeated$' "$log") &&
+        why="$why, $repeated repeated after a stall"
     echo "$3 $failed" >>"$work/counts"
     [ -n "$title" ] ||
-        printf '%-20s %s passed, %s failed, %s s%s\n' "$name" "$3" "$failed" "$2" "$why"
+        printf '%-23s %s passed, %s failed, %s s%s\n' "$name" "$3" "$failed" "$2" "$why"
     if [ "$failed" -ne 0 ]; then
         echo "$name" >>"$work/failed"
         [ -z "$title" ] || echo "$title: $name: $failed failed$why"
         without_passes "$log" | sed 's/^/    /'
-        echo "    (the whole log: $log)"
+        echo "    the whole log: $log"
+        echo "    the load of the machine: $(load) on $processors processors"
+        echo "    to repeat it alone: $(settings)$program"
     fi
 }
 
@@ -95,6 +129,7 @@ labour() {
         mkdir "$work/$number" 2>/dev/null || continue
         name=$(basename "${program%% *}" .sh)
         case ${program%% *} in *.sh) program="sh $program" ;; esac
+        limit=${TEST_LIMIT:-$(stretched 600)}
         began=$(date +%s)
         # shellcheck disable=SC2086 # words
         timeout -k 30 "$limit" $program >"$directory/$name.log" 2>&1 </dev/null &
@@ -102,17 +137,18 @@ labour() {
         wait "$running"
         status=$?
         running=
-        said=$(report "$name" "$status" $(($(date +%s) - began)))
-        [ -z "$said" ] || echo "$said"
+        show "$(report "$name" "$status" $(($(date +%s) - began)))"
     done
 }
 
+show ''
 while [ "$jobs" -gt 0 ]; do
     labour "$@" &
     running="$running $!"
     jobs=$((jobs - 1))
 done
 wait
+printf %s "$erase"
 
 counted=$(awk '{ passed += $1; failed += $2 }
     END { print passed + 0, failed + 0, NR }' "$work/counts")

@@ -445,13 +445,16 @@ static bool side_end(struct side *side, int status, bool *failed)
     bool again = status != 0 && side->tries < SIDE_TRIES && side->standstill > STANDSTILL_MS;
     side_show(side->output, !again);
     if (again) {
-        printf("  the machine stood still for %lld ms meanwhile: once more\n",
+        printf("  the machine stalled for %lld ms: the test is repeated\n",
                (long long)side->standstill);
         side_start(side);
         return false;
     }
     if (WIFSIGNALED(status)) {
         printf("%s was ended by signal %d\n", side->test->name, WTERMSIG(status));
+    }
+    if (status != 0 && getenv("CMOCKA_TEST_ABORT") != NULL) {
+        exit(1);   /* the tests that still run get SIGTERM */
     }
     *failed = *failed || status != 0;
     side->pid = 0;

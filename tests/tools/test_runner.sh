@@ -48,5 +48,25 @@ counted 'a script, some failed' '7 passed, 2 failed' 1 'not ok - this
 counted 'a script that ends badly all the same' '7 passed, 1 failed' 3 '7 passed, 0 failed'
 counted 'nothing was said' '0 passed, 1 failed' 0 ''
 
+echo 'exec sleep 1000' >"$work/hangs.sh"
+run 60 env TEST_LIMIT=1 DLOCK_SEEDS=7 sh tests/tools/run.sh "$work/log" "$work/hangs.sh one"
+check 'a suite that hangs: status 1' is "$status" 1
+check 'a suite that hangs: names the limit' says 'stopped by its time limit of 1 s'
+check 'a suite that hangs: names the load' grep -qE 'load of the machine: [0-9.]+ on [0-9]+ ' "$out"
+check 'a suite that hangs: says how to repeat it' \
+    grep -q "repeat it alone: .*DLOCK_SEEDS=7 .*sh $work/hangs.sh one\$" "$out"
+
+echo 'echo 1 passed, 0 failed' | tee "$work/one.sh" >"$work/other.sh"
+both="sh tests/tools/run.sh $work/log $work/one.sh $work/other.sh"
+run 60 sh -c "TERM=xterm TEST_JOBS=1 script -qec '$both' /dev/null </dev/null"
+check 'a terminal: shows the progress, and erases it' says "1 of 2 suites $(printf '\r\033[K')"
+check 'a terminal: ends with the count' says "$(printf '\033[K')2 passed, 0 failed"
+run 60 sh -c "$both"
+check 'no terminal: no progress' eval '! says " of 2"'
+for setting in TEST_JOBS=0 TEST_JOBS=many TEST_LIMIT=-1; do
+    run 60 sh -c "$setting $both"
+    check "$setting: is refused" says 'must be positive numbers'
+done
+
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -1,0 +1,22 @@
+#!/bin/sh
+# The header in the oldest and in a recent standard of C and C++, with the user's own compilers.
+# test_compile.sh has all standards and macros, with gcc and clang.
+
+cd "$(dirname "$0")/../.." || exit 1
+. tests/building/compile.sh
+place=$work
+c=${CC:-cc}
+cxx=${CXX:-g++}
+flags=
+threads=-lpthread
+
+for c_std in c17 c99; do
+    works "$c -std=$c_std" calls.c
+done
+for cxx_std in c++17 c++11; do
+    works "$cxx -std=$cxx_std" calls.cc
+done
+works 'two files, C and C++' unit_with.c unit_without.cc
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

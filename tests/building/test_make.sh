@@ -1,0 +1,90 @@
+#!/bin/sh
+# The Makefile: how many jobs it runs, several goals, which packages it asks for, and `make install`
+# where the command cannot be built. It works in a copy, with stand-ins for the compiler and apt.
+
+cd "$(dirname "$0")/../.." || exit 1
+. tests/tools/checks.sh
+unset MAKEFLAGS MAKELEVEL MFLAGS
+mkdir "$work/copy" "$work/bin"
+tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/copy"
+cd "$work/copy" || exit 1
+PATH=$work/bin:$PATH
+
+# stand_in NAME COMMANDS
+stand_in() { printf '#!/bin/sh\n%s\n' "$2" >"$work/bin/$1" && chmod +x "$work/bin/$1"; }
+stand_in nproc 'echo 7'
+stand_in sudo 'exec "$@"'
+stand_in apt-get "echo \"\$*\" >>'$work/apt'"
+stand_in finds-nothing 'exit 1'
+# shellcheck disable=SC2016 # the stand-in expands it
+stand_in finds-all 'for word; do [ "$last" != -o ] || echo "$MAKEFLAGS" >"$word"; last=$word; done'
+
+# jobs_are N COMMAND...: the compiler runs under a make with N jobs.
+jobs_are() {
+    expected=$1
+    shift
+    rm -f build/debug/dinner
+    run 60 "$@" CC=finds-all build/debug/dinner
+    check "$*: status 0, no warning" is "$status$(grep warning "$out")" 0
+    check "$*: $expected jobs" is "$(grep -oE -- '-j[0-9]+' build/debug/dinner)" "-j$expected"
+}
+jobs_are 7 make
+jobs_are 1 make -j1
+jobs_are 3 make -j3
+jobs_are 3 env MAKEFLAGS=-j3 make
+jobs_are 7 make clean
+jobs_are 1 make -j1 clean
+jobs_are 3 make -j3 clean
+
+: >build/old
+run 60 make CC=finds-all RUNNER=true clean test
+check 'make clean test: cleans, then builds' [ ! -e build/old -a -e build/debug/test_url ]
+run 60 make CC=finds-all RUNNER=false test clean
+check 'make test clean: stops at the goal that fails' [ "$status" = 2 -a -d build ]
+
+new='tests/unit/test_new_unit.c tests/live/test_new_live.c tests/building/test_new_script.sh'
+# shellcheck disable=SC2086 # words
+touch $new
+left_out() {
+    for file in tests/*/test_*; do
+        grep -v '^  C' "$out" | grep -qw "$(basename "${file%.*}")" || echo "$file"
+    done
+}
+run 60 make CC=finds-all CXX=finds-all RUNNER=echo test test-rest
+check 'make test test-rest: runs every suite, new ones too' is "$(left_out)" ''
+run 60 make CC=finds-all CXX=finds-all RUNNER=echo test-all
+check 'make test-all: so does it, but for the short simulation' \
+    is "$(left_out)" tests/stress/test_sim_short.sh
+
+run 60 make -n CC=cc CXX=g++ deps DEPS_FOR=test
+check 'make test: needs few packages' is "$(grep -o '=[^ ]*' "$out" | LC_ALL=C sort | tr -d '\n')" \
+    =g++=gcc=libc6-dev=libcmocka-dev=libhiredis-dev=liblua5.1-0-dev=libssl-dev=redis-server
+run 60 make CC=finds-nothing deps DEPS_FOR=sim
+check 'missing packages are installed' \
+    grep -q 'install .* libhiredis-dev liblua5.1-0-dev$' "$work/apt"
+
+# installs_only_the_header REASON ARGUMENT
+installs_only_the_header() {
+    rm -rf build "$work/apt" "$work/prefix"
+    run 60 make install PREFIX="$work/prefix" "$2"
+    check "make install $2: status 0" is "$status" 0
+    check "make install $2: says why" grep -q "^the command dlock was not installed: .*$1" "$out"
+    check "make install $2: one line for the header, one for the command" is "$(wc -l <"$out")" 2
+    check "make install $2: the header" cmp dlock.h "$work/prefix/include/dlock.h"
+    check "make install $2: no command, no package" [ ! -e "$work/prefix/bin" -a ! -e "$work/apt" ]
+}
+installs_only_the_header 'libhiredis-dev libssl-dev' CC=finds-nothing
+installs_only_the_header no-such-compiler CC=no-such-compiler
+installs_only_the_header no-such-option LDFLAGS=--no-such-option
+
+# mutants_check SED TEXT: after this change of the header, the check of the list says the text.
+mutants_check() {
+    sed "$1" "$work/prefix/include/dlock.h" >dlock.h
+    run 60 sh tests/tools/mutants.sh --check
+    check "mutants.sh --check: $2" eval "is $status 2 && says '$2'"
+}
+mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/d' 'not found in dlock.h'
+mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/p' 'found more than once in dlock.h'
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

@@ -1,0 +1,62 @@
+#!/bin/sh
+# Finds out which Debian packages are missing, and installs them.
+#
+#     deps.sh missing NEED...     prints the missing packages
+#     deps.sh install NEED...     installs them with apt-get, through sudo unless run by root
+#
+# A need is THING=PACKAGE. The thing is a header, a Python module (NAME.py), a command, or clang_rt:
+# the libraries for clang's sanitizers, fuzzer and coverage.
+
+is_installed() {
+    case $1 in
+    *.h | *.hpp)
+        # shellcheck disable=SC2086 # flags are words
+        printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$1" |
+            ${CC:-cc} $HIREDIS_CFLAGS $CPPFLAGS $CFLAGS -E -
+        ;;
+    clang_rt) echo 'int main(void) { return 0; }' | clang -fsanitize=address -x c -o /dev/null - ;;
+    *.py) /usr/bin/python3 -c "import ${1%.py}" ;;
+    *) command -v "$1" ;;
+    esac >/dev/null 2>&1
+}
+
+missing() {
+    for need; do
+        is_installed "${need%=*}" || echo "${need#*=}"
+    done | sort -u | paste -s -d ' '
+}
+
+apt_get() {
+    $root env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 "$@"
+}
+
+install() {
+    packages=$(missing "$@")
+    [ -n "$packages" ] || return 0
+    root=
+    [ "$(id -u)" -eq 0 ] || root=sudo
+    if ! command -v apt-get >/dev/null || ! command -v ${root:-env} >/dev/null; then
+        echo "missing, by the names of Debian's packages: $packages" >&2
+        return 1
+    fi
+    echo "installing: $packages"
+    mkdir -p build
+    # shellcheck disable=SC2086 # words
+    { apt_get update && apt_get install -y --no-install-recommends $packages; } \
+        >build/apt.log 2>&1 </dev/null || { cat build/apt.log && return 1; }
+
+    # Debian's package starts a server for the whole machine, now and at every boot. The tests start
+    # their own, so a server that came with this installation is stopped and disabled.
+    case $packages in
+    *redis-server*)
+        $root service redis-server stop
+        $root update-rc.d redis-server disable
+        ;;
+    esac >/dev/null 2>&1
+    return 0
+}
+
+case $1 in
+missing | install) "$@" ;;
+*) echo "deps.sh: expected missing or install, not '$1'" >&2 && exit 2 ;;
+esac
