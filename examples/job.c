@@ -1,9 +1,16 @@
 /* job - many hosts start a command at the same time, and one of them runs it
  *
- * For cron, with the same line on every host. The lock stays until SECONDS after the start, however
- * soon the command is done, so that a host which starts late finds it held. So SECONDS is more than
- * the starts lie apart, and less than the time to the next ones. A command that takes longer keeps
- * the lock as long as it runs. One that fails gives it back, and whoever starts late tries again.
+ * For cron, with the same line on every host. The lock stays held until SECONDS after the start,
+ * even if the command finishes sooner, so that a host which starts late finds it held. Choose
+ * SECONDS longer than the spread of the start times, and shorter than the interval minus that
+ * spread. A command that takes longer holds the lock until it ends. If the command fails, the lock
+ * is released, and a host that starts later tries again.
+ *
+ * This short example has limits that `dlock --keep` (examples/dlock) does not have:
+ * - If the lock is lost, it ends only the command's process group. Programs that run under timeout,
+ *   setsid or a shell with job control are in other groups.
+ * - If job is killed with KILL, the command is killed, but the command's children are not.
+ * - If job is stopped, the command keeps running after the lock has expired.
  *
  *     cc -I. examples/job.c -lhiredis -lpthread -o job
  *     ./job redis://127.0.0.1:6379 job:backup 300 backup --all
@@ -19,7 +26,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LEASE_MS = 10000, GRACE_MS = 1000 };
+enum { LEASE_MS = 10000, TERM_BEFORE_MS = 1300, KILL_BEFORE_MS = 300 };
 enum { LOST = 75, NO_SERVER = 69, USAGE = 64, CANNOT_RUN = 127 };
 
 static int64_t now_ms(void)
@@ -29,15 +36,15 @@ static int64_t now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* The command, in a process group of its own so that all of it can be ended; -1: it cannot run. */
+/* Starts the command in its own process group, so that one signal reaches it and its children.
+ * Returns -1 if fork() fails. */
 static pid_t start(char **command, const sigset_t *unblocked)
 {
     pid_t parent = getpid();
     pid_t child = fork();
     if (child == 0) {
         setpgid(0, 0);
-        /* If we are killed the command must not go on without the lock. This reaches the command
-         * itself, and not what it has started in turn. */
+        /* If job is killed, the command must not run on without the lock. */
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() == parent) {
             sigprocmask(SIG_SETMASK, unblocked, NULL);
@@ -47,23 +54,30 @@ static pid_t start(char **command, const sigset_t *unblocked)
         _exit(CANNOT_RUN);
     }
     if (child > 0) {
-        setpgid(child, child);   /* here as well: who comes first is not known */
+        setpgid(child, child);   /* here too: either process may run first */
     }
     return child;
 }
 
-/* Waits for the command, and ends it before the lock ends: asks it to, then kills it. */
+/* Waits for the command. Before the lock expires, its group gets TERM and then KILL. */
 static int watch(pid_t child, const dlock_lock *lock, const sigset_t *signals)
 {
     const struct timespec moment = {0, 100000000};
     int status = 0;
+    bool terminated = false;
     while (waitpid(child, &status, WNOHANG) == 0) {
         int number = sigtimedwait(signals, NULL, &moment);
-        if (!dlock_is_acquired(lock)) {
+        int64_t remaining_ms = dlock_remaining_ms(lock);
+        if (remaining_ms < KILL_BEFORE_MS) {
             kill(-child, SIGKILL);
-        } else if (number == SIGINT || number == SIGTERM || dlock_remaining_ms(lock) < GRACE_MS) {
+        } else if (number == SIGINT || number == SIGTERM ||
+                   (remaining_ms < TERM_BEFORE_MS && !terminated)) {
             kill(-child, SIGTERM);
+            terminated = true;
         }
+    }
+    if (terminated) {
+        kill(-child, SIGKILL);   /* a child of the command may have ignored TERM */
     }
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
@@ -88,7 +102,7 @@ int main(int argc, char **argv)
     sigaddset(&signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &signals, &unblocked);
 
-    dlock_lock lock = DLOCK_INIT;   /* if it is still held, dlock_close() gives it back */
+    dlock_lock lock = DLOCK_INIT;   /* if it is still held, dlock_close() releases it */
     dlock_options options = {.expiry_ms = LEASE_MS, .auto_renew = true};
     int status = 0;
     if (dlock_acquire(factory, &lock, argv[2], &options)) {
@@ -97,14 +111,16 @@ int main(int argc, char **argv)
         setenv("DLOCK_FENCE", fence, 1);   /* for what the command writes */
         pid_t child = start(argv + 4, &unblocked);
         status = child > 0 ? watch(child, &lock, &signals) : CANNOT_RUN;
-        if (!dlock_is_acquired(&lock)) {
-            fprintf(stderr, "job: %s\n", dlock_why(&lock)->text);
+        if (dlock_remaining_ms(&lock) < KILL_BEFORE_MS) {
+            fprintf(stderr, "job: %s\n",
+                    dlock_is_acquired(&lock) ? "The lock was not renewed in time."
+                                             : dlock_why(&lock)->text);
             status = LOST;
         } else if (status == 0 && now_ms() < until &&
                    !dlock_release_after(&lock, until - now_ms())) {
-            fprintf(stderr, "job: late hosts may do it again: %s\n", dlock_why(&lock)->text);
+            fprintf(stderr, "job: a late host may run the job again: %s\n", dlock_why(&lock)->text);
         }
-    } else if (dlock_why(&lock)->code != DLOCK_BUSY) {   /* BUSY: another host does it */
+    } else if (dlock_why(&lock)->code != DLOCK_BUSY) {   /* BUSY: another host runs the job */
         fprintf(stderr, "job: %s\n", dlock_why(&lock)->text);
         status = NO_SERVER;
     }

@@ -1,6 +1,7 @@
-/* What the user wants: arguments and environment. */
+/* Reads the arguments and the environment. */
 #include "command.h"
 
+#include <ctype.h>
 #include <getopt.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,8 +13,8 @@ enum { SECONDS_MAX = 1000000000, LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS 
 /* Long options without a letter. */
 enum { OPTION_LEASE = 256, OPTION_GRACE, OPTION_ON_LOST, OPTION_JSON, OPTION_KEEP };
 
-/* A ':' in front: what is missing is told apart from what is unknown. A '+': nothing is looked for
- * behind the first word that is no option. */
+/* '+' stops at the first word that is not an option. ':' reports a missing value differently from
+ * an unknown option. */
 static const char letters[] = "+:nw:E:c:u:vhVexosF";
 static const struct option names[] = {
     {"nonblock", no_argument, NULL, 'n'},
@@ -40,29 +41,29 @@ static const struct option names[] = {
 };
 
 static const char help[] =
-    "usage: dlock [OPTION...] KEY [--] COMMAND [ARG...]\n"
-    "       dlock [OPTION...] KEY -c 'SHELL LINE'\n"
-    "       dlock [OPTION...] hold KEY | status KEY | break KEY | doctor\n"
-    "Runs COMMAND while it holds the lock KEY, one for all hosts that use one Redis.\n"
-    "  -u, --url URL       that Redis; else $DLOCK_URL, else $REDIS_URL\n"
-    "  -n, --nonblock      do not wait for a lock that somebody else holds\n"
-    "  -w, --wait SECONDS  wait no longer (default: without end)\n"
-    "  -E CODE             exit status if somebody else holds it (default: 1)\n"
-    "      --lease SECONDS when the lock ends if this host vanishes (default: 30)\n"
-    "      --keep SECONDS  for cron on many hosts, one run a tick: -n, and if COMMAND\n"
-    "                      succeeds the lock stays until so long after it was taken\n"
-    "      --on-lost WHAT  lock lost: term COMMAND (default), kill or ignore it\n"
-    "      --grace SECONDS from TERM to KILL (default: 5, or a quarter of the lease)\n"
-    "      --json          status and doctor for programs\n"
-    "  -v, --verbose;  -h, --help;  -V, --version\n"
-    "hold: until standard input ends.  status: who has it?  break: take it from them.\n"
-    "doctor: is the server fit for locks?  0 yes, 1 there are warnings, 2 no.\n"
-    "COMMAND finds DLOCK_KEY, DLOCK_FENCE and DLOCK_OWNER in its environment.\n"
-    "Exit status: COMMAND's; 1 somebody else holds it; 64 usage; 69 no server; 71 the\n"
-    "system; 75 lost while COMMAND ran; 77 refused; 126, 127 COMMAND does not start;\n"
-    "128 + n signal n.  Not caught: dlock and its guard process killed at once; a\n"
-    "host asleep for longer than the lease, for a moment after it wakes; processes\n"
-    "that left COMMAND's process group, or belong to another user.\n";
+    "usage: dlock [OPTION...] [--] KEY COMMAND [ARG...]   or   KEY -c 'SHELL LINE'\n"
+    "       dlock [OPTION...] hold KEY | status KEY | break KEY | doctor [PREFIX]\n"
+    "Runs COMMAND while holding the lock KEY, shared by all hosts that use one Redis.\n"
+    "  -u, --url URL       the Redis server (default: $DLOCK_URL, then $REDIS_URL)\n"
+    "  -n, --nonblock      do not wait if the lock is held\n"
+    "  -w, --wait SECONDS  wait at most this long (default: no limit)\n"
+    "  -E CODE             exit status if the lock is held (default: 1)\n"
+    "      --lease SECONDS the lock expires this soon if the host dies (default: 30)\n"
+    "      --keep SECONDS  for cron on many hosts: implies -n; if COMMAND succeeds,\n"
+    "                      the lock stays held until SECONDS after it was acquired\n"
+    "      --on-lost WHAT  if the lock is lost: term (default), kill or ignore\n"
+    "      --grace SECONDS time from TERM to KILL (default: 1/4 lease, at most 5)\n"
+    "  -v, --verbose;  -h, --help;  -V, --version;  --json (for status and doctor)\n"
+    "hold    holds the lock until standard input (a pipe or terminal) ends\n"
+    "status  shows the holder; exit status 0 if the lock is held, 1 if it is free\n"
+    "break   takes the lock from its holder; exit status 1 if it was free\n"
+    "doctor  checks the server; exit status 0 if fine, 1 for warnings, 2 for problems\n"
+    "COMMAND gets DLOCK_KEY, DLOCK_FENCE and DLOCK_OWNER in its environment.\n"
+    "Exit status: COMMAND's, or 1 lock is held, 64 usage, 69 no server, 71 system\n"
+    "error, 75 lock lost, 77 refused, 126 or 127 cannot run COMMAND, 128+n signal n.\n"
+    "If the lock is lost or dlock is killed, COMMAND and its descendants are ended.\n"
+    "Work can outlive the lock if it runs as another user, if the host was suspended,\n"
+    "or if dlock and its guard process are killed together. See man dlock.\n";
 
 static void usage(const char *format, ...) __attribute__((format(printf, 1, 2), noreturn));
 
@@ -77,7 +78,7 @@ static void usage(const char *format, ...)
     exit(STATUS_USAGE);
 }
 
-/* What cannot be read is named without its value: that may be a URL with a password. */
+/* Names the option without its value, which may be a URL with a password. */
 static void refuse_option(int problem, char **argv)
 {
     const char *word = argv[optind - 1];
@@ -85,7 +86,7 @@ static void refuse_option(int problem, char **argv)
     bool is_letter = optopt > 0 && optopt < OPTION_LEASE;
     usage("%.*s %s", is_letter ? 2 : (int)strcspn(word, "="), is_letter ? letter : word,
           problem == ':'             ? "needs a value"
-          : optopt == 0 || is_letter ? "is no option"
+          : optopt == 0 || is_letter ? "is not an option"
                                      : "takes no value");
 }
 
@@ -94,8 +95,11 @@ static int64_t read_seconds(const char *option, const char *text, int64_t least_
     char *end;
     double seconds = strtod(text, &end);
     if (*text == '\0' || text[strspn(text, "0123456789.")] != '\0' || *end != '\0' ||
-        seconds > SECONDS_MAX || seconds * 1000 < (double)least_ms) {
-        usage("%s wants seconds, such as 10 or 0.5", option);
+        seconds > SECONDS_MAX) {
+        usage("%s needs a number of seconds, such as 10 or 0.5", option);
+    }
+    if (seconds * 1000 < (double)least_ms) {
+        usage("%s must be at least %g seconds", option, (double)least_ms / 1000);
     }
     int64_t ms = (int64_t)(seconds * 1000);
     return (double)ms < seconds * 1000 ? ms + 1 : ms;
@@ -106,7 +110,7 @@ static int read_status(const char *text)
     char *end;
     long status = strtol(text, &end, 10);
     if (*text < '0' || *text > '9' || *end != '\0' || status > 255) {
-        usage("-E wants an exit status, 0 to 255");
+        usage("-E needs an exit status from 0 to 255");
     }
     return (int)status;
 }
@@ -120,11 +124,11 @@ static enum on_lost read_on_lost(const char *text)
             return (enum on_lost)i;
         }
     }
-    usage("--on-lost wants term, kill or ignore");
+    usage("--on-lost must be term, kill or ignore");
 }
 
-/* Everybody on this machine can read our arguments: a URL does not stay there. */
-static char *take_secret(char *argument)
+/* Every user of this host can read our arguments, so copy the URL and erase it there. */
+static char *move_secret(char *argument)
 {
     char *copy = strdup(argument);
     if (copy == NULL) {
@@ -154,7 +158,7 @@ static void read_option(struct settings *settings, int option, char **argv, char
         break;
     case 'u':
         free(settings->url);
-        settings->url = take_secret(optarg);
+        settings->url = move_secret(optarg);
         break;
     case 'v':
         settings->verbose = true;
@@ -180,20 +184,20 @@ static void read_option(struct settings *settings, int option, char **argv, char
     case 'V':
         printf("dlock %d.%d.%d\n", DLOCK_VERSION_MAJOR, DLOCK_VERSION_MINOR, DLOCK_VERSION_PATCH);
         exit(STATUS_FINE);
-    case 'e':   /* of flock(1): so it is here, too */
+    case 'e':   /* options of flock(1) for what dlock does anyway */
     case 'x':
     case 'o':
         break;
     case 's':
-        usage("there are no shared locks here");
+        usage("shared locks are not supported");
     case 'F':
-        usage("--no-fork cannot be: somebody has to renew the lock");
+        usage("--no-fork is not supported: dlock must keep running to renew the lock");
     default:
         refuse_option(option, argv);
     }
 }
 
-/* Up to the first word that is no option; "--" stands before it if is_plain. */
+/* Reads options, and returns the word after them. is_plain: that word follows "--". */
 static const char *next_word(struct settings *settings, int argc, char **argv, char **line,
                              bool *is_plain)
 {
@@ -205,7 +209,23 @@ static const char *next_word(struct settings *settings, int argc, char **argv, c
     return optind < argc ? argv[optind++] : NULL;
 }
 
-/* Is it one of the words that are no key? */
+/* Do both words have the same letters, in any order and case? */
+static bool has_same_letters(const char *word, const char *action)
+{
+    char unused[16];
+    snprintf(unused, sizeof unused, "%s", action);
+    for (const char *c = word; *c != '\0'; c++) {
+        char *letter = strchr(unused, tolower((unsigned char)*c));
+        if (letter == NULL) {
+            return false;
+        }
+        memmove(letter, letter + 1, strlen(letter));
+    }
+    return unused[0] == '\0';
+}
+
+/* False: the word is a key. A mistyped action is refused, because `dlock statsu backup` would
+ * otherwise run the program backup. */
 static bool read_action(struct settings *settings, const char *word)
 {
     static const char *const words[] = {
@@ -218,6 +238,10 @@ static bool read_action(struct settings *settings, const char *word)
         if (strcmp(word, words[i]) == 0) {
             settings->action = (enum action)i;
             return true;
+        }
+        if (has_same_letters(word, words[i])) {
+            usage("did you mean %s? To use a lock named %s, write: dlock -- %s COMMAND", words[i],
+                  word, word);
         }
     }
     return false;
@@ -250,34 +274,34 @@ static void read_command(struct settings *settings, char **rest, char *line)
     if (*rest != NULL && strcmp(*rest, "--") == 0) {
         rest++;
     } else if (*rest != NULL && **rest == '-') {
-        usage("options stand before the key; a command that begins with - stands behind --");
+        usage("put options before the key, and put -- before a command that begins with -");
     }
     if (*rest == NULL) {
-        usage("there is no command to run under the lock");
+        usage("the command to run is missing");
     }
     settings->command = rest;
 }
 
-/* Whoever waited for a lock that is kept would do the job again. */
+/* A host that waited for a kept lock would run the job again. */
 static void check_keep(struct settings *settings)
 {
     if (settings->keep_ms == 0) {
         return;
     }
     if (settings->action != ACTION_RUN) {
-        usage("--keep is for a command that ends");
+        usage("--keep works only with a command");
     }
     if (settings->wait_ms > 0) {
-        usage("--keep does not wait, so that -w cannot stand beside it");
+        usage("--keep never waits, so it cannot be combined with -w");
     }
     if (settings->keep_ms > DLOCK_EXPIRY_MAX_MS) {
-        usage("--keep may be 30 days at most");
+        usage("--keep must be at most 30 days");
     }
     settings->wait_ms = 0;
 }
 
-/* An empty variable is a mistake, and no reason to take the next one: a machine that locks at
- * another server than all the others excludes nobody. */
+/* An empty variable is an error. Falling back to the next one could make this host use a different
+ * server than the other hosts, and so a different lock. */
 static void find_url(struct settings *settings)
 {
     static const char *const variables[] = {"DLOCK_URL", "REDIS_URL"};
@@ -297,11 +321,11 @@ static void check_key(const char *key)
 {
     static const char *const schemes[] = {"redis://", "rediss://", "valkey://", "unix://"};
     if (key == NULL || *key == '\0') {
-        usage("there is no key");
+        usage("the key is missing");
     }
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
         if (strncmp(key, schemes[i], strlen(schemes[i])) == 0) {
-            usage("the key is a URL of a server, which stands behind -u");
+            usage("the key looks like a server URL; pass the URL with -u");
         }
     }
 }
@@ -323,7 +347,7 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     if (word != NULL && !is_plain && read_action(settings, word)) {
         settings->key = next_word(settings, argc, argv, &line, &is_plain);
         if (next_word(settings, argc, argv, &line, &is_plain) != NULL || line != NULL) {
-            usage("%s runs no command; if it is your key, write -- before it", word);
+            usage("%s takes no command; to use it as a key, put -- before it", word);
         }
     } else {
         settings->key = word;
@@ -338,7 +362,7 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     if (settings->grace_ms < 0) {
         settings->grace_ms = settings->lease_ms / 4 < GRACE_MS ? settings->lease_ms / 4 : GRACE_MS;
     } else if (settings->grace_ms > settings->lease_ms / 2) {
-        usage("--grace may be half of --lease at most");
+        usage("--grace must be at most half of --lease");
     }
     find_url(settings);
 }

@@ -1,10 +1,11 @@
-/* dlock, the command: what its files share. Each has one job:
- *   arguments   what the user wants          main       who does it
- *   holder      the lock, and its life       run        the command that runs under it
- *   guard       ends that command in time    terminal   who has the keyboard
- *   signals     what this process is told    tools      status, break
- *   doctor      is the server fit for it?    server     what the library does not ask
- *   library     dlock.h itself */
+/* What the files of the dlock command share. Each file has one job:
+ *   main         picks the action               arguments  reads arguments and environment
+ *   holder       acquires, renews, releases     run        runs the command under the lock
+ *   guard        ends the command in time       relay      passes TERM on once
+ *   descendants  finds the command's processes  terminal   sets the foreground group
+ *   signals      blocks and reads signals       tools      status, break, hold
+ *   doctor       checks the server              server     reads INFO, settings and clocks
+ *   library      compiles dlock.h */
 #ifndef COMMAND_H
 #define COMMAND_H
 
@@ -13,8 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The exit status where it is not that of the user's command. Those from 64 on are those of
- * sysexits.h, those from 126 on the shell's. */
+/* dlock's own exit statuses. 64 to 77 follow sysexits.h; 126 and above follow the shell. */
 enum {
     STATUS_FINE = 0,
     STATUS_BUSY = 1,          /* -E changes it                                                  */
@@ -26,48 +26,47 @@ enum {
     STATUS_REFUSED = 77,
     STATUS_CANNOT_RUN = 126,
     STATUS_NOT_FOUND = 127,
-    STATUS_SIGNALLED = 128    /* and the signal's number                                        */
+    STATUS_SIGNALLED = 128    /* plus the signal's number                                       */
 };
 
 enum action { ACTION_RUN, ACTION_HOLD, ACTION_STATUS, ACTION_BREAK, ACTION_DOCTOR };
 
-/* What becomes of the user's command when the lock is lost. */
+/* What happens to the user's command when the lock is lost. */
 enum on_lost { ON_LOST_TERM, ON_LOST_KILL, ON_LOST_IGNORE };
 
 struct settings {
     enum action action;
     enum on_lost on_lost;
-    char *url;            /* allocated; never printed, for it may hold a password               */
-    const char *key;      /* ACTION_DOCTOR: what its key begins with; NULL = anything            */
+    char *url;            /* allocated; never printed, because it may hold a password           */
+    const char *key;      /* ACTION_DOCTOR: the prefix of its test key, or NULL                 */
     char **command;       /* ends with NULL                                                     */
     int64_t wait_ms;      /* 0 = one attempt; DLOCK_FOREVER                                     */
     int64_t lease_ms;
-    int64_t keep_ms;      /* held so long if the command succeeds; 0 = as long as it runs       */
+    int64_t keep_ms;      /* --keep; 0 = release the lock when the command ends                 */
     int64_t grace_ms;     /* from TERM to KILL                                                  */
     int busy_status;
     bool verbose;
     bool json;
-    char *title;          /* what other programs see of our arguments                           */
+    char *title;          /* the memory of argv, which ps shows                                 */
     size_t title_size;
 };
 
-/* One line on standard error, with the program's name. */
+/* Prints one line on standard error, with the program's name. */
 void complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Which exit status stands for this enum dlock_code? */
+/* The exit status for an enum dlock_code. */
 int status_of(const struct settings *settings, int code);
 
-/* In quotes, to standard output. */
+/* Prints the text as a JSON string on standard output. */
 void print_json_string(const char *text);
 
-/* Milliseconds since the machine was started, those asleep included: the library's clock. */
+/* Milliseconds since boot, including time in suspend. The library uses the same clock. */
 int64_t clock_ms(void);
 
-/* Reads the arguments and the environment. Does not come back from a mistake in them, or from
- * --help and --version. */
+/* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
 void read_arguments(struct settings *settings, int argc, char **argv);
 
-/* Each of these does one action and gives the exit status. */
+/* Each of these performs one action and returns the exit status. */
 int run_command(const struct settings *settings);
 int hold_lock(const struct settings *settings);
 int show_status(const struct settings *settings);

@@ -1,10 +1,14 @@
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE   /* for F_SETSIG and pipe2() */
+#endif
 #include "guard.h"
+
+#include "relay.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -14,116 +18,187 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* How often it looks whether the command's group is empty, once that was told to end. */
-enum { LOOK_MS = 20 };
+/* How often the guard looks for descendants: during the grace period, and before it if the guard
+ * is not their ancestor. */
+enum { GRACE_SCAN_MS = 20, SCAN_MS = 1000 };
 
-/* This part of a lease is kept back at its end: it takes time to end a process. */
+/* KILL is sent one twentieth of the lease before the lock expires: ending a process takes time. */
 enum { MARGIN_PART = 20 };
 
-enum { ORDER_COMMAND, ORDER_VALID, ORDER_LOST };
-
-struct order {
-    int kind;
-    int64_t value;
-};
-
-/* What the guard knows. */
+/* The state of the guard process. */
 struct watch {
-    const struct settings *settings;
-    int line;
+    struct guard guard;   /* a copy of dlock's, with the other end of the socket */
+    struct relay relay;
     int timer;
-    pid_t group;             /* 0 = no command yet                                       */
-    int64_t valid_until;
-    int64_t kill_at;         /* 0 = the command may go on                                */
-    bool lost;
-    bool alone;              /* dlock is gone                                            */
+    bool alone;           /* dlock has died                                      */
+    bool got_term;
 };
 
-static void send_order(struct guard *guard, int kind, int64_t value)
+/* Returns the message's size; 0 if the other process has died; -1 if there is no message now. */
+static ssize_t receive(int socket, void *message, size_t size, int flags)
 {
-    struct order order;
-    memset(&order, 0, sizeof order);
-    order.kind = kind;
-    order.value = value;
-    (void)!send(guard->line, &order, sizeof order, MSG_NOSIGNAL | MSG_DONTWAIT);
+    ssize_t received;
+    do {   /* ECONNRESET: the peer died with unread messages. Its own messages still follow. */
+        received = recv(socket, message, size, flags);
+    } while (received < 0 && (errno == ECONNRESET || errno == EINTR));
+    return received;
 }
 
-static void hear_orders(struct watch *watch)
+/* Only dlock and the guard hold this pipe. When both have died, the kernel closes one end first,
+ * and the other end then sends TERM to the group. PR_SET_PDEATHSIG cannot do this: it would also
+ * fire when only the guard dies. Group 0 turns the signal off. */
+static void aim_tripwire(const struct guard *guard, pid_t group)
 {
-    struct order order;
+    for (int i = 0; i < 2; i++) {
+        fcntl(guard->tripwire[i], F_SETSIG, SIGTERM);
+        fcntl(guard->tripwire[i], F_SETOWN, -group);
+        fcntl(guard->tripwire[i], F_SETFL, O_ASYNC);
+    }
+}
+
+/* --------------------------------------------------------------------------- the guard process */
+
+static void send_news(const struct watch *watch, int kind, int value)
+{
+    struct news news = {kind, value, watch->guard.orders.continues};
+    (void)!send(watch->guard.socket, &news, sizeof news, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+static void read_orders(struct watch *watch)
+{
+    struct guard *guard = &watch->guard;
     ssize_t size;
-    while ((size = recv(watch->line, &order, sizeof order, MSG_DONTWAIT)) == sizeof order) {
-        if (order.kind == ORDER_COMMAND) {
-            watch->group = (pid_t)order.value;
-        } else if (order.kind == ORDER_VALID) {
-            watch->valid_until = order.value - watch->settings->lease_ms / MARGIN_PART;
-        } else {
-            watch->lost = true;
+    do {
+        size = receive(guard->socket, &guard->orders, sizeof guard->orders, MSG_DONTWAIT);
+    } while (size > 0);
+    watch->alone = size == 0;
+}
+
+/* A signal to the command's parent, as in `kill $PPID`, is meant for dlock. */
+static void read_signals(struct watch *watch)
+{
+    struct signalfd_siginfo signal;
+    pid_t dlock = watch->guard.descendants.dlock;
+    while (signals_next(watch->guard.signals, &signal)) {
+        if (signal.ssi_signo == SIGTERM) {
+            watch->got_term = true;
+            relay_request(&watch->relay);
+        } else if (signal.ssi_code == SI_USER && signal.ssi_signo != SIGCONT &&
+                   getppid() == dlock) {
+            kill(dlock, (int)signal.ssi_signo);
         }
     }
-    watch->alone = watch->alone || size == 0 || (size < 0 && errno == ECONNRESET);
 }
 
-/* Sleeps until the instant, or until there is an order. The timer's clock counts while the machine
- * is asleep; that of poll does not. */
-static void sleep_until(const struct watch *watch, int64_t until)
+static void reap_children(struct watch *watch)
 {
+    int status;
+    for (pid_t child; (child = waitpid(-1, &status, WNOHANG)) > 0;) {
+        relay_reaped(&watch->relay, child, status);
+        if (child == watch->guard.descendants.command) {
+            send_news(watch, NEWS_EXITED, status);
+        }
+    }
+}
+
+static int64_t earlier(int64_t one, int64_t other)
+{
+    return one < other ? one : other;
+}
+
+/* Sleeps until that time at the latest, and handles what has happened. The timer's clock counts
+ * while the host is suspended; the timeout of poll() does not. */
+static void wait_for_events(struct watch *watch, int64_t until)
+{
+    until = watch->relay.due_at != 0 ? earlier(until, watch->relay.due_at) : until;
+    until = until > 0 ? until : 0;
     struct itimerspec when = {.it_value = {until / 1000, until % 1000 * 1000000 + 1}};
-    struct pollfd look[] = {{watch->timer, POLLIN, 0},
-                            {watch->alone ? -1 : watch->line, POLLIN, 0}};
+    struct pollfd events[] = {{watch->timer, POLLIN, 0},
+                              {watch->guard.signals->fd, POLLIN, 0},
+                              {watch->alone ? -1 : watch->guard.socket, POLLIN, 0}};
     timerfd_settime(watch->timer, TFD_TIMER_ABSTIME, &when, NULL);
-    (void)poll(look, 2, -1);
+    (void)poll(events, 3, -1);
+    read_orders(watch);
+    read_signals(watch);
+    reap_children(watch);
+    if (watch->relay.due_at != 0 && clock_ms() >= watch->relay.due_at) {
+        relay_flush(&watch->relay);
+    }
 }
 
-/* When must the command be told to end, as far as is known now? */
-static int64_t end_due(const struct watch *watch)
+/* The latest time for KILL. */
+static int64_t kill_due(const struct watch *watch)
 {
-    if (watch->lost || watch->alone) {
+    const struct settings *settings = watch->guard.settings;
+    if (settings->on_lost == ON_LOST_KILL && (watch->guard.orders.lost || watch->alone)) {
         return 0;
     }
-    bool warns = watch->settings->on_lost == ON_LOST_TERM;
-    return watch->valid_until - (warns ? watch->settings->grace_ms : 0);
+    return watch->guard.orders.valid_until - settings->lease_ms / MARGIN_PART;
 }
 
-/* One that is stopped wakes up to find the signal there, before it does anything else. */
-static void begin_end(struct watch *watch, int64_t now)
+/* When the guard must begin to end the command, unless the lock is renewed first. */
+static int64_t end_due(const struct watch *watch)
 {
-    (void)!send(watch->line, "", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
-    watch->kill_at = now;
-    if (watch->settings->on_lost == ON_LOST_TERM) {
-        int64_t latest = watch->lost ? INT64_MAX : watch->valid_until;
-        watch->kill_at += watch->settings->grace_ms;
-        watch->kill_at = watch->kill_at < latest ? watch->kill_at : latest;
-        kill(-watch->group, SIGTERM);
-        kill(-watch->group, SIGCONT);
+    const struct settings *settings = watch->guard.settings;
+    if (settings->on_lost == ON_LOST_IGNORE) {
+        return INT64_MAX;
     }
+    if (watch->guard.orders.lost || watch->alone) {
+        return 0;
+    }
+    return kill_due(watch) - (settings->on_lost == ON_LOST_TERM ? settings->grace_ms : 0);
 }
 
-static void keep_watch(struct watch *watch)
+/* True: the descendants must be ended. False: what is still running may go on. */
+static bool watch_command(struct watch *watch)
 {
-    for (;;) {
-        hear_orders(watch);
-        int64_t now = clock_ms();
-        if (watch->alone && watch->group == 0) {
-            return;
+    struct guard *guard = &watch->guard;
+    struct news reported = {.value = 0};
+    while (clock_ms() < end_due(watch)) {
+        if (guard->orders.finished || watch->alone) {
+            return guard->settings->on_lost != ON_LOST_IGNORE &&
+                   (guard->orders.interrupted || watch->got_term);
         }
-        if (watch->kill_at == 0 && watch->group != 0 && now >= end_due(watch)) {
-            begin_end(watch, now);
+        int stop = signal_that_stopped(guard->descendants.command);
+        if (stop != 0 &&
+            (stop != reported.value || guard->orders.continues != reported.continues)) {
+            send_news(watch, NEWS_STOPPED, stop);
         }
-        if (watch->kill_at == 0) {
-            sleep_until(watch, watch->group != 0 ? end_due(watch) : now + LOOK_MS);
-        } else if (now >= watch->kill_at) {
-            kill(-watch->group, SIGKILL);
-            return;
-        } else if (kill(-watch->group, 0) != 0 && errno == ESRCH) {
-            return;
-        } else {
-            sleep_until(watch, now + LOOK_MS < watch->kill_at ? now + LOOK_MS : watch->kill_at);
-        }
+        reported = (struct news){NEWS_STOPPED, stop, guard->orders.continues};
+        (void)descendants_remain(&guard->descendants);   /* remembers them, in case dlock dies */
+        int64_t pause_ms = guard->descendants.is_ancestor ? guard->settings->lease_ms : SCAN_MS;
+        wait_for_events(watch, earlier(end_due(watch), clock_ms() + pause_ms));
     }
+    send_news(watch, NEWS_ENDING, 0);
+    return true;
 }
 
-/* Somebody may wait until all who have them have closed them. */
+/* TERM, the grace period, KILL. False: some descendants have survived. */
+static bool end_descendants(struct watch *watch)
+{
+    struct descendants *all = &watch->guard.descendants;
+    int64_t grace_ms = watch->guard.settings->grace_ms;
+    int64_t began = clock_ms();
+    if (watch->relay.due_at != 0) {
+        relay_flush(&watch->relay);
+    }
+    if (began < kill_due(watch)) {
+        int64_t last_term = watch->relay.delivered_at;
+        descendants_terminate(all, last_term != 0 && began < last_term + grace_ms);
+    }
+    while (descendants_remain(all)) {
+        int64_t kill_at = earlier(began + grace_ms, kill_due(watch));
+        if (clock_ms() >= kill_at) {
+            return descendants_kill(all);
+        }
+        if (watch->relay.witness != 0) {
+            relay_flush(&watch->relay);
+        }
+        wait_for_events(watch, earlier(kill_at, clock_ms() + GRACE_SCAN_MS));
+    }
+    return true;
+}
+
 static void close_from(int first)
 {
 #ifdef SYS_close_range
@@ -137,88 +212,152 @@ static void close_from(int first)
     }
 }
 
-/* A session of its own, so that what is sent to our process group is not sent to the guard; and a
- * name of its own, for those who end all that is called dlock. */
-static void become_guard(struct watch *watch)
+/* The server, or the reader of a pipe, sees the end only when every copy has been closed. */
+static void close_inherited(const struct watch *watch)
 {
-    const struct settings *settings = watch->settings;
+    const struct guard *guard = &watch->guard;
+    const int own[] = {watch->timer, guard->socket, guard->signals->fd, guard->tripwire[0],
+                       guard->tripwire[1]};
+    const size_t count = sizeof own / sizeof own[0];
+    int fd = 0;
+    for (size_t kept = 0; kept < count; fd++) {
+        bool is_own = false;
+        for (size_t i = 0; i < count; i++) {
+            is_own = is_own || own[i] == fd;
+        }
+        if (is_own) {
+            kept++;
+        } else {
+            close(fd);
+        }
+    }
+    close_from(fd);
+}
+
+/* Both processes set the group and report the pid: either may run first, and either may be killed
+ * right now. */
+static void start_command(struct watch *watch, void (*execute)(void *), void *user)
+{
+    struct descendants *all = &watch->guard.descendants;
+    all->is_ancestor = prctl(PR_SET_CHILD_SUBREAPER, 1UL, 0UL, 0UL, 0UL) == 0;
+    all->command = fork();
+    if (all->command < 0) {
+        send_news(watch, NEWS_STARTED, -errno);
+        _exit(0);
+    }
+    if (all->command == 0) {
+        setpgid(0, 0);
+        if (watch->guard.settings->on_lost != ON_LOST_IGNORE) {
+            aim_tripwire(&watch->guard, getpid());
+        }
+        send_news(watch, NEWS_STARTED, getpid());
+        execute(user);
+    }
+    setpgid(all->command, all->command);
+    send_news(watch, NEWS_STARTED, all->command);
+}
+
+/* The guard has its own process group and its own name, so that it survives a KILL for dlock's
+ * group or for every process named dlock. It stays in dlock's session: the kernel ignores Ctrl-Z
+ * for a group whose parent is in another session. */
+static void become_guard(struct watch *watch, void (*execute)(void *), void *user)
+{
+    const struct settings *settings = watch->guard.settings;
     const struct sched_param urgent = {.sched_priority = 1};
-    setsid();
-    (void)sched_setscheduler(0, SCHED_RR, &urgent);   /* for root: in time on a busy machine, too */
+    bool is_first = execute != NULL;
+    setpgid(0, 0);
+    if (!is_first) {
+        (void)descendants_remain(&watch->guard.descendants);   /* while dlock is their ancestor */
+    }
     prctl(PR_SET_NAME, "lock-guard", 0UL, 0UL, 0UL);
+    if (is_first) {
+        start_command(watch, execute, user);
+    }
     memset(settings->title, 0, settings->title_size);
     snprintf(settings->title, settings->title_size, "lock-guard of %d", (int)getppid());
-    int timer = fcntl(watch->timer, F_DUPFD, 2);   /* neither of them is in the other's place */
-    dup2(watch->line, 0);
-    dup2(timer, 1);
-    close_from(2);
-    watch->line = 0;
-    watch->timer = 1;
-    (void)!send(watch->line, "", 1, MSG_NOSIGNAL);   /* ready */
-    keep_watch(watch);
+    close_inherited(watch);
+    watch->relay.group = watch->guard.descendants.command;
+    relay_start_witness(&watch->relay);
+    (void)sched_setscheduler(0, SCHED_RR, &urgent);   /* for root: on time on a busy host, too */
+    bool survivors = false;
+    if (watch_command(watch)) {
+        survivors = !end_descendants(watch);
+    } else {
+        relay_flush(&watch->relay);
+    }
+    aim_tripwire(&watch->guard, 0);
+    send_news(watch, NEWS_DONE, survivors);
     _exit(0);
 }
 
-bool guard_start(struct guard *guard, const struct settings *settings)
+/* -------------------------------------------------------------------------------- dlock's side */
+
+static bool fork_guard(struct guard *guard, void (*execute)(void *), void *user)
 {
     int ends[2];
-    int timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
-    struct watch watch = {.settings = settings, .timer = timer};
-    *guard = (struct guard){.line = -1};
-    if (timer < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
+    struct watch watch = {.guard = *guard, .timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)};
+    if (watch.timer < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
         return false;
     }
     guard->pid = fork();
     if (guard->pid == 0) {
         close(ends[0]);
-        watch.line = ends[1];
-        become_guard(&watch);
+        watch.guard.socket = ends[1];
+        become_guard(&watch, execute, user);
     }
-    close(timer);
+    close(watch.timer);
     close(ends[1]);
-    guard->line = ends[0];
-    char ready;   /* until then it can be killed together with us */
-    return guard->pid > 0 && recv(guard->line, &ready, 1, 0) == 1;
+    guard->socket = ends[0];
+    return guard->pid > 0;
 }
 
-void guard_command(struct guard *guard, pid_t group)
-{
-    send_order(guard, ORDER_COMMAND, group);
-}
-
-/* Two looks at one instant may differ by a millisecond or two. */
-void guard_valid(struct guard *guard, int64_t until)
-{
-    if (until > guard->valid_until + 5) {
-        guard->valid_until = until;
-        send_order(guard, ORDER_VALID, until);
-    }
-}
-
-void guard_lost(struct guard *guard)
-{
-    send_order(guard, ORDER_LOST, 0);
-}
-
-enum guard_news guard_news(struct guard *guard)
-{
-    char byte;
-    ssize_t size = recv(guard->line, &byte, 1, MSG_DONTWAIT);
-    if (size < 0 && errno == ECONNRESET) {   /* it read not all; what it said comes behind that */
-        size = recv(guard->line, &byte, 1, MSG_DONTWAIT);
-    }
-    if (size < 0 && errno == EAGAIN) {
-        return GUARD_QUIET;
-    }
-    return size == 1 ? GUARD_ENDS_COMMAND : GUARD_GONE;
-}
-
-void guard_stop(struct guard *guard)
+static void reap_guard(struct guard *guard)
 {
     if (guard->pid > 0) {
-        kill(guard->pid, SIGKILL);
+        kill(guard->pid, SIGKILL);   /* it may have been stopped just before its exit */
         waitpid(guard->pid, NULL, 0);
-        close(guard->line);
     }
-    *guard = (struct guard){.line = -1};
+    close(guard->socket);
+    guard->pid = 0;
+    guard->socket = -1;
+}
+
+pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user)
+{
+    struct news news;
+    guard->descendants = (struct descendants){.dlock = getpid(), .started_at = clock_ms()};
+    prctl(PR_SET_CHILD_SUBREAPER, 1UL, 0UL, 0UL, 0UL);
+    if (pipe2(guard->tripwire, O_CLOEXEC) != 0 || !fork_guard(guard, execute, user)) {
+        return -1;
+    }
+    bool has_news = receive(guard->socket, &news, sizeof news, 0) > 0;
+    if (!has_news || news.value < 0) {
+        reap_guard(guard);
+        errno = has_news ? -news.value : ESRCH;
+        return -1;
+    }
+    guard->descendants.command = news.value;
+    return news.value;
+}
+
+bool guard_replace(struct guard *guard)
+{
+    return fork_guard(guard, NULL, NULL);
+}
+
+void guard_send_orders(const struct guard *guard)
+{
+    (void)!send(guard->socket, &guard->orders, sizeof guard->orders, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+bool guard_next_news(struct guard *guard, struct news *news)
+{
+    *news = (struct news){.kind = NEWS_KILLED};
+    if (receive(guard->socket, news, sizeof *news, MSG_DONTWAIT) < 0) {
+        return false;
+    }
+    if (news->kind == NEWS_DONE || news->kind == NEWS_KILLED) {
+        reap_guard(guard);
+    }
+    return true;
 }

@@ -1,36 +1,62 @@
-/* A process that ends the user's command before the lock ends. It does nothing else, so that it can
- * do so when dlock is killed, stopped, or waits for the name of a server. */
+/* The guard is a second process. It starts the command, and ends the command and its descendants
+ * before the lock expires. It never talks to the server, so it is on time even if dlock is killed,
+ * is stopped, or waits for a name lookup.
+ *
+ *     dlock --- lock-guard -+- COMMAND --- ...
+ *                           +- orphans of COMMAND
+ *                           +- the witness (relay.h)
+ *
+ * If the guard is killed, dlock adopts its children and starts a new guard beside them. */
 #ifndef GUARD_H
 #define GUARD_H
 
 #include "command.h"
+#include "descendants.h"
+#include "signals.h"
 
-#include <sys/types.h>
-
-struct guard {
-    pid_t pid;
-    int line;              /* to the guard: it ends the command when nobody holds the other end */
-    int64_t valid_until;   /* on clock_ms(), as it was told last                                */
+/* From dlock to the guard. Each message holds the whole state, which a new guard inherits. */
+struct orders {
+    int64_t valid_until;   /* on clock_ms(): the lock is held at least until then       */
+    int continues;         /* how often dlock has sent CONT to the command              */
+    bool lost;
+    bool finished;         /* dlock knows that the command has exited                   */
+    bool interrupted;      /* dlock was told to end, so no descendant may stay behind   */
 };
 
-/* What a look at the line says. */
-enum guard_news { GUARD_QUIET, GUARD_ENDS_COMMAND, GUARD_GONE };
+/* From the guard to dlock. */
+struct news {
+    enum {
+        NEWS_STARTED,      /* value: the command's pid, or minus the errno of fork()    */
+        NEWS_STOPPED,      /* value: the signal that has stopped the command            */
+        NEWS_EXITED,       /* value: the command's wait status                          */
+        NEWS_ENDING,       /* the guard ends the command, because the lock is not safe  */
+        NEWS_DONE,         /* the guard exits; value: 1 if descendants survived KILL    */
+        NEWS_KILLED        /* the guard has died before it was done                     */
+    } kind;
+    int value;
+    int continues;         /* from the last orders: shows whether a stop is out of date */
+};
 
-/* False: the system has no process or descriptor left. */
-bool guard_start(struct guard *guard, const struct settings *settings);
+struct guard {
+    const struct settings *settings;
+    const struct signals *signals;
+    struct orders orders;
+    struct descendants descendants;
+    pid_t pid;
+    int socket;            /* between dlock and the guard; each sees the other's death on it */
+    int tripwire[2];       /* a pipe that signals the command when both have died            */
+};
 
-/* The command's process group; called by the command itself, too, in case we die right now. */
-void guard_command(struct guard *guard, pid_t group);
+/* The caller has set settings, signals and orders. Starts the guard, whose child calls `execute`
+ * in a new process group. Returns that child's pid, or -1 and errno. */
+pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user);
 
-/* The lock is ours until then. */
-void guard_valid(struct guard *guard, int64_t until);
+/* After NEWS_KILLED. False: the system has no process or descriptor left. */
+bool guard_replace(struct guard *guard);
 
-/* The lock is gone. */
-void guard_lost(struct guard *guard);
+void guard_send_orders(const struct guard *guard);
 
-enum guard_news guard_news(struct guard *guard);
-
-/* The command has ended. */
-void guard_stop(struct guard *guard);
+/* False: there is no news now. After NEWS_DONE or NEWS_KILLED the guard is gone. */
+bool guard_next_news(struct guard *guard, struct news *news);
 
 #endif /* GUARD_H */

@@ -44,8 +44,8 @@ static void done(dlock_lock *lock, bool answer, void *user)
 
 enum { LABEL_MAX = 64 };
 
-/* "HOST:PID COMMAND", for `dlock status`. Of the command it has the name alone: arguments may be
- * secrets. Host and process lead to the holder, so that it is the command that is cut off. */
+/* "HOST:PID COMMAND", for `dlock status`. Arguments are left out, because they may be secret. A
+ * label that is too long loses the command first: host and pid are enough to find the holder. */
 static void write_label(char label[LABEL_MAX + 1], const struct settings *settings)
 {
     char host[LABEL_MAX + 1] = "";
@@ -63,7 +63,7 @@ static void write_label(char label[LABEL_MAX + 1], const struct settings *settin
     }
 }
 
-/* One acquire. False: `signal` ended it. */
+/* One acquire. False: `signal` interrupted it. */
 static bool acquire(struct holder *holder, int64_t wait_ms, struct signalfd_siginfo *signal)
 {
     char label[LABEL_MAX + 1];
@@ -91,8 +91,8 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signalfd_sigi
     return true;
 }
 
-/* The first attempt shows whether there is a server at all: a name that was mistyped is not waited
- * for without end. Whoever says how long to wait means the server, too. */
+/* The first attempt shows whether the server is reachable, so that dlock does not wait forever for
+ * a mistyped host name. With -w, dlock waits for the server too. */
 static bool acquire_in_time(struct holder *holder, struct signalfd_siginfo *signal)
 {
     const struct settings *settings = holder->settings;
@@ -137,7 +137,7 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
     bool ended = !acquire_in_time(holder, &signal);
     if (!ended && dlock_is_acquired(&holder->lock)) {
         if (settings->verbose) {
-            complain("%s is ours after %.3f s, fence %" PRIu64, settings->key,
+            complain("acquired %s after %.3f s, fence %" PRIu64, settings->key,
                      (double)(clock_ms() - began) / 1000, dlock_fence(&holder->lock));
         }
         return true;
@@ -171,23 +171,23 @@ bool holder_close(struct holder *holder, bool is_success)
         dlock_process(holder->factory);
     }
     int64_t left_ms = is_success ? holder->asked_at + settings->keep_ms - clock_ms() : 0;
-    bool ours =
+    bool released =
         left_ms > 0 ? dlock_release_after(&holder->lock, left_ms) : dlock_release(&holder->lock);
     dlock_error why = *dlock_why(&holder->lock);
-    if (!ours && why.code == DLOCK_LOST) {
+    if (!released && why.code == DLOCK_LOST) {
         holder_tell_lost(holder, why.text);
-    } else if (!ours) {
+    } else if (!released) {
         complain("%s", why.text);
     } else if (settings->verbose && left_ms > 0) {
         complain("%s stays held for %.3f s", settings->key, (double)left_ms / 1000);
     } else if (settings->verbose) {
-        complain("gave %s back", settings->key);
+        complain("released %s", settings->key);
     }
     if (left_ms > 0) {
-        /* If the server did not do it, the lock stays for its lease: given back by dlock_close it
-         * would let a late host do the job again. */
+        /* If the server did not set the new expiry, let the lease run out. dlock_close() would
+         * release the lock, and a late host would run the job again. */
         dlock_forget(&holder->lock);
     }
     dlock_close(holder->factory);
-    return ours || why.code != DLOCK_LOST;
+    return released || why.code != DLOCK_LOST;
 }

@@ -1,4 +1,4 @@
-/* The lock: getting it, keeping it, giving it back. */
+/* Acquires, renews and releases the lock. */
 #ifndef HOLDER_H
 #define HOLDER_H
 
@@ -10,24 +10,24 @@ struct holder {
     struct signals signals;
     dlock_factory *factory;
     dlock_lock lock;
-    int64_t asked_at;    /* on clock_ms(): when the server was asked for it */
+    int64_t asked_at;    /* on clock_ms(): when the acquire was started */
     bool lost;
-    bool told;           /* the user knows that it is lost             */
+    bool told;           /* the loss has been printed */
     char trouble[256];   /* why the last connection ended; "": none did */
 };
 
-/* Waits for the lock as the settings say. True: it is ours, and renewed as long as somebody calls
- * dlock_process. False: `status` is the exit status; nothing is left to be closed. */
+/* Waits for the lock as the settings say. True: the lock is held, and is renewed while the caller
+ * keeps calling dlock_process(). False: `status` is the exit status, and nothing needs closing. */
 bool holder_open(struct holder *holder, const struct settings *settings, int *status);
 
-/* On clock_ms(): until then it is ours. 0: it is not. */
+/* The time on clock_ms() until which the lock is held; 0 if it is not held. */
 int64_t holder_valid_until(const struct holder *holder);
 
-/* One line, once. */
+/* Prints that the lock is lost, unless that has been printed already. */
 void holder_tell_lost(struct holder *holder, const char *why);
 
-/* Gives the lock back; after a success not before the time that --keep names. False: somebody else
- * may have had it before. */
+/* Releases the lock, or lets it expire at the time of --keep after a success. False: the lock had
+ * been lost, so another client may have held it. */
 bool holder_close(struct holder *holder, bool is_success);
 
 #endif /* HOLDER_H */

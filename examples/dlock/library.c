@@ -1,4 +1,4 @@
-/* The one file that gets the code of dlock.h. */
+/* The one file that compiles the implementation of dlock.h. */
 #define DLOCK_TLS
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"

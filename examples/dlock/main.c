@@ -20,7 +20,7 @@ void complain(const char *format, ...)
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     for (char *c = text; *c != '\0'; c++) {
-        if ((unsigned char)*c < ' ' || *c == 127) {   /* of a key, or of a name in an argument */
+        if ((unsigned char)*c < ' ' || *c == 127) {   /* from a key or an argument */
             *c = '?';
         }
     }
@@ -56,7 +56,8 @@ int status_of(const struct settings *settings, int code)
     }
 }
 
-/* Where 0, 1 or 2 is closed, no connection gets that number. The user's command finds it closed. */
+/* If descriptor 0, 1 or 2 is closed, keeps a connection from getting that number. The user's
+ * command still finds the descriptor closed. */
 static void occupy_standard_descriptors(void)
 {
     int fd;

@@ -1,5 +1,5 @@
-/* The user's command, which runs as if it ran alone: in a process group of its own, with the
- * terminal if we had it, with the signals that we are sent, and stopped when we are. */
+/* Runs the user's command as if dlock were not there. The command has its own process group, gets
+ * the terminal if dlock had it, receives dlock's signals, and stops together with dlock. */
 #include "guard.h"
 #include "holder.h"
 #include "terminal.h"
@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -19,13 +18,15 @@ struct run {
     struct holder holder;
     struct guard guard;
     int terminal;
-    pid_t command;         /* the process, and its group                             */
-    bool stopped;          /* until we know whether the lock is still ours           */
-    bool ending;           /* the guard has told it to end                           */
-    bool told_lost;        /* to the guard                                            */
-    int typed;             /* the signal that the terminal sent to all of our group  */
-    bool ended;
-    siginfo_t end;
+    bool in_foreground;    /* the command gets the terminal when it starts               */
+    pid_t command;         /* the process, and its group                                 */
+    int stop_signal;       /* has stopped the command, and is not handled yet            */
+    bool stopped;          /* stays true until we know whether the lock is still held    */
+    bool ending;           /* the guard ends the command, because the lock is not safe   */
+    int typed;             /* the signal that the terminal sent to dlock's whole group   */
+    sigset_t received;     /* every signal that dlock has received                       */
+    int wait_status;       /* of the command, once guard.orders.finished is set          */
+    bool done;             /* no process is left to wait for                             */
 };
 
 static bool is_guarded(const struct run *run)
@@ -33,28 +34,24 @@ static bool is_guarded(const struct run *run)
     return run->holder.settings->on_lost != ON_LOST_IGNORE;
 }
 
-/* In the child. What must not go on alone is known to the guard before it begins; and should that
- * be killed together with us, the system sends one last signal. */
-static void become_command(struct run *run, pid_t parent, bool has_terminal)
+static bool is_being_ended(const struct run *run)
 {
+    return is_guarded(run) && (run->ending || run->holder.lost);
+}
+
+/* Runs in the guard's child. */
+static void become_command(void *user)
+{
+    const struct run *run = user;
     char **words = run->holder.settings->command;
-    setpgid(0, 0);
-    if (is_guarded(run)) {
-        guard_command(&run->guard, getpid());
-        close(run->guard.line);
-        prctl(PR_SET_PDEATHSIG, (unsigned long)SIGTERM, 0UL, 0UL, 0UL);
-        if (getppid() != parent) {
-            _exit(STATUS_SIGNALLED + SIGTERM);
-        }
-    }
-    if (has_terminal) {
+    if (run->in_foreground) {
         terminal_give(run->terminal, getpid());
     }
     signals_restore(&run->holder.signals);
     execvp(words[0], words);
     bool is_missing = errno == ENOENT;
     complain("%s: %s%s", words[0], strerror(errno),
-             is_missing && strchr(words[0], ' ') != NULL ? "; a line for the shell needs -c" : "");
+             is_missing && strchr(words[0], ' ') != NULL ? "; use -c to run a shell line" : "");
     _exit(is_missing ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN);
 }
 
@@ -67,38 +64,8 @@ static bool set_environment(const struct holder *holder)
            setenv("DLOCK_FENCE", fence, 1) == 0;
 }
 
-/* Without a guard the command would not end in time if something happens to us: another one is
- * started for one that was killed. */
-static bool guard_command_now(struct run *run)
-{
-    if (!guard_start(&run->guard, run->holder.settings)) {
-        return false;
-    }
-    guard_valid(&run->guard, holder_valid_until(&run->holder));
-    if (run->command > 0) {
-        guard_command(&run->guard, run->command);
-    }
-    return true;
-}
-
-static void look_at_guard(struct run *run)
-{
-    const char *trouble = run->holder.trouble;
-    enum guard_news news = run->guard.pid > 0 ? guard_news(&run->guard) : GUARD_QUIET;
-    if (news == GUARD_ENDS_COMMAND) {
-        run->ending = true;
-        holder_tell_lost(&run->holder,
-                         trouble[0] != '\0' ? trouble : "dlock was stopped for too long.");
-    } else if (news == GUARD_GONE) {
-        guard_stop(&run->guard);
-        if (!run->ending && !guard_command_now(run)) {
-            complain("the command goes on without a guard: %s", strerror(errno));
-        }
-    }
-}
-
-/* In `dlock KEY COMMAND | less` it is less that wants the terminal first. The command is given it
- * as soon as it wants it, too. */
+/* In `dlock KEY COMMAND | less`, less needs the terminal first. The command gets the terminal as
+ * soon as it tries to use it. */
 static bool is_in_pipeline(void)
 {
     struct stat input = {.st_mode = 0};
@@ -109,22 +76,107 @@ static bool is_in_pipeline(void)
 
 static bool start(struct run *run)
 {
-    pid_t parent = getpid();
-    bool has_terminal = terminal_is_of(run->terminal, getpgrp()) && !is_in_pipeline();
-    if (!set_environment(&run->holder) || (is_guarded(run) && !guard_command_now(run))) {
-        return false;
+    run->in_foreground = terminal_is_of(run->terminal, getpgrp()) && !is_in_pipeline();
+    run->guard.settings = run->holder.settings;
+    run->guard.signals = &run->holder.signals;
+    run->guard.orders.valid_until = holder_valid_until(&run->holder);
+    sigemptyset(&run->received);
+    if (set_environment(&run->holder)) {
+        run->command = guard_start(&run->guard, become_command, run);
     }
-    run->command = fork();
-    if (run->command == 0) {
-        become_command(run, parent, has_terminal);
-    }
-    setpgid(run->command, run->command);   /* both do: a signal for the group may come at once */
     return run->command > 0;
+}
+
+/* ------------------------------------------------------------------- the guard and the command */
+
+/* Was the command's exit the result of a signal to dlock, or of Ctrl-C? TERM and INT always mean
+ * "end". Other signals may mean "reload", so they count only if the exit status names them. */
+static bool is_interrupted(const struct run *run)
+{
+    int status = run->wait_status;
+    int number = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - STATUS_SIGNALLED;
+    return sigismember(&run->received, SIGTERM) == 1 ||
+           (sigismember(&run->received, SIGINT) == 1 && signal_ends(SIGINT)) ||
+           (number > 0 && sigismember(&run->received, number) == 1) ||
+           ((number == SIGINT || number == SIGQUIT) && terminal_is_of(run->terminal, run->command));
+}
+
+static void command_exited(struct run *run, int wait_status)
+{
+    run->wait_status = wait_status;
+    run->guard.orders.finished = true;
+    run->guard.orders.interrupted = is_interrupted(run);
+    guard_send_orders(&run->guard);
+}
+
+/* Without a guard, nothing would end the command in time if dlock were killed too. */
+static void replace_guard(struct run *run)
+{
+    siginfo_t info;
+    bool can_wait = run->guard.orders.finished || run->ending ||
+                    waitid(P_PID, (id_t)run->command, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+    if (!can_wait || !guard_replace(&run->guard)) {
+        complain("killing the command, because its guard died and cannot be replaced: %s",
+                 strerror(errno));
+        descendants_kill(&run->guard.descendants);
+        run->wait_status = STATUS_SYSTEM << 8;
+        run->done = true;
+    }
+}
+
+static void read_news(struct run *run)
+{
+    const char *trouble = run->holder.trouble;
+    struct news news;
+    while (!run->done && guard_next_news(&run->guard, &news)) {
+        switch (news.kind) {
+        case NEWS_STARTED:
+            break;
+        case NEWS_STOPPED:
+            run->stop_signal = news.continues == run->guard.orders.continues ? news.value : 0;
+            break;
+        case NEWS_EXITED:
+            command_exited(run, news.value);
+            break;
+        case NEWS_ENDING:
+            run->ending = run->guard.orders.lost = true;
+            holder_tell_lost(&run->holder,
+                             trouble[0] != '\0' ? trouble : "The lock was not renewed in time.");
+            break;
+        case NEWS_DONE:
+            if (news.value != 0) {
+                complain("some processes that the command started could not be killed");
+            }
+            run->done = true;
+            break;
+        case NEWS_KILLED:
+            replace_guard(run);
+            break;
+        }
+    }
+}
+
+/* dlock's children are the guard, the children of a killed guard, and every orphan of the container
+ * if dlock is process 1. */
+static void reap_children(struct run *run)
+{
+    int status;
+    for (pid_t child; (child = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
+        if (child == run->guard.pid && WIFSTOPPED(status)) {
+            kill(child, SIGCONT);   /* a stopped guard would miss its deadline */
+        } else if (child == run->guard.pid) {
+            run->guard.pid = 0;
+        } else if (child == run->command && WIFSTOPPED(status)) {
+            run->stop_signal = WSTOPSIG(status);
+        } else if (child == run->command) {
+            command_exited(run, status);
+        }
+    }
 }
 
 /* --------------------------------------------------------------------------------- job control */
 
-/* Whoever lets us go on may have given us the terminal. */
+/* The shell that continued dlock may also have given it the terminal. */
 static void let_command_go_on(struct run *run)
 {
     run->stopped = false;
@@ -132,10 +184,13 @@ static void let_command_go_on(struct run *run)
         terminal_give(run->terminal, run->command);
     }
     kill(-run->command, SIGCONT);
+    run->stop_signal = 0;
+    run->guard.orders.continues++;
+    guard_send_orders(&run->guard);
 }
 
-/* The server was asked whether the lock is still ours. Only a definite no keeps the command from
- * going on; while nobody answers, the time that is left of the lease is proof enough. */
+/* The result of asking the server whether the lock is still held. Only a definite no keeps the
+ * command stopped. If the server does not reply, the rest of the lease still protects it. */
 static void confirmed(dlock_lock *lock, bool answer, void *user)
 {
     struct run *run = user;
@@ -143,7 +198,7 @@ static void confirmed(dlock_lock *lock, bool answer, void *user)
         run->holder.lost = true;
         holder_tell_lost(&run->holder, dlock_why(lock)->text);
         if (is_guarded(run)) {
-            return;   /* it is woken up by the signal that ends it */
+            return;   /* the guard continues the command after sending TERM */
         }
     }
     let_command_go_on(run);
@@ -151,10 +206,10 @@ static void confirmed(dlock_lock *lock, bool answer, void *user)
 
 static void go_on(struct run *run)
 {
-    if (run->ending || run->holder.lost) {
-        return;   /* the guard has let it go on */
+    if (is_being_ended(run)) {
+        return;   /* the guard continues the command */
     }
-    if (!run->stopped) {
+    if (!run->stopped || run->holder.lost) {
         let_command_go_on(run);
     } else if (!dlock_is_pending(&run->holder.lock) &&
                !dlock_extend_start(&run->holder.lock, 0, confirmed, run)) {
@@ -162,23 +217,23 @@ static void go_on(struct run *run)
     }
 }
 
-/* The command has stopped. The shell that waits for us sees that if we stop, too. */
+/* The command has stopped. dlock stops too, so that the shell sees a stopped job. */
 static void stop(struct run *run, int number)
 {
     bool had_terminal = terminal_is_of(run->terminal, run->command);
     if ((number == SIGTTIN || number == SIGTTOU) && terminal_is_of(run->terminal, getpgrp())) {
-        let_command_go_on(run);   /* it wants the terminal, which is ours to give */
+        let_command_go_on(run);   /* the command needs the terminal, and dlock has it */
         return;
     }
     if (number == SIGSTOP && !had_terminal) {
-        return;   /* somebody stopped the command, not the job: the lock stays ours meanwhile */
+        return;   /* only the command was stopped, not the job: keep renewing the lock */
     }
     if (had_terminal) {
         terminal_give(run->terminal, getpgrp());
     }
     run->stopped = true;
     signal_take(0, number == SIGSTOP ? SIGTSTP : number);
-    look_at_guard(run);
+    read_news(run);
     go_on(run);
 }
 
@@ -190,6 +245,7 @@ static void pass_on(struct run *run, const struct signalfd_siginfo *signal)
     if (signal->ssi_code == SI_KERNEL) {
         run->typed = number;
     }
+    sigaddset(&run->received, number);
     switch (number) {
     case SIGCHLD:
         break;
@@ -198,7 +254,7 @@ static void pass_on(struct run *run, const struct signalfd_siginfo *signal)
         break;
     case SIGTTIN:
     case SIGTTOU:
-        /* Another program of our group wants the terminal. */
+        /* Another program in dlock's group needs the terminal. */
         if (terminal_is_of(run->terminal, run->command)) {
             terminal_give(run->terminal, getpgrp());
             kill(0, SIGCONT);
@@ -206,103 +262,86 @@ static void pass_on(struct run *run, const struct signalfd_siginfo *signal)
         }
         kill(-run->command, number);
         break;
+    case SIGTERM:
+        /* The guard passes TERM on after a moment (relay.h). A stopped job must get it before it
+         * continues, or it may stop again first. */
+        kill(run->guard.pid > 0 && !run->stopped ? run->guard.pid : -run->command, number);
+        break;
     case SIGHUP:
     case SIGINT:
     case SIGQUIT:
-    case SIGTERM:
     case SIGTSTP:
     case SIGWINCH:
         kill(-run->command, number);
         break;
     default:
-        if (signal->ssi_code != SI_KERNEL) {
+        if (signal->ssi_code != SI_KERNEL && !run->guard.orders.finished) {
             kill(run->command, number);
         }
     }
 }
 
-/* Has the command stopped or ended? One that has ended is left in the process table, so that the
- * guard cannot mistake another process for it. */
-static void look_at_command(struct run *run)
+static void update_lock(struct run *run)
 {
-    siginfo_t info = {.si_pid = 0};
-    if (waitid(P_PID, (id_t)run->command, &info, WSTOPPED | WNOHANG) == 0 && info.si_pid != 0) {
-        stop(run, info.si_status);
-    }
-    info.si_pid = 0;
-    if (waitid(P_PID, (id_t)run->command, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-        info.si_pid != 0) {
-        run->ended = true;
-        run->end = info;
-    }
-}
-
-static void look_at_lock(struct run *run)
-{
+    struct orders *orders = &run->guard.orders;
     dlock_process(run->holder.factory);
-    if (run->holder.lost && !run->told_lost) {
-        run->told_lost = true;
-        if (is_guarded(run)) {
-            guard_lost(&run->guard);
-        }
+    int64_t valid_until = holder_valid_until(&run->holder);
+    if (run->holder.lost && !orders->lost) {
+        orders->lost = true;
+        guard_send_orders(&run->guard);
+    } else if (valid_until > orders->valid_until + 5) {   /* less is rounding, not a renewal */
+        orders->valid_until = valid_until;
+        guard_send_orders(&run->guard);
     }
-    if (is_guarded(run) && !run->holder.lost) {
-        guard_valid(&run->guard, holder_valid_until(&run->holder));
-    }
-}
-
-/* Is the guard to see to it that all of the command's group ends? */
-static bool is_being_ended(const struct run *run)
-{
-    return run->guard.pid > 0 && (run->ending || run->told_lost);
 }
 
 static void wait_for_end(struct run *run)
 {
     struct signalfd_siginfo signal;
-    while (!run->ended || is_being_ended(run)) {
-        struct pollfd look[] = {{dlock_fd(run->holder.factory), POLLIN, 0},
-                                {run->holder.signals.fd, POLLIN, 0},
-                                {run->guard.pid > 0 ? run->guard.line : -1, POLLIN, 0}};
-        (void)poll(look, 3, -1);
+    while (!run->done) {
+        struct pollfd events[] = {{dlock_fd(run->holder.factory), POLLIN, 0},
+                                  {run->holder.signals.fd, POLLIN, 0},
+                                  {run->guard.socket, POLLIN, 0}};
+        (void)poll(events, 3, -1);
         while (signals_next(&run->holder.signals, &signal)) {
             pass_on(run, &signal);
         }
-        look_at_lock(run);
-        look_at_guard(run);
-        if (!run->ended) {
-            look_at_command(run);
+        update_lock(run);
+        read_news(run);
+        reap_children(run);
+        if (run->stop_signal != 0 && !run->stopped && !run->guard.orders.finished &&
+            !is_being_ended(run)) {
+            stop(run, run->stop_signal);
         }
-        if (run->ended && is_being_ended(run)) {
-            waitpid(run->command, NULL, 0);   /* the group is empty without it */
-        }
+        run->stop_signal = 0;
     }
 }
 
-/* The exit status. What Ctrl-C did to the command it does to all who would have been in its group,
- * or to us alone if they were told: a script does not go on with its next line. */
+/* dlock's exit status. If Ctrl-C ended the command, a calling script must end too. So dlock sends
+ * the signal to its own group, or only to itself if the terminal has signalled that group. */
 static int status_of_end(const struct run *run, bool had_terminal)
 {
-    int number = run->end.si_status;
-    if ((run->holder.lost || run->ending) && is_guarded(run)) {
+    if (is_being_ended(run)) {
         return STATUS_LOST;
     }
-    if (run->end.si_code == CLD_EXITED) {
-        return number;
+    if (WIFEXITED(run->wait_status)) {
+        return WEXITSTATUS(run->wait_status);
     }
+    int number = WTERMSIG(run->wait_status);
     if ((number == SIGINT || number == SIGQUIT) && (had_terminal || run->typed == number)) {
         signal_take(had_terminal ? 0 : getpid(), number);
     }
     return STATUS_SIGNALLED + number;
 }
 
-/* The command has ended. Somebody of our group may have been stopped for want of the terminal, a
- * moment before that came back to us. */
+/* After the command has exited. A shell that was killed may have left the terminal to one of its
+ * jobs. A program in dlock's group may just have been stopped because it needed the terminal. */
 static bool take_terminal_back(const struct run *run)
 {
     struct signalfd_siginfo signal;
     bool had_terminal = terminal_is_of(run->terminal, run->command);
-    if (had_terminal) {
+    bool was_ended = run->ending || run->guard.orders.interrupted;
+    if (had_terminal || (was_ended && run->in_foreground && terminal_is_abandoned(run->terminal))) {
         terminal_give(run->terminal, getpgrp());
     }
     while (signals_next(&run->holder.signals, &signal)) {
@@ -315,23 +354,20 @@ static bool take_terminal_back(const struct run *run)
 
 int run_command(const struct settings *settings)
 {
-    struct run run = {.guard = {.line = -1}};
+    struct run run = {.command = 0};
     int status;
     if (!holder_open(&run.holder, settings, &status)) {
         return status;
     }
     run.terminal = terminal_open();
     if (!start(&run)) {
-        complain("no process for the command: %s", strerror(errno));
-        guard_stop(&run.guard);
+        complain("cannot start the command: %s", strerror(errno));
         holder_close(&run.holder, false);
         return STATUS_SYSTEM;
     }
     wait_for_end(&run);
     bool had_terminal = take_terminal_back(&run);
-    guard_stop(&run.guard);
-    waitpid(run.command, NULL, 0);
-    bool is_success = run.end.si_code == CLD_EXITED && run.end.si_status == 0 && !run.ending;
+    bool is_success = run.wait_status == 0 && !run.ending;
     run.holder.lost = !holder_close(&run.holder, is_success) || run.holder.lost;
     return status_of_end(&run, had_terminal);
 }

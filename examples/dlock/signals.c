@@ -4,9 +4,10 @@
 
 #include <stddef.h>
 #include <sys/resource.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-/* Faults of the program itself do not wait. */
+/* These signals report a fault in dlock itself, and must not be blocked. */
 static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS, SIGTRAP, SIGABRT};
 
 bool signals_open(struct signals *signals)
@@ -18,7 +19,7 @@ bool signals_open(struct signals *signals)
         sigdelset(&all, faults[i]);
     }
     sigprocmask(SIG_BLOCK, &all, &signals->before);
-    /* If whoever started us ignores it, the system would forget how our children end. */
+    /* If SIGCHLD was inherited as ignored, the kernel would discard the children's statuses. */
     sigaction(SIGCHLD, &usual, &signals->child);
     signals->fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
     return signals->fd >= 0;
@@ -45,7 +46,7 @@ void signal_take(pid_t target, int number)
     struct rlimit none = {0, 0};
     sigset_t one;
     if (number == SIGQUIT) {
-        setrlimit(RLIMIT_CORE, &none);   /* it is the command that somebody wants to look at */
+        setrlimit(RLIMIT_CORE, &none);   /* keep the command's core dump */
     }
     sigemptyset(&one);
     sigaddset(&one, number);
@@ -54,7 +55,14 @@ void signal_take(pid_t target, int number)
     sigprocmask(SIG_BLOCK, &one, NULL);
 }
 
-static bool ends(int number)
+int signal_that_stopped(pid_t child)
+{
+    siginfo_t info = {.si_pid = 0};
+    (void)waitid(P_PID, (id_t)child, &info, WSTOPPED | WNOHANG | WNOWAIT);
+    return info.si_pid != 0 ? info.si_status : 0;
+}
+
+bool signal_ends(int number)
 {
     struct sigaction action;
     return (number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM) &&
@@ -64,7 +72,7 @@ static bool ends(int number)
 bool signals_end(const struct signals *signals, struct signalfd_siginfo *signal)
 {
     while (signals_next(signals, signal)) {
-        if (ends((int)signal->ssi_signo)) {
+        if (signal_ends((int)signal->ssi_signo)) {
             return true;
         }
         if (signal->ssi_signo == SIGTSTP) {

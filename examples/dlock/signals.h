@@ -1,5 +1,5 @@
-/* What this process is told. All signals that can wait are blocked and read from a descriptor, so
- * that none comes between two steps; the user's command gets them as they were. */
+/* dlock blocks signals and reads them from a descriptor, so that no signal interrupts a step. The
+ * user's command starts with the signal settings that dlock inherited. */
 #ifndef SIGNALS_H
 #define SIGNALS_H
 
@@ -9,30 +9,35 @@
 #include <sys/types.h>
 
 struct signals {
-    int fd;                    /* readable when one has come */
-    sigset_t before;           /* what was blocked before    */
-    struct sigaction child;    /* SIGCHLD, before            */
+    int fd;                    /* readable when a signal is pending */
+    sigset_t before;           /* the inherited mask                */
+    struct sigaction child;    /* the inherited action for SIGCHLD  */
 };
 
 bool signals_open(struct signals *signals);
 
-/* The next one that somebody else sent, or the terminal. False: there is none. */
+/* Reads the next signal that this process did not send itself. False: none is pending. */
 bool signals_next(const struct signals *signals, struct signalfd_siginfo *signal);
 
-/* In a child, before it becomes another program. */
+/* Restores the inherited settings in a child, before exec. */
 void signals_restore(const struct signals *signals);
 
-/* For a program that has no other use for signals: has one come that ends it? That is not one that
- * whoever started us had ignored. Ctrl-Z stops it in here. */
+/* The signal that has stopped this child; 0 if it is not stopped, or not our child. */
+int signal_that_stopped(pid_t child);
+
+/* Is it HUP, INT, QUIT or TERM, and was it not inherited as ignored? */
+bool signal_ends(int number);
+
+/* For use while no command runs: has such a signal arrived? Ctrl-Z stops dlock in this call. */
 bool signals_end(const struct signals *signals, struct signalfd_siginfo *signal);
 
-/* The exit status after that signal. Does not come back from Ctrl-C: a shell goes on with its loop,
- * or its script, unless it sees that this ended its child. */
+/* The exit status after that signal. Does not return after Ctrl-C: a shell continues its loop or
+ * script unless it sees that the signal has killed its child. */
 int signal_status(const struct signalfd_siginfo *signal);
 
-/* Sends it to `target`, which is this process, or 0 for its group, and lets it do to this process
- * what it does by itself. Comes back from a signal that stops when somebody lets us go on, and at
- * once where nobody could. */
+/* Sends the signal to `target` (this process, or 0 for its group), and lets the default action
+ * happen here. After a stop signal it returns when the process is continued, or at once if the
+ * process group is orphaned. */
 void signal_take(pid_t target, int number);
 
 #endif /* SIGNALS_H */

@@ -1,13 +1,16 @@
-/* Which process group has the keyboard: the one that Ctrl-C and Ctrl-Z are for. */
+/* The terminal's foreground process group, which gets the input, Ctrl-C and Ctrl-Z. */
 #ifndef TERMINAL_H
 #define TERMINAL_H
 
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* A descriptor; -1: there is no terminal, and then nobody has it. */
+/* Returns a descriptor, or -1 if there is no terminal. The other functions accept -1. */
 int terminal_open(void);
 bool terminal_is_of(int terminal, pid_t group);
 void terminal_give(int terminal, pid_t group);
+
+/* Has every process of the foreground group exited? */
+bool terminal_is_abandoned(int terminal);
 
 #endif /* TERMINAL_H */

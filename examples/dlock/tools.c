@@ -1,6 +1,7 @@
-/* What an operator, or a shell, does with a key: status, break, hold. */
+/* The actions status, break and hold. */
 #include "holder.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -50,10 +51,9 @@ static void print_text(const struct settings *settings, const dlock_info *info)
         if (info->label[0] != '\0') {
             printf("  by       %s\n", info->label);
         }
-        printf("  owner    %s%s\n", info->owner,
-               info->foreign ? " (another program than dlock)" : "");
+        printf("  owner    %s%s\n", info->owner, info->foreign ? " (not set by dlock)" : "");
         if (info->remaining_ms < 0) {
-            printf("  for      ever, unless it is given back\n");
+            printf("  for      ever, unless it is released\n");
         } else {
             printf("  for      %.3f s, unless it is renewed\n", (double)info->remaining_ms / 1000);
         }
@@ -86,19 +86,38 @@ int break_lock(const struct settings *settings)
     bool broken = dlock_break(factory, settings->key, 0, &error);
     dlock_close(factory);
     if (!broken) {
-        complain("%s", error.code == DLOCK_OK ? "nobody holds it" : error.text);
+        complain("%s", error.code == DLOCK_OK ? "the lock is not held" : error.text);
         return error.code == DLOCK_OK ? STATUS_FREE : status_of(settings, error.code);
     }
     return STATUS_FINE;
 }
 
-static bool input_ended(void)
+/* Discards what standard input has ready, without waiting. True: the input has ended. */
+static bool input_ended(bool *had_input)
 {
     char bytes[4096];
-    return read(STDIN_FILENO, bytes, sizeof bytes) <= 0;
+    struct pollfd input = {STDIN_FILENO, POLLIN, 0};
+    if (poll(&input, 1, 0) <= 0) {
+        return false;
+    }
+    ssize_t size = read(STDIN_FILENO, bytes, sizeof bytes);
+    *had_input = *had_input || size > 0;
+    return size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR);
 }
 
-/* Prints the fence as soon as the lock is ours: whoever reads that knows both. */
+/* Background jobs of scripts, cron and containers get an empty input. A fence and status 0 would
+ * tell them that they hold a lock which has already been released. */
+static bool refuses_input(bool *had_input)
+{
+    if (isatty(STDIN_FILENO) || *had_input || !input_ended(had_input)) {
+        return false;
+    }
+    complain("hold would release the lock at once, because standard input is empty or closed; "
+             "give it a pipe that stays open, or use dlock KEY COMMAND");
+    return true;
+}
+
+/* Prints the fence as soon as the lock is acquired, so that a script can wait for that line. */
 int hold_lock(const struct settings *settings)
 {
     struct holder holder;
@@ -107,11 +126,19 @@ int hold_lock(const struct settings *settings)
     int status;
     bool signalled = false;
     bool ended = false;
+    bool had_input = false;
+    if (refuses_input(&had_input)) {
+        return STATUS_USAGE;
+    }
     if (!holder_open(&holder, settings, &status)) {
         return status;
     }
+    if (refuses_input(&had_input)) {   /* the input has ended during the wait */
+        holder_close(&holder, false);
+        return STATUS_USAGE;
+    }
     sigemptyset(&typing);
-    sigaddset(&typing, SIGTTIN);   /* in the background of a terminal there is no input to read */
+    sigaddset(&typing, SIGTTIN);   /* if blocked, a background read would fail and end the hold */
     sigprocmask(SIG_UNBLOCK, &typing, NULL);
     printf("%" PRIu64 "\n", dlock_fence(&holder.lock));
     fflush(stdout);
@@ -121,7 +148,7 @@ int hold_lock(const struct settings *settings)
                                 {STDIN_FILENO, POLLIN, 0}};
         (void)poll(look, 3, -1);
         signalled = signals_end(&holder.signals, &signal);
-        ended = look[2].revents != 0 && input_ended();
+        ended = input_ended(&had_input);
         dlock_process(holder.factory);
     }
     if (!holder_close(&holder, false)) {

@@ -16,10 +16,17 @@ not() { ! "$@"; }
 children() { # of a process: their directories in /proc
     grep -lE "^PPid:[[:blank:]]$1$" /proc/[0-9]*/status 2>/dev/null | sed 's/\/status$//'
 }
-# Of dlock, which is $running: its guard, and its command.
-guard() { children "$running" | guards -l; }
-command() { children "$running" | guards -L; }
-guards() { sed 's/$/\/comm/' | xargs grep "$1" lock-guard | tr -cd '0-9\n'; }
+# The processes under dlock, which is $running.
+guard() { children "$running" | named -l lock-guard; }
+witness() { children "$(guard)" | named -l lock-witness; }
+command() { children "$(guard)" | named -L 'lock-guard\|lock-witness'; }
+named() { sed 's/$/\/cmdline/' | xargs -r grep -s "$@" | tr -cd '0-9\n'; }
+has_exited() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
+# Kills the guard, and waits for its replacement.
+guard_killed() {
+    until_true 20 eval '[ -n "$(witness)" ]' && killed=$(guard) && kill -s KILL "$killed" &&
+        until_true 20 eval 'guard | grep -qvx "$killed"'
+}
 # Waits for dlock to end by itself.
 ends() {
     until_true 20 has_ended || kill -s KILL "$running"
@@ -32,9 +39,13 @@ free() { ! held; }
 # say when they are told to end; $1 is what they do then. For bash: where dash starts a program it
 # cannot be stopped for a moment, and what it starts can.
 cat >"$work/tick" <<'END'
+exec 9>"$work/alive"
+flock -s 9
 tick() {
     trap 'date +%s%N >>"$work/told"; '"$1" TERM
-    while :; do sleep 0.05; date +%s%N >>"$work/ticks"; done
+    echo >>"$work/ready.$$"
+    until [ "$(wc -l <"$work/ready.$$")" -ge 2 ]; do sleep 0.01; done
+    while [ -d "$work" ]; do sleep 0.05; date +%s%N >>"$work/ticks"; done
 }
 tick "$1" &
 tick "$1"
@@ -51,15 +62,11 @@ tick() {
 ticking() { [ -s "$ticks" ]; }
 told=$work/told
 last_tick() { tail -n 1 "$ticks"; }
-# Has the command ended, with all of its group?
-silent() {
-    ticks_now=$(wc -l <"$ticks")
-    sleep 0.3
-    [ "$(wc -l <"$ticks")" = "$ticks_now" ]
-}
-# Whoever gets the lock next: the command does not run any more, nor does it later.
+# Has the command ended, with all its descendants? Each of them holds this file's lock.
+silent() { flock -n "$work/alive" true; }
+# The command leaves no mark after the next holder has started.
 next_is_alone() {
-    timeout 20 "$dlock" "$key" sh -c 'date +%s%N >"$work/next"' && silent &&
+    timeout 20 "$dlock" "$key" sh -c 'date +%s%N >"$work/next"' && { silent || sleep 0.3; } &&
         [ "$(cat "$work/next")" -gt "$(last_tick)" ]
 }
 # The same as `run`, but beside what was started.

@@ -30,13 +30,13 @@ check 'a command that cannot be executed: status 126' is "$status" 126
 run 20 "$dlock" -c 'echo "$DLOCK_KEY"; exit 3' "$key"
 check '-c before the key: runs the line' is "$status $(cat "$out")" "3 $key"
 run 20 "$dlock" "$key" -c 'echo "$DLOCK_KEY"; exit 3'
-check '-c behind the key: runs the line' is "$status $(cat "$out")" "3 $key"
+check '-c after the key: runs the line' is "$status $(cat "$out")" "3 $key"
 run 20 "$dlock" "$key" sh -c 'redis-cli -s "$work/own.sock" get "$DLOCK_KEY"
     redis-cli -s "$work/own.sock" zscore "{$DLOCK_KEY}:fence" f; echo "$DLOCK_OWNER $DLOCK_FENCE"'
 check 'the environment has owner and fence' is \
     "$(sed -n 1p "$out") $(sed -n 2p "$out")" "$(sed -n 3p "$out")"
 run 20 "$dlock" -v "$key" true
-check '-v: says what happens' says "dlock: $key is ours after "
+check '-v: says what happens' says "dlock: acquired $key after "
 
 key=busy
 tick 'exit 143' --lease 4
@@ -57,7 +57,7 @@ check 'status: says who holds it' says "  by       $(uname -n | cut -c 1-40)"
 check 'status: by process and command, without its arguments' \
     grep -q "^  by  .*:$holder bash\$" "$out"
 check 'status: says what the key holds' says "$(redis get "$key")"
-check 'status: 0 if somebody does' is "$status" 0
+check 'status: 0 if it is held' is "$status" 0
 run_beside "$dlock" status --json "$key"
 check 'status --json: is JSON' says "{\"key\": \"$key\", \"held\": true, \"foreign\": false"
 check 'status --json: says who holds it' grep -q "\"label\": \"[^\"]*:$holder bash\"" "$out"
@@ -138,6 +138,20 @@ for arguments in '' 'k' '-n' '-w' '-w x k true' '-w -1 k true' '-w 1e3 k true' '
     check "dlock $arguments: says why in one line" \
         eval 'grep -q "^dlock: .*see dlock --help$" "$out" && [ "$(wc -l <"$out")" = 1 ]'
 done
+for slip in statsu:status Status:status SUTATS:status brake:break BREAK:break hodl:hold \
+    hOld:hold docotr:doctor Doctor:doctor; do
+    word=${slip%:*}
+    run 20 "$dlock" -n --lease 9 "$word" echo it ran
+    check "dlock $word: runs nothing, and names both ways out" eval 'is "$status" 64 &&
+        ! says "it ran" && says "mean ${slip#*:}?" && says "dlock -- $word "'
+done
+for arguments in '-- statsu' '-n -- Hold' '-- status' stats gold holds hol statuu; do
+    # shellcheck disable=SC2086 # words
+    run 20 "$dlock" $arguments printenv DLOCK_KEY
+    check "dlock $arguments: is a lock" says_only "${arguments##* }"
+done
+run 20 "$dlock" status hodl
+check 'any key may follow an action' says 'hodl: free'
 run 20 "$dlock" '' true
 check 'an empty key: status 64' is "$status" 64
 run 20 "$dlock" "$(printf '%300s' '' | tr ' ' k)" true
@@ -148,12 +162,12 @@ check 'a key that is too long: status 64' is "$status" 64
 key=busy
 sleep $((began + 5 > $(date +%s) ? began + 5 - $(date +%s) : 0))
 check 'is still held when the first lease is over' held
-check 'nobody else got it' [ ! -e "$work/next" ]
+check 'no other client got it' [ ! -e "$work/next" ]
 kill "$holder"
 wait "$holder"
 check 'ended by TERM: 128 + n' is "$?" 143
 wait "$waiter"
-check 'who waits is next' [ "$(cat "$work/next")" -gt "$(last_tick)" ]
+check 'the waiter is next' [ "$(cat "$work/next")" -gt "$(last_tick)" ]
 
 # ---------------------------------------------------------------------- as if it ran alone
 
@@ -204,11 +218,11 @@ check 'signals: status 128 + n' is "$status" 137
 for signal in HUP:129 INT:130 TERM:143; do
     redis set "$key" somebody px 600000 >/dev/null
     start env --default-signal "$dlock" "$key" true
-    check "SIG${signal%:*} while it waits: it stands in line" \
+    check "SIG${signal%:*} while it waits: it is queued" \
         until_true 20 eval '[ "$(redis zcard "{$key}:queue")" = 1 ]'
     end "${signal%:*}"
     check "SIG${signal%:*} while it waits: status ${signal#*:}" is "$status" "${signal#*:}"
-    check "SIG${signal%:*} while it waits: nobody is left in line" \
+    check "SIG${signal%:*} while it waits: leaves the queue" \
         until_true 20 eval '[ "$(redis zcard "{$key}:queue")" = 0 ]'
 done
 
@@ -228,6 +242,15 @@ run 20 "$dlock" --version
 check '--version: that of the header' is "$(cat "$out")" \
     "$(sed -n '1s/.*- v/dlock /; 1s/ - .*//p' dlock.h)"
 
+sed -n '/^#!\/bin\/sh/,/^\.RE/{/^\.RE/d; s/\\-/-/g; p}' examples/dlock/dlock.1 >"$work/report"
+echo 'echo "$# $1, $DLOCK_KEY"' >>"$work/report"
+chmod +x "$work/report"
+mkdir "$work/bin" && ln -s "$dlock" "$work/bin/dlock"
+run 20 env PATH="$work/bin:$PATH" "$work/report" 'a b'
+check "the manual's script: locks itself, and keeps its arguments" says_only '1 a b, report'
+run 20 env PATH="$work/bin:$PATH" dlock report "$work/report"
+check "the manual's script: does not trust an inherited environment" is "$status" 42
+
 # completes WORDS... TO: the last of the words that were typed becomes one of these
 completes() {
     cat >"$work/complete" <<'END'
@@ -245,7 +268,7 @@ check 'completion: options' completes dlock -n --wa --wait
 check 'completion: values' completes dlock --on-lost = k kill
 check 'completion: actions' completes dlock --lease 5 sta status
 check 'completion: the command' completes dlock -w 5 --lease = 10 key -- redis-cl redis-cli
-check 'completion: no command behind status' completes dlock status key redis-cl ''
+check 'completion: no command after status' completes dlock status key redis-cl ''
 
 # ------------------------------------------------------------------------------ hold and doctor
 
@@ -259,6 +282,22 @@ check 'hold: has it' held
 exec 6>&-
 ends
 check 'hold: ends with its input' eval 'is "$status" 0 && free'
+: >"$work/empty"
+for way in '</dev/null' '<&-' '<"$work/empty"' '0>/dev/null' '& wait $!'; do
+    run 20 sh -c "\"\$dlock\" hold holding $way"
+    check "hold $way: refuses, and prints no fence" \
+        eval 'is "$status" 64 && says "standard input" && ! grep -q "^[0-9]" "$out" && free'
+done
+run 20 sh -c 'echo | "$dlock" hold holding'
+check 'hold: a short input is not an empty one' eval 'is "$status" 0 && grep -q "^[0-9]" "$out"'
+redis set "$key" other px 600000 >/dev/null
+start sh -c 'exec "$dlock" hold holding <"$work/input"'
+exec 6>"$work/input"
+until_true 20 eval '[ "$(redis zcard "{$key}:queue")" = 1 ]'
+exec 6>&-
+"$dlock" break "$key"
+ends
+check 'hold: refuses an empty input that ended during the wait' eval 'is "$status" 64 && free'
 
 # finds LEVEL CHECK: the doctor said so
 finds() { grep -q "^$1 *$2 " "$out"; }

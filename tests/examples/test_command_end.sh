@@ -31,14 +31,14 @@ check 'renewals fail: KILL comes before the end' [ "$(last_tick)" -lt "$deadline
 check 'renewals fail: nothing goes on' silent
 
 key=gone
-tick exit
+tick exit --lease 600 --grace 60
 run_beside "$dlock" break "$key"
 check 'break: status 0' is "$status" 0
 ends
 check 'broken: status 75' is "$status" 75
 check 'broken: says so in one line' is "$(grep -c '^dlock: lost gone: ' "$out")" 1
 check 'broken: all of the group gets TERM, long before the lease ends' \
-    eval '[ "$(wc -l <"$told")" = 2 ] && fast 10'
+    is "$(wc -l <"$told")" 2
 check 'broken: nothing goes on' silent
 tick : --grace 0.5
 "$dlock" break "$key"
@@ -54,17 +54,14 @@ check '--on-lost kill: nothing goes on' silent
 tick exit --on-lost ignore
 "$dlock" break "$key"
 check '--on-lost ignore: says so' until_true 20 says "dlock: lost $key: "
-check '--on-lost ignore: the command goes on' not silent
+check '--on-lost ignore: the command goes on' eval ': >"$ticks"; until_true 20 ticking'
 kill -s KILL -- "-$(command)"
 ends
 check '--on-lost ignore: the status of the command' is "$status" 137
 
-another_guard() { [ -n "$(guard)" ] && [ "$(guard)" != "$killed" ]; }
 key=killed
 tick exit
-killed=$(guard)
-kill -s KILL "$killed"
-check 'guard killed: there is another one' until_true 20 another_guard
+check 'guard killed: there is another one' guard_killed
 end KILL
 check 'dlock killed: status 137' is "$status" 137
 check 'dlock killed: all of the group gets TERM' until_true 20 eval '[ "$(wc -l <"$told")" -ge 2 ]'
@@ -75,9 +72,12 @@ end KILL
 check 'dlock killed, TERM is ignored: the command has ended before the next one' next_is_alone
 tick exit
 command=$(command)
-kill -s KILL "$running" "$(guard)"
+guard=$(guard)
+kill -s STOP "$running" "$guard"   # so that neither reacts to the other's death
+kill -s KILL "$guard" "$running"
 ends
-check 'dlock and its guard killed: the command is told to end' until_true 20 [ -s "$told" ]
+check 'dlock and its guard killed: the whole group gets TERM' \
+    until_true 20 eval '[ "$(wc -l <"$told")" = 2 ]'
 kill -s KILL -- "-$command" 2>/dev/null
 check 'dlock and its guard killed: nothing is left of the test' until_true 20 silent
 redis del "$key" >/dev/null
@@ -104,7 +104,7 @@ key=asleep
 tick : --lease 2
 guard=$(guard)
 command=$(command)
-kill -s STOP -- "$guard" "-$command" "$running"
+kill -s STOP -- "$running" "$guard" "-$command"
 timeout 20 "$dlock" "$key" true
 check 'asleep for too long: somebody else got it' is $? 0
 : >"$ticks"

@@ -4,7 +4,7 @@
 #
 #     sh tests/examples/test_command_keep.sh build/debug/dlock
 #
-# A quarter of a minute. Needs redis-server, redis-cli and /proc; uses a server of its own only.
+# Needs redis-server, redis-cli and /proc; uses a server of its own only.
 # shellcheck disable=SC2016,SC2154 # much in here is for the shells that it starts
 set -u
 
@@ -14,72 +14,56 @@ cd "$(dirname "$0")/../.." || exit 1
 
 # ------------------------------------------------------------------------------ one run a tick
 
-keep=4000   # ms
-now() { echo $(($(date +%s%N) / 1000000)); }
+keep=1000   # seconds; the test shortens the expiry to get to the next tick
 runs() { wc -l <"$work/runs"; }
-sleep_until() {
-    left=$(($1 - $(now)))
-    [ "$left" -le 0 ] || sleep "$((left / 1000)).$(printf %03d $((left % 1000)))"
-}
 
-# starters SECONDS OPTION...: twenty hosts start a job of so many seconds, within two seconds.
+# starters SECONDS OPTION...: ten hosts start a job of that length at the same time.
 starters() {
     seconds=$1
     shift
-    : >"$work/runs"
-    : >"$out"
     pids=
-    first=$(now)
-    for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
-        "$dlock" --keep $((keep / 1000)) -E 0 "$@" "$key" \
-            sh -c 'date +%s%N >>"$work/runs"; sleep "$1"' job "$seconds" >>"$out" 2>&1 &
+    for _ in 1 2 3 4 5 6 7 8 9 10; do
+        "$dlock" --keep "$keep" -E 0 "$@" "$key" \
+            sh -c 'echo >>"$work/runs"; sleep "$1"' job "$seconds" >>"$out" 2>&1 &
         pids="$pids $!"
-        sleep 0.1
     done
     children="$server $pids"
-    failures=0
     for pid in $pids; do
         wait "$pid" || failures=$((failures + 1))
     done
     children=$server
-    still=free
-    ! held || still=held
-    last=$(now)
 }
 
-# at_tick WHAT SECONDS OPTION...: if this machine was so busy that somebody may have started after
-# the lock had ended, that says nothing about the lock: once more.
+# at_tick WHAT SECONDS OPTION...: ten hosts are on time, and ten start after the job has ended.
 at_tick() {
     case=$1
     shift
-    for _ in 1 2 3 4 5; do
-        starters "$@"
-        # Five seconds from tick to tick, unless the job began late.
-        ran=$(head -n 1 "$work/runs")
-        next=$((${ran:-0} / 1000000 + keep + 100))
-        [ "$next" -gt $((first + 5000)) ] || next=$((first + 5000))
-        [ $((last - first)) -ge "$keep" ] || break
-        sleep_until "$next"
-    done
+    : >"$work/runs"
+    : >"$out"
+    failures=0
+    starters "$@"
+    starters "$@"
     check "$case: one of twenty does the job" is "$(runs)" 1
-    check "$case: nobody fails, or says anything" eval 'is "$failures" 0 && says_nothing'
-    check "$case: is held when all have started" is "$still" held
+    check "$case: no host fails, or prints anything" eval 'is "$failures" 0 && says_nothing'
+    check "$case: is held when all have started" held
+    left=$(redis pttl "$key")
+    check "$case: the time counts from the acquire" [ "$left" -le $((keep * 1000 - $1 * 900)) ]
+    redis pexpire "$key" 1 >/dev/null
+    until_true 20 free
 }
 
 server=$children
 key=ticks
 at_tick 'a short job' 0
-sleep_until "$next"
-at_tick 'the next tick, a job that outlasts renewals' 2.3 --lease 3
-sleep_until "$next"
-at_tick 'the tick after that' 1
+at_tick 'the next tick, a job that outlasts a renewal' 3 --lease 8 --grace 0
+at_tick 'the tick after that' 0
 
-# -------------------------------------------------------------------- when it is given back at once
+# -------------------------------------------------------------------- -- when it is released at once
 
 key=once
 run 20 "$dlock" --keep 100 "$key" false
 check 'a job that fails: its status' is "$status" 1
-check 'a job that fails: whoever starts late tries again' free
+check 'a job that fails: a late host tries again' free
 run 20 "$dlock" --keep 100 "$key" sh -c 'kill $$'
 check 'a job that a signal ended: the same' free
 run 20 "$dlock" --keep 100 "$key" /nowhere
@@ -88,7 +72,7 @@ run 20 "$dlock" --keep 0.2 "$key" sleep 0.3
 check 'a job that takes longer: is free when it ends' eval 'is "$status" 0 && free'
 
 run 20 "$dlock" -v --keep 100 "$key" true
-check '-v: says for how long it stays' says "dlock: $key stays held for 9"
+check '-v: says for how long it stays' grep -q "dlock: $key stays held for [89][0-9]\." "$out"
 left=$(redis pttl "$key")
 check 'longer than the lease: so it is' [ "$left" -gt 60000 ]
 check 'not longer than asked for' [ "$left" -le 100000 ]

@@ -105,6 +105,36 @@ keys '\003'
 keys 'echo c""d\n'
 check 'Ctrl-C in a pipe ends a script' eval 'shows "^cd$" && ! grep -q "^went on" "$screen"'
 
+until_true 20 free
+keys '$dlock $key cat &\n'
+shows '^\[1\]+  *Stopped'
+keys 'kill %%1\n'
+check 'kill ends a job that waits for the terminal' shows '^\[1\]+  *Exit 143'
+keys '$dlock hold $key\n'
+shows '^[0-9][0-9]*$'
+keys '\004'
+until_true 20 free
+keys 'echo status=$?\n'
+check 'hold: lasts until Ctrl-D' shows '^status=0$'
+
+: >"$ticks"
+keys '$dlock $key sh -c "timeout 60 bash $work/tick exit & wait"\n'
+until_true 20 ticking
+keys '\003'
+check 'Ctrl-C also ends descendants in other groups' eval 'until_true 20 free && silent'
+cat >"$work/jobs" <<'END'
+"$dlock" --grace 0.1 "$key" bash --norc -ic 'bash "$work/tick" : & bash "$work/tick" :; :'
+echo "status=$?"
+read -r line && echo "read $line"
+END
+: >"$ticks"
+keys 'sh $work/jobs\n'
+until_true 20 ticking
+"$dlock" break "$key"
+check 'the lock of an interactive shell is lost: its jobs end' eval 'shows "^status=75$" && silent'
+keys 'typed\n'
+check 'then the calling script has the terminal again' shows '^read typed$'
+
 # What ignores TERM would go on if somebody let it.
 for case in 'the job is stopped for longer than the lease' \
     'the lock is broken while it is stopped'; do

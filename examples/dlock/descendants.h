@@ -1,0 +1,32 @@
+/* Finds and signals every process that the command has started, in any process group or session.
+ *
+ * The first guard is the command's parent and a child subreaper: the kernel gives it the command's
+ * orphans, so the parent ids in /proc lead to every descendant. A guard that replaces a killed one
+ * cannot become their ancestor, and has to recognize them by other signs. */
+#ifndef DESCENDANTS_H
+#define DESCENDANTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct descendants {
+    pid_t command;           /* the process, and its group                                 */
+    pid_t dlock;             /* adopts the descendants if the first guard is killed        */
+    int64_t started_at;      /* on clock_ms(), just before the command was started         */
+    bool is_ancestor;        /* this process started the command, and adopts its orphans   */
+    struct process *table;   /* all processes at the last scan, sorted by id               */
+    size_t count;
+};
+
+/* Is one of them still running? The caller must have reaped its own children. */
+bool descendants_remain(struct descendants *all);
+
+/* Sends TERM and then CONT, so that a stopped process wakes up with the signal pending. */
+void descendants_terminate(struct descendants *all, bool group_has_term);
+
+/* Sends KILL until none is left, and reaps this process's children. False: some have survived,
+ * because they belong to another user or hang in the kernel. */
+bool descendants_kill(struct descendants *all);
+
+#endif /* DESCENDANTS_H */

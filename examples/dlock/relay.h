@@ -1,0 +1,34 @@
+/* Passes TERM on to the command's process group once. Many programs take a second TERM as the
+ * order to skip their cleanup, and one request to stop often arrives twice: timeout(1) signals
+ * dlock and then dlock's group, and systemd signals dlock and then every other process.
+ *
+ * So the guard waits a moment, and treats all TERMs of that moment as one. It also keeps an idle
+ * process, the witness, in the command's group: if TERM has ended the witness, the command has
+ * received TERM, too. Without a witness TERM is always passed on. */
+#ifndef RELAY_H
+#define RELAY_H
+
+#include <stdint.h>
+#include <sys/types.h>
+
+/* The times are on clock_ms(); 0 = never. */
+struct relay {
+    pid_t group;
+    pid_t witness;          /* 0 = none                                   */
+    int64_t due_at;         /* when relay_flush() is to be called         */
+    int64_t witnessed_at;   /* when TERM ended the witness                */
+    int64_t delivered_at;   /* when the group last got TERM, from anyone  */
+};
+
+void relay_start_witness(struct relay *relay);
+
+/* The caller has reaped a child, which may be the witness. */
+void relay_reaped(struct relay *relay, pid_t child, int status);
+
+/* TERM has arrived. */
+void relay_request(struct relay *relay);
+
+/* Ends the witness, and passes a requested TERM on unless the group has just received one. */
+void relay_flush(struct relay *relay);
+
+#endif /* RELAY_H */

@@ -1,0 +1,196 @@
+#!/bin/sh
+# Every descendant of the command ends with the lock, in whatever process group or session it runs.
+# Also: dlock as process 1, and a TERM that arrives twice.
+#
+#     sh tests/examples/test_command_descendants.sh build/debug/dlock
+#
+# Needs redis-server, redis-cli, bash, util-linux and /proc; uses only a server of its own.
+# shellcheck disable=SC2016,SC2034 # many strings are for eval, or for other shells
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/examples/test_command_descendants.sh PROGRAM}")
+cd "$(dirname "$0")/../.." || exit 1
+. tests/examples/command.sh
+
+# Each case has a directory, $TMPDIR. Its processes run until the file "go" is removed, so that a
+# failed case leaves none behind.
+cat >"$work/worker" <<'END'
+case $1 in
+    deaf | forks | hops) trap '' TERM ;;
+    *) trap 'echo "$1" >>terms; exit' TERM ;;
+esac
+echo $$ >"$1.pid"
+echo "$1" >>ready
+case $1 in
+    stopped) kill -s STOP $$ ;;
+    forks) while [ -e go ]; do (setsid sleep 0.5 &); sleep 0.02; done ;;
+    hops) exec sh "$work/hop" ;;
+esac
+while [ -e go ]; do sleep 1 & wait; done
+END
+echo '[ ! -e go ] || { setsid sh "$0" & }' >"$work/hop"
+cat >"$work/family" <<'END'
+cd "$TMPDIR" && : >go && exec 9>alive && flock 9 || exit
+ln -s /bin/sh 'a) Z 1 (b'
+for kind; do
+    case $kind in
+        timeout) timeout 600 sh "$work/worker" "$kind" & ;;
+        orphan) (env -i PATH="$PATH" setsid sh "$work/worker" "$kind" &) ;;
+        job) set -m; sh "$work/worker" "$kind" & set +m ;;
+        named) setsid './a) Z 1 (b' "$work/worker" "$kind" & ;;
+        *) setsid sh "$work/worker" "$kind" & ;;
+    esac
+done
+exec sh "$work/worker" command
+END
+polite='job named orphan session stopped timeout'
+stubborn='deaf forks hops orphan'
+
+# family KINDS DLOCK...: runs one worker of each kind under a new lock.
+family() {
+    kinds=$1
+    shift
+    rm -f "$work"/h*/go
+    key=family$homes
+    # shellcheck disable=SC2086 # words
+    start "$@" "$key" bash "$work/family" $kinds
+    until_true 60 all_are_in ready || verdict 1 'the workers start' "$(cat "$out")"
+    case $kinds in *stopped*)
+        until_true 60 grep -q '^State:.T' "/proc/$(cat "$home/stopped.pid")/status" ;;
+    esac
+}
+all_are_in() { [ "$(sort -u "$home/$1" 2>/dev/null | xargs)" = "$(echo "command $kinds" | xargs)" ]; }
+none_is_left() { flock -n "$home/alive" true; }
+
+# ------------------------------------------------------------------------ every descendant ends
+
+# Each of these returns when no descendant may be left.
+lock_broken() { "$dlock" break "$key" && ends && is "$status" 75; }
+dlock_terminated() { end TERM && free; }
+dlock_killed() { end KILL && until_true 20 none_is_left; }
+group_killed() { kill -s KILL -- "-$running" && ends && until_true 20 none_is_left; }
+guard_stopped() { kill -s STOP "$(guard)"; }
+
+for event in lock_broken dlock_terminated dlock_killed group_killed \
+    'guard_killed && lock_broken' 'guard_killed && dlock_killed' 'guard_stopped && lock_broken'; do
+    name=$(echo "$event" | sed 's/_/ /g; s/ &&/, then/')
+    family "$polite" setsid "$dlock" --lease 600 --grace 300
+    check "$name: TERM ends every descendant" eval "$event && none_is_left && all_are_in terms"
+    # A replacement guard cannot promise to catch a process that keeps changing its pid.
+    case $event in guard_killed*) kinds='deaf forks orphan' ;; *) kinds=$stubborn ;; esac
+    family "$kinds" setsid "$dlock" --grace 0.1
+    check "$name: KILL ends those that ignore TERM or fork" eval "$event && none_is_left"
+done
+family "$stubborn" "$dlock" --on-lost kill
+check '--on-lost kill: ends every descendant' eval 'lock_broken && none_is_left'
+family session env --default-signal "$dlock"
+end HUP
+check 'HUP ends the command: its descendants end too' eval 'is "$status" 129 && none_is_left'
+
+# ------------------------------------------------------------------------------ what may go on
+
+family session "$dlock"
+kill "$(cat "$home/command.pid")"
+ends
+check 'the command exits without a signal to dlock: its descendants go on' \
+    eval 'free && ! none_is_left && is "$(cat "$home/terms")" command'
+family session "$dlock" --on-lost ignore
+guard=$(guard)
+end KILL
+check '--on-lost ignore, dlock killed: the guard exits' until_true 20 has_exited "$guard"
+check '--on-lost ignore, dlock killed: the command goes on' \
+    eval '! none_is_left && [ ! -e "$home/terms" ]'
+family session sh -c 'sleep 600 & echo $! >"$work/older"; exec "$@"' sh "$dlock"
+check 'a child that dlock had before the command goes on' \
+    eval 'guard_killed && lock_broken && ! has_exited "$(cat "$work/older")"'
+kill "$(cat "$work/older")"
+family '' "$dlock"
+guard_killed && guard_killed
+kill -s USR1 "$running"
+ends
+check "guard killed twice: signals and the command's status still pass" \
+    eval 'is "$(kill -l "$status")" USR1 && [ ! -e "$home/terms" ]'
+for signal in TERM:143 ALRM:142; do
+    run 60 "$dlock" parent sh -c "kill -s ${signal%:*} \$PPID; exec sleep 600"
+    check "${signal%:*} to \$PPID acts like a signal to dlock" is "$status" "${signal#*:}"
+done
+
+# ------------------------------------------------------------------------ orphans and process 1
+
+cat >"$work/orphans" <<'END'
+for _ in 1 2 3 4 5; do
+    orphan=$(sleep 0.01 & echo $!)
+    while kill -0 "$orphan" 2>/dev/null; do sleep 0.01; done
+done
+END
+run 60 "$dlock" orphans sh "$work/orphans"
+check 'orphans of the command are reaped' is "$status" 0
+
+# shellcheck disable=SC2086 # words
+as_process_one() {
+    for proc in --mount-proc --mount; do
+        run 20 $1 $proc "$dlock" "orphans$homes" sh "$work/orphans"
+        check "process 1, $proc: reaps orphans" is "$status" 0
+        family 'orphan session timeout' $1 $proc "$dlock" --lease 600 --grace 300
+        check "process 1, $proc: every descendant gets TERM" eval 'lock_broken && all_are_in terms'
+    done
+    run 20 $1 --mount-proc sh -c 'sleep 0.1 & exec "$dlock" inherited \
+        sh -c "while kill -0 $!; do sleep 0.01; done"'
+    check 'process 1: reaps children that the command did not start' is "$status" 0
+    # The sanitizers cannot run without /proc, so it is there when dlock starts and when it exits.
+    family orphan $1 --mount sh -c 'exec "$dlock" --lease 600 --grace 300 "$0" sh -c \
+        "mount -t tmpfs none /proc; trap \"umount /proc\" TERM; $*"'
+    check 'process 1 without /proc: every descendant gets TERM' \
+        eval 'lock_broken && all_are_in terms'
+}
+unshare='unshare --pid --kill-child'
+[ "$(id -u)" = 0 ] || unshare="$unshare --map-root-user"
+if $unshare --mount-proc true 2>"$out"; then
+    as_process_one "$unshare"
+else
+    echo "# skipped: dlock as process 1, because this host allows no PID namespace: $(cat "$out")"
+fi
+rm -f "$work"/h*/go
+
+# ----------------------------------------------------------------------- TERM is passed on once
+
+cat >"$work/count" <<'END'
+trap 'echo TERM' TERM
+trap 'kill -s KILL $!; exit' USR1
+(trap '' TERM; echo ready; exec sleep 600) &
+while :; do wait; done
+END
+terms() { is "$(grep -c TERM "$out")" "$1"; }
+start_counter() {
+    start setsid "$dlock" "count$homes" sh "$work/count"
+    until_true 60 eval 'says ready && [ -n "$(witness)" ]'
+    guard=$(guard)
+    command=$(command)
+}
+# gets_one FIRST THEN: TERM goes to both lists, 20 ms apart. A busy host can stretch that pause
+# until they count as two requests, so the case is repeated. Without the relay it fails every time.
+gets_one() {
+    for _ in $(seq 20); do
+        start_counter
+        eval "kill -- $1; sleep 0.02; kill -- $2"
+        until_true 20 says TERM
+        sleep 0.2   # time for a second TERM to arrive
+        end USR1
+        says TERM || return
+        ! terms 1 || return 0
+    done
+    false
+}
+check 'TERM to dlock and then its group, as from timeout: once' gets_one '$running' '-$running'
+check "TERM to the command's group and then dlock: once" gets_one '-$command' '$running'
+check 'TERM to every process, as from systemd: once' gets_one '$running' '$guard -$command'
+check 'TERM to dlock and its guard, as with pidof: once' gets_one '$running' '$guard'
+start_counter
+kill "$running"
+until_true 20 terms 1
+kill "$running"
+check 'a later TERM is passed on again' until_true 20 terms 2
+end USR1
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
