@@ -469,7 +469,7 @@ static void world_close(void *world, int fd)
     w->open_fds--;
 }
 
-static void world_set_watch(void *world, int set, int fd, short events)
+static int world_set_watch(void *world, int set, int fd, short events)
 {
     struct world *w = world_of(world);
     bool known = world_socket(w, fd) != NULL;
@@ -479,6 +479,7 @@ static void world_set_watch(void *world, int set, int fd, short events)
         is_set = is_set || w->things[i] == set;
     }
     FUZZ_CHECK(is_set && (known || events == 0));
+    return 0;
 }
 
 static void world_timer_set(void *world, int timer, int64_t at)

@@ -113,6 +113,8 @@ static char *write_options(char *to, const dlocki_url *url)
                          strlen(url->sentinel_username));
         to = write_coded(to + sprintf(to, "&sentinel_pass="), url->sentinel_password,
                          strlen(url->sentinel_password));
+        to += sprintf(to, "%s%s", url->sentinel_plain ? "&sentinel_ssl=no" : "",
+                      url->sentinel_tls ? "&sentinel_ssl=yes" : "");
     }
     return to;
 }

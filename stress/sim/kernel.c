@@ -177,7 +177,7 @@ static int sim_set_open(void *world)
     return SET_FD + port_number(port_of(world));
 }
 
-static void sim_set_watch(void *world, int set, int fd, short events)
+static int sim_set_watch(void *world, int set, int fd, short events)
 {
     struct port *port = port_of(world);
     int place = 0;
@@ -190,6 +190,7 @@ static void sim_set_watch(void *world, int set, int fd, short events)
     }
     port->watched[place].fd = events != 0 ? fd : 0;
     port->watched[place].events = events;
+    return 0;
 }
 
 static int sim_timer_open(void *world)

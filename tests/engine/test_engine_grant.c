@@ -680,6 +680,32 @@ static void every_fence_is_as_large_as_the_servers_clock(void **state)
     crowd_close(crowd);
 }
 
+/* After 3 s in line, and with a label, the lock is extended before the call returns. */
+static void every_hand_off_is_counted(void **state)
+{
+    enum { SOON, LATE, LABELLED, MESSAGE_LOST, EXPIRED, WAYS };
+    (void)state;
+    for (int way = 0; way < WAYS; way++) {
+        dlock_options options = {.wait_ms = 60000, .label = way == LABELLED ? "me" : NULL};
+        struct crowd *crowd = crowd_begin(1, 1);
+        struct call *call;
+        ghost_hold(crowd->world, "k", 20000);
+        call = crowd_acquire(crowd, 0, "k", &options);
+        crowd_run(crowd, way == LATE ? 4000 : 100);
+        if (way == MESSAGE_LOST) {
+            world_fault(crowd->world, FAULT_DROP_REPLY, A_MESSAGE);
+        }
+        if (way != EXPIRED) {
+            ghost_release(crowd->world);
+        }
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        assert_int_equal(stats_of(call->factory).handed_over, way != EXPIRED);
+        world_delete(crowd->world, "{k}:label");
+        crowd_close(crowd);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -700,6 +726,7 @@ int main(void)
         cmocka_unit_test(a_counter_that_cannot_grow_refuses_and_does_not_hold_up_a_release),
         cmocka_unit_test(fences_grow_over_whatever_happens),
         cmocka_unit_test(every_fence_is_as_large_as_the_servers_clock),
+        cmocka_unit_test(every_hand_off_is_counted),
     };
     watchdog(300);
     return cmocka_run_group_tests(tests, NULL, NULL);

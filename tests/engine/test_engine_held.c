@@ -769,6 +769,22 @@ static void a_child_that_was_forked_in_the_middle_of_something_only_closes(void 
     dlocki_reader_close(reader);
 }
 
+static void a_lease_that_ended_unnoticed_is_the_reason(void **state)
+{
+    static const dlock_options second = {.expiry_ms = 1000};
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    assert_yes(dlock_acquire(factory, &lock, "k", &second), &lock);
+    world_sleep(world, dlock_remaining_ms(&lock) - 1);
+    assert_code(&lock, DLOCK_OK);
+    world_sleep(world, 1);
+    assert_code(&lock, DLOCK_LOST);
+    assert_non_null(strstr(dlock_why(&lock)->text, "lease ended"));
+    world_close_clean(world, factory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -802,6 +818,7 @@ int main(void)
         cmocka_unit_test(while_a_factory_is_closed_nothing_begins),
         cmocka_unit_test(a_child_that_was_forked_in_the_middle_of_something_only_closes),
         cmocka_unit_test(forget_returns_behind_a_callback_of_another_thread),
+        cmocka_unit_test(a_lease_that_ended_unnoticed_is_the_reason),
     };
     watchdog(120);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -279,9 +279,64 @@ static void an_answer_from_after_a_grant_does_not_date_it(void **state)
     }
 }
 
+/* ----------------------------------------------------------------------- replicas and failovers */
+
+/* An old acquire without a score reaches the new master first, and queues the waiter at the end.
+ * The waiter's next acquire carries the score from the old master, which moves it forward again. */
+static void a_waiter_that_was_queued_again_gets_its_earlier_place_back(void **state)
+{
+    struct crowd *crowd = crowd_begin(1, LATENCY);
+    struct world *world = crowd->world;
+    struct call *call;
+    int64_t score;
+    (void)state;
+    ghost_hold(world, "k", 1000000);
+    call = crowd_acquire(crowd, 0, "k", &waits);
+    crowd_run(crowd, 100);
+    score = call->lock._score;
+    world_helper(world, "k", "queue")->members[0].score += 2000;
+    ghost_line_up(world, "k", 1, (double)score + 1000);
+    crowd_run(crowd, 2 * DLOCKI_LOOK_MS);
+    assert_int_equal(call->lock._score, score);
+    assert_int_equal(call->lock._place, 1);
+    ghost_release(world);
+    crowd_finish(crowd, call);
+    crowd_release(call);
+    crowd_run(crowd, 2 * LATENCY);
+    crowd_close(crowd);
+}
+
+/* A server runs commands that follow a WAIT when the WAIT ends, even if the client has meanwhile
+ * given up that connection and released the lock on the next one. */
+static void no_acquire_is_sent_while_a_wait_for_replicas_blocks(void **state)
+{
+    static const dlock_config config = {.replicas = 1};
+    struct crowd *crowd = crowd_begin(0, LATENCY);
+    struct world *world = crowd->world;
+    struct call *calls[2];
+    (void)state;
+    world_switches(world)->replicas = 1;
+    crowd_join(crowd, &fake_kernel, &config);
+    world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_WAIT)->delay_ms = 200;
+    for (int i = 0; i < 2; i++) {
+        calls[i] = crowd_acquire(crowd, 0, i == 0 ? "j" : "k", &waits);
+        crowd_run(crowd, 50);
+    }
+    assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), 1);
+    crowd_run(crowd, 100 + 10 * LATENCY);
+    for (int i = 0; i < 2; i++) {
+        assert_yes(calls[i]->answer, &calls[i]->lock);
+        crowd_release(calls[i]);
+    }
+    crowd_run(crowd, 2 * LATENCY);
+    crowd_close(crowd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_waiter_that_was_queued_again_gets_its_earlier_place_back),
+        cmocka_unit_test(no_acquire_is_sent_while_a_wait_for_replicas_blocks),
         cmocka_unit_test(who_is_let_past_the_line_leaves_no_place_in_it),
         cmocka_unit_test(what_should_have_lapsed_is_given_back),
         cmocka_unit_test(what_a_stopped_server_obeys_late_is_given_back),

@@ -656,6 +656,53 @@ static void an_ask_that_a_stopped_server_finds_late_leaves_no_place(void **state
     }
 }
 
+static void ignore_answer(dlock_lock *lock, bool answer, void *user)
+{
+    (void)lock;
+    (void)answer;
+    (void)user;
+}
+
+/* The network is so slow that these waiters need two time-outs to leave. */
+static void close_removes_more_waiters_than_fit_into_one_time_out(void **state)
+{
+    enum { WAITERS = 2500 };
+    static const dlock_options patient = {.wait_ms = DLOCK_FOREVER};
+    static dlock_lock locks[WAITERS];
+    struct crowd *crowd = crowd_begin(1, 1);
+    (void)state;
+    ghost_hold(crowd->world, "k", 1000000);
+    for (int i = 0; i < WAITERS; i++) {
+        assert_true(dlock_acquire_start(crowd->factories[0], &locks[i], "k", &patient,
+                                        ignore_answer, NULL));
+    }
+    crowd_run(crowd, 500);
+    assert_int_equal(world_ticket_count(crowd->world), WAITERS);
+    crowd->world->latency_ms = 25;
+    dlock_close(crowd->factories[0]);
+    assert_int_equal(world_ticket_count(crowd->world), 0);
+}
+
+/* As when fs.epoll.max_user_watches is reached: before dlock_fd is first called, or later. */
+static void a_descriptor_that_cannot_watch_is_refused_or_works(void **state)
+{
+    static const dlock_options patient = {.wait_ms = DLOCK_FOREVER};
+    struct crowd *crowd = crowd_begin(1, 1);
+    dlock_factory *second = world_open(crowd->world, NULL);
+    struct call *call;
+    (void)state;
+    crowd->world->no_watches = true;
+    assert_int_equal(dlock_fd(second), -1);
+    dlock_close(second);
+    ghost_hold(crowd->world, "k", 1000000);
+    call = crowd_acquire(crowd, 0, "k", &patient);
+    crowd_run(crowd, 200);
+    ghost_release(crowd->world);
+    crowd_run(crowd, 20);
+    assert_yes(call->answer, &call->lock);
+    crowd_close(crowd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -674,6 +721,8 @@ int main(void)
         cmocka_unit_test(while_no_inbox_can_be_had_it_is_asked_at_a_pace),
         cmocka_unit_test(an_inbox_that_is_closed_at_once_is_not_hammered),
         cmocka_unit_test(an_ask_that_a_stopped_server_finds_late_leaves_no_place),
+        cmocka_unit_test(close_removes_more_waiters_than_fit_into_one_time_out),
+        cmocka_unit_test(a_descriptor_that_cannot_watch_is_refused_or_works),
     };
     watchdog(300);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,27 +3,40 @@
 #include "tests/engine/crowd.h"
 #include "tests/tools/scripted.h"
 
-enum { LATENCY = 3, HOSTS = 2, SCOUTS = 2, PORT = 6379 };
+enum { LATENCY = 3, HOSTS = 2, SENTINELS = 3, PORT = 6379 };
 
 static const dlock_options try_once = {.expiry_ms = 10000};
 static const dlock_options waits = {.expiry_ms = 60000, .wait_ms = 60000};
 
-static struct model_master master;
+static struct model_master masters[SENTINELS];   /* as each sentinel knows it */
+
+static struct fake_address *sentinel(int i)
+{
+    return &the_world.addresses[HOSTS + i];
+}
+
+/* From now on this sentinel names this host. */
+static void names(int i, int host, int epoch)
+{
+    masters[i] = (struct model_master){"led", the_world.addresses[host].name, PORT, epoch};
+}
 
 static struct crowd *begin(void)
 {
-    static const char *const names[] = {"host0", "host1", "scout0", "scout1"};
+    static const char *const hosts[] = {"host0", "host1", "s0", "s1", "s2"};
     struct crowd *crowd = crowd_begin(0, LATENCY);
     struct world *world = crowd->world;
-    world->url = "redis+sentinel://scout0,scout1/led";
-    world->address_count = HOSTS + SCOUTS;
-    for (int i = 0; i < HOSTS + SCOUTS; i++) {
-        world->addresses[i].name = names[i];
+    world->url = "redis+sentinel://s0,s1,s2/led";
+    world->address_count = HOSTS + SENTINELS;
+    for (int i = 0; i < HOSTS + SENTINELS; i++) {
+        world->addresses[i].name = hosts[i];
         world->addresses[i].sentinel = i >= HOSTS;
     }
-    master = (struct model_master){.name = "led", .host = names[0], .port = PORT};
-    world->sentinel = model_open(world->lua, server_deliver, world);
-    model_switches(world->sentinel)->master = &master;
+    for (int i = 0; i < SENTINELS; i++) {
+        names(i, 0, 0);
+        sentinel(i)->model = model_open(world->lua, server_deliver, world);
+        model_switches(sentinel(i)->model)->master = &masters[i];
+    }
     crowd_join(crowd, &fake_kernel, NULL);
     return crowd;
 }
@@ -65,7 +78,7 @@ static void what_ended_while_nobody_looked_does_not_count(void **state)
         struct crowd *crowd = begin();
         struct call *call;
         struct call *next;
-        for (int i = 0; i < HOSTS + SCOUTS; i++) {
+        for (int i = 0; i < HOSTS + SENTINELS; i++) {
             crowd->world->addresses[i].delay_ms = LATENCY;
         }
         world_fault(crowd->world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SEEK);
@@ -109,12 +122,12 @@ static void what_is_no_address_is_not_believed(void **state)
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
         struct crowd *crowd = begin();
         struct call *call;
-        world_answer(crowd->world, DLOCKI_COMMAND_SEEK, answers[i])->times = SCOUTS;
+        world_answer(crowd->world, DLOCKI_COMMAND_SEEK, answers[i])->times = SENTINELS;
         call = crowd_acquire(crowd, 0, "k", &try_once);
         crowd_finish(crowd, call);
         assert_false(call->answer);
         assert_non_null(strstr(dlock_why(&call->lock)->text, "entinel"));
-        assert_int_equal(crowd->world->connects, SCOUTS);
+        assert_int_equal(crowd->world->connects, SENTINELS);
         crowd_release(crowd_take(crowd, 0, "k", &waits));
         crowd_run(crowd, 2 * LATENCY);
         crowd_close(crowd);
@@ -129,13 +142,14 @@ static void a_master_may_have_the_longest_name(void **state)
     (void)state;
     memset(name, 'h', DLOCKI_HOST_MAX);
     crowd->world->addresses[0].name = name;
-    master.host = name;
+    for (int i = 0; i < SENTINELS; i++) {
+        names(i, 0, 0);
+    }
     crowd_release(crowd_take(crowd, 0, "k", &try_once));
     crowd_run(crowd, 2 * LATENCY);
     crowd_close(crowd);
 }
 
-/* The next sentinel is asked at once. */
 static void a_sentinel_that_does_not_help_is_left_for_the_next(void **state)
 {
     (void)state;
@@ -164,9 +178,9 @@ static void a_sentinel_that_says_what_it_was_not_asked_is_left(void **state)
     call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 500);
     connects = crowd->world->connects;
-    world_push_to(crowd->world, ON_SCOUT, NULL, ":1\r\n");
+    world_push_to(crowd->world, ON_SENTINEL, NULL, ":1\r\n");
     crowd_run(crowd, 500);
-    assert_int_equal(crowd->world->connects, connects + 1);
+    assert_int_equal(crowd->world->connects, connects + SENTINELS);
     ghost_release(crowd->world);
     crowd_finish(crowd, call);
     assert_yes(call->answer, &call->lock);
@@ -180,17 +194,17 @@ static void a_wait_is_old_when_a_connection_is_another_one(void **state)
 {
     struct crowd *crowd = begin();
     dlock_factory *factory = crowd->factories[0];
-    dlocki_link *links[3];
+    dlocki_link *const *links = factory->node.links;
     dlocki_plan plan = {.commands = true};
     (void)state;
     crowd_release(crowd_take(crowd, 0, "k", &try_once));
     crowd_run(crowd, 2 * LATENCY);
-    assert_int_equal(dlocki_node_links(&factory->node, links), 3);
-    for (int i = 0; i < 3; i++) {
+    assert_int_equal(factory->node.link_count, 2 + SENTINELS);
+    for (int i = 0; i < 2 + SENTINELS; i++) {
         plan.generations[i] = links[i]->generation;
     }
     assert_false(dlocki_plan_is_old(factory, &plan));
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < 2 + SENTINELS; i++) {
         plan.generations[i]--;
         assert_true(dlocki_plan_is_old(factory, &plan));
         plan.generations[i]++;
@@ -203,7 +217,9 @@ static void a_wait_is_old_when_a_connection_is_another_one(void **state)
 /* From now on that host is the master. */
 static void move_to(struct world *world, int host)
 {
-    master.host = world->addresses[host].name;
+    for (int i = 0; i < SENTINELS; i++) {
+        names(i, host, masters[i].epoch + 1);
+    }
     world->addresses[1 - host].now_errno = ECONNREFUSED;
     world->addresses[host].now_errno = 0;
 }
@@ -235,7 +251,7 @@ static void news_of_our_master_are_followed_and_no_others(void **state)
             move_to(crowd->world, 1);
         }
         connects = crowd->world->connects;
-        model_publish(crowd->world->sentinel, cases[i / 2].channel,
+        model_publish(sentinel(0)->model, cases[i / 2].channel,
                       cases[i / 2].text != NULL ? cases[i / 2].text : longer);
         if (i % 2 == 0) {
             crowd_run(crowd, 2 * LATENCY);
@@ -255,7 +271,7 @@ static void news_of_our_master_are_followed_and_no_others(void **state)
 static void announce(struct world *world)
 {
     move_to(world, 1);
-    model_publish(world->sentinel, "+switch-master", "led host0 6379 host1 6379");
+    model_publish(sentinel(0)->model, "+switch-master", "led host0 6379 host1 6379");
 }
 
 /* A sentinel is asked again, and leads to the next one. */
@@ -267,13 +283,13 @@ static void a_master_that_says_it_is_none_is_left(void **state)
     (void)state;
     crowd_release(crowd_take(crowd, 0, "j", &try_once));
     crowd_run(crowd, 2 * LATENCY);
-    assert_int_equal(world_seen(world, DLOCKI_COMMAND_SEEK), 1);
+    assert_int_equal(world_seen(world, DLOCKI_COMMAND_SEEK), SENTINELS);
     move_to(world, 1);
     world_answer(world, DLOCKI_COMMAND_ASK, "-READONLY You can't write.\r\n");
     call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 1000);
     assert_yes(call->answer, &call->lock);
-    assert_int_equal(world_seen(world, DLOCKI_COMMAND_SEEK), 2);
+    assert_int_equal(world_seen(world, DLOCKI_COMMAND_SEEK), 2 * SENTINELS);
     assert_string_equal(crowd->factories[0]->node.place.host, "host1");
     crowd_release(call);
     crowd_run(crowd, 2 * LATENCY);
@@ -292,9 +308,9 @@ static void a_failover_that_was_missed_is_noticed(void **state)
     crowd_run(crowd, 1000);
     connects = crowd->world->connects;
     move_to(crowd->world, 1);
-    world_cut(crowd->world, ON_SCOUT, NULL);
+    world_cut(crowd->world, ON_SENTINEL, NULL);
     crowd_run(crowd, 1000);
-    assert_int_equal(crowd->world->connects, connects + 3);
+    assert_int_equal(crowd->world->connects, connects + SENTINELS + 2);
     assert_int_equal(call->told, 0);
     ghost_release(crowd->world);
     crowd_run(crowd, 3 * LATENCY);
@@ -383,6 +399,237 @@ static void who_waits_for_a_lock_that_he_gave_back_gives_it_back_again(void **st
     }
 }
 
+/* ---------------------------------------------------------------------- sentinels that disagree */
+
+static void forbid_epochs(bool forbidden)
+{
+    for (int i = 0; i < SENTINELS; i++) {
+        model_switches(sentinel(i)->model)->no_epoch = forbidden;
+    }
+}
+
+/* Acquires and releases a lock. Returns the host that granted it. */
+static int granting_host(struct crowd *crowd)
+{
+    struct call *call = crowd_take(crowd, 0, "k", &try_once);
+    int host = strcmp(crowd->factories[0]->node.place.host, "host0") != 0;
+    crowd_release(call);
+    crowd_finish(crowd, call);
+    return host;
+}
+
+static void an_outvoted_sentinel_is_not_believed_although_it_replies_first(void **state)
+{
+    (void)state;
+    for (int way = 0; way < 2 * SENTINELS; way++) {
+        struct crowd *crowd = begin();
+        forbid_epochs(way >= SENTINELS);
+        for (int i = 0; i < SENTINELS; i++) {
+            if (i != way % SENTINELS) {
+                names(i, 1, 1);
+                sentinel(i)->delay_ms = 60 + 15 * i;
+            }
+        }
+        assert_int_equal(granting_host(crowd), 1);
+        crowd_close(crowd);
+    }
+}
+
+static void a_higher_epoch_wins_against_a_majority(void **state)
+{
+    struct crowd *crowd = begin();
+    (void)state;
+    names(2, 1, 1);
+    sentinel(2)->delay_ms = 2;
+    assert_int_equal(granting_host(crowd), 1);
+    crowd_close(crowd);
+}
+
+static void silent_sentinels_cost_no_time_out(void **state)
+{
+    static const int64_t extra_ms[] = {0, 5, 100 + 2 * LATENCY};
+    (void)state;
+    for (unsigned silent = 0; silent < 7; silent++) {
+        struct crowd *crowd = begin();
+        for (int i = 0; i < SENTINELS; i++) {
+            sentinel(i)->delay_ms = (silent >> i & 1) != 0 ? DLOCKI_NEVER : 0;
+        }
+        world_load_scripts(crowd->world);
+        assert_int_equal(granting_host(crowd), 0);
+        assert_int_equal(crowd->world->now - WORLD_START,
+                         6 * LATENCY + extra_ms[__builtin_popcount(silent)]);
+        crowd_close(crowd);
+    }
+}
+
+/* The other two are slow at first, or down. */
+static void votes_that_come_late_still_count(void **state)
+{
+    static const dlock_options renewed = {.expiry_ms = 60000, .auto_renew = true};
+    (void)state;
+    for (int way = 0; way < 4; way++) {
+        struct crowd *crowd = begin();
+        struct call *call;
+        forbid_epochs(way % 2);
+        for (int i = 1; i < SENTINELS; i++) {
+            names(i, 1, 1);
+            sentinel(i)->delay_ms = 500;
+            sentinel(i)->now_errno = way / 2 ? ECONNREFUSED : 0;
+        }
+        call = crowd_take(crowd, 0, "j", &renewed);
+        crowd->meddled = true;
+        world_delete(crowd->world, "j");   /* the true master does not have it */
+        sentinel(1)->now_errno = 0;
+        sentinel(2)->now_errno = 0;
+        crowd_run(crowd, 1000);
+        assert_int_equal(call->lost, 1);
+        assert_int_equal(granting_host(crowd), 1);
+        crowd_close(crowd);
+    }
+}
+
+static void a_tie_names_no_master_until_the_sentinels_agree(void **state)
+{
+    struct crowd *crowd = begin();
+    struct call *call;
+    (void)state;
+    forbid_epochs(true);
+    names(1, 1, 1);
+    sentinel(2)->now_errno = ECONNREFUSED;
+    call = crowd_acquire(crowd, 0, "k", &try_once);
+    crowd_finish(crowd, call);
+    assert_code(&call->lock, DLOCK_UNREACHABLE);
+    assert_non_null(strstr(dlock_why(&call->lock)->text, "+sentinel|master"));
+    crowd_start(call, "j", &try_once);
+    crowd_run(crowd, 2000);
+    names(0, 1, 1);
+    model_publish(sentinel(0)->model, "+switch-master", "led host0 6379 host1 6379");
+    crowd_finish(crowd, call);
+    assert_yes(call->answer, &call->lock);
+    assert_int_equal(granting_host(crowd), 1);
+    crowd_close(crowd);
+}
+
+static void two_names_of_one_master_are_no_tie(void **state)
+{
+    struct crowd *crowd = begin();
+    (void)state;
+    forbid_epochs(true);
+    masters[1].host = "alias";
+    crowd->world->addresses[crowd->world->address_count++].name = NULL;   /* any name has it */
+    masters[2].name = NULL;
+    assert_int_equal(granting_host(crowd), 0);
+    crowd_close(crowd);
+}
+
+/* The sentinel that leads a failover knows of it up to two seconds before the others. */
+static void an_announcement_outweighs_sentinels_that_have_not_heard_it(void **state)
+{
+    struct crowd *crowd = begin();
+    (void)state;
+    forbid_epochs(true);
+    assert_int_equal(granting_host(crowd), 0);
+    names(0, 1, 1);
+    world_fault(crowd->world, FAULT_DELAY, DLOCKI_COMMAND_SEEK)->delay_ms = 300;
+    model_publish(sentinel(0)->model, "+switch-master", "led host0 6379 host1 6379");
+    crowd_run(crowd, LATENCY);
+    assert_int_equal(granting_host(crowd), 1);
+    crowd_run(crowd, 5000);   /* the others never confirm it */
+    assert_int_equal(granting_host(crowd), 0);
+    crowd_close(crowd);
+}
+
+static void a_lower_epoch_counts_only_if_all_name_it_or_the_master_fails(void **state)
+{
+    enum { OUTDATED, SET_UP_AGAIN, MASTER_FAILS, WAYS };
+    (void)state;
+    for (int way = 0; way < WAYS; way++) {
+        struct crowd *crowd = begin();
+        move_to(crowd->world, 1);
+        assert_int_equal(granting_host(crowd), 1);
+        for (int i = 0; i < SENTINELS; i++) {
+            names(i, 0, 0);
+            sentinel(i)->now_errno = i > 0 && way != SET_UP_AGAIN ? ECONNREFUSED : 0;
+        }
+        crowd->world->addresses[0].now_errno = 0;
+        crowd->world->addresses[1].now_errno = way == MASTER_FAILS ? ECONNREFUSED : 0;
+        world_cut(crowd->world, ANY_SIDE, NULL);
+        crowd_take(crowd, 0, "j", &waits);
+        assert_int_equal(granting_host(crowd), way == OUTDATED);
+        crowd_close(crowd);
+    }
+}
+
+/* The new master has missed an extend. The check after the failover restores a lease that covers
+ * the handle's validity, with the margin for clocks that drift. */
+static void a_lease_that_a_failover_shortened_is_restored(void **state)
+{
+    (void)state;
+    for (int renews = 0; renews < 2; renews++) {
+        const dlock_options options = {.expiry_ms = 10000, .auto_renew = renews};
+        struct crowd *crowd = begin();
+        struct world *world = crowd->world;
+        struct call *call = crowd_take(crowd, 0, "k", &options);
+        int64_t lease;
+        call->told = 0;
+        assert_true(dlock_extend_start(&call->lock, 100000, crowd_done, call));
+        crowd_finish(crowd, call);
+        crowd->meddled = true;
+        world_find(world, "k")->ends -= 90000;
+        announce(world);
+        crowd_run(crowd, 500);
+        lease = world_lease(world, "k");
+        assert_in_range(lease, 99000, 100000);
+        assert_true(lease - dlocki_drift_ms(lease) >= call->lock._valid_until - world->now);
+        crowd_release(call);
+        crowd_run(crowd, 2 * LATENCY);
+        crowd_close(crowd);
+    }
+}
+
+/* Only send() notices that the connection has ended, so no reply and no timer wakes the call. */
+static void the_master_is_sought_again_after_a_send_has_failed(void **state)
+{
+    static const dlock_options retries = {.expiry_ms = 10000, .retry_count = 3};
+    struct crowd *crowd = begin();
+    struct world *world = crowd->world;
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    works_again(crowd->factories[0], "j");
+    for (int i = 0; i < world->socket_count; i++) {
+        if (world->sockets[i].open && socket_side(&world->sockets[i]) == ON_COMMANDS) {
+            socket_hang_up(world, &world->sockets[i], true);
+        }
+    }
+    world_sleep(world, LATENCY);
+    assert_yes(dlock_acquire(crowd->factories[0], &lock, "k", &retries), &lock);
+    assert_yes(dlock_release(&lock), &lock);
+    crowd_close(crowd);
+}
+
+/* The sentinels take turns at being down, and the first call ends before all have failed. */
+static void a_sentinel_that_failed_an_earlier_call_is_asked_again(void **state)
+{
+    static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 100};
+    struct crowd *crowd = begin();
+    struct fake_address *sentinels = &crowd->world->addresses[HOSTS];
+    struct call *call;
+    (void)state;
+    for (int i = 0; i < SENTINELS; i++) {
+        sentinels[i].delay_ms = DLOCKI_NEVER;
+    }
+    call = crowd_acquire(crowd, 0, "k", &brief);
+    crowd_run(crowd, 10000);
+    assert_no(call->answer, &call->lock, DLOCK_UNREACHABLE);
+    for (int i = 0; i < SENTINELS; i++) {
+        sentinels[i].delay_ms = LATENCY;
+        sentinels[i].now_errno = i > 0 ? ECONNREFUSED : 0;
+    }
+    crowd_release(crowd_take(crowd, 0, "k", &try_once));
+    crowd_run(crowd, 2 * LATENCY);
+    crowd_close(crowd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -399,6 +646,17 @@ int main(void)
         cmocka_unit_test(who_is_connecting_to_the_old_master_turns_to_the_new_one),
         cmocka_unit_test(who_holds_what_the_new_master_does_not_know_is_told_at_once),
         cmocka_unit_test(who_waits_for_a_lock_that_he_gave_back_gives_it_back_again),
+        cmocka_unit_test(an_outvoted_sentinel_is_not_believed_although_it_replies_first),
+        cmocka_unit_test(a_higher_epoch_wins_against_a_majority),
+        cmocka_unit_test(silent_sentinels_cost_no_time_out),
+        cmocka_unit_test(votes_that_come_late_still_count),
+        cmocka_unit_test(a_tie_names_no_master_until_the_sentinels_agree),
+        cmocka_unit_test(two_names_of_one_master_are_no_tie),
+        cmocka_unit_test(an_announcement_outweighs_sentinels_that_have_not_heard_it),
+        cmocka_unit_test(a_lower_epoch_counts_only_if_all_name_it_or_the_master_fails),
+        cmocka_unit_test(a_lease_that_a_failover_shortened_is_restored),
+        cmocka_unit_test(the_master_is_sought_again_after_a_send_has_failed),
+        cmocka_unit_test(a_sentinel_that_failed_an_earlier_call_is_asked_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

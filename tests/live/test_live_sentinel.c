@@ -807,6 +807,59 @@ static void a_url_of_the_other_kind_is_refused_with_a_word_about_sentinels(void 
     end(scene);
 }
 
+static void the_epoch_of_a_real_sentinel_is_read(void **state)
+{
+    struct scene *scene = begin(state, NULL, NULL);
+    char text[4096];
+    (void)fail_over(scene, NULL, 0);
+    assert_true(
+        dlock_server_command(scene->live.factory, "INFO", "replication", text, sizeof text, NULL));
+    assert_non_null(strstr(text, "role:master"));
+    assert_true(scene->live.factory->node.sentinels->epoch >= 1);
+    end(scene);
+}
+
+static void the_configs_host_is_reached_with_the_login_of_the_url(void **state)
+{
+    static const struct fleet_plan plan = {.password = "secret"};
+    struct scene *scene = begin(state, &plan, NULL);
+    dlock_config config = {.host = "127.0.0.1", .port = scene->fleet.members[1].port};
+    char text[4096];
+    live_reopen(&scene->live, scene->fleet.url, &config);
+    assert_true(
+        dlock_server_command(scene->live.factory, "INFO", "replication", text, sizeof text, NULL));
+    assert_non_null(strstr(text, "role:slave"));
+    assert_null(dlock_open("unix://:secret@/nowhere", &config, NULL));
+    config.host = "";
+    assert_null(dlock_open(scene->fleet.url, &config, NULL));
+    end(scene);
+}
+
+static void sentinels_without_tls_may_lead_to_servers_with_tls(void **state)
+{
+    static const struct fleet_plan plan = {.tls = true};
+    struct scene *scene = (struct scene *)*state;
+    struct member *sentinel = &scene->fleet.members[FLEET_SERVERS];
+    dlock_config config = {.tls_ca_file = scene->fleet.authority};
+    char text[256];
+    FILE *file;
+    (void)begin(state, &plan, &config);
+    member_kill(sentinel);
+    (void)snprintf(text, sizeof text, "%s/conf", sentinel->directory);
+    file = fopen(text, "a");
+    assert_non_null(file);
+    (void)fprintf(file, "\ntls-port 0\nport %d\n", sentinel->port);
+    assert_int_equal(fclose(file), 0);
+    assert_true(member_begin(&scene->fleet, sentinel));
+    (void)snprintf(text, sizeof text, "rediss+sentinel://127.0.0.1:%d/%s?sentinel_tls=false",
+                   sentinel->port, FLEET_NAME);
+    live_reopen(&scene->live, text, &config);
+    for (BOTH(way)) {
+        goes_once_around(scene, way);
+    }
+    end(scene);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -835,6 +888,9 @@ int main(void)
         FLEET(a_name_that_no_sentinel_knows_is_refused),
         FLEET(without_sentinels_a_program_goes_on),
         FLEET(a_url_of_the_other_kind_is_refused_with_a_word_about_sentinels),
+        FLEET(the_epoch_of_a_real_sentinel_is_read),
+        FLEET(the_configs_host_is_reached_with_the_login_of_the_url),
+        FLEET(sentinels_without_tls_may_lead_to_servers_with_tls),
     };
     return run_side_by_side(tests, COUNT(tests), 4);
 }

@@ -1375,6 +1375,118 @@ static void the_documented_rights_are_enough(void **state)
     live_end(live);
 }
 
+/* WAIT confirms only what its connection has written. */
+static void an_extend_writes_even_if_the_lease_is_long_enough(void **state)
+{
+    static const dlock_options hour = {.expiry_ms = 3600000};
+    struct live *live = live_of(state);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &hour), &lock);
+    for (int persistent = 0; persistent < 2; persistent++) {
+        int64_t writes = server_info(&live->server, "persistence", "rdb_changes_since_last_save");
+        int64_t lease;
+        assert_yes(dlock_extend(&lock, 60000), &lock);
+        assert_true(server_info(&live->server, "persistence", "rdb_changes_since_last_save") >
+                    writes);
+        lease = server_integer(&live->server, "PTTL k");
+        assert_true(persistent ? lease == -1 : lease >= dlock_remaining_ms(&lock));
+        server_do(&live->server, "PERSIST k");
+    }
+    assert_yes(dlock_release(&lock), &lock);
+    live_end(live);
+}
+
+static struct {
+    struct live *live;
+    bool closes;            /* the callback itself calls dlock_close */
+    int threads;            /* of the process, with the factory's two */
+    atomic_int begun;
+    atomic_int expired;
+} slow;
+
+/* Returns when "kept" has expired, or should have long ago. */
+static void outlast_the_lease(dlock_lock *lock, void *user)
+{
+    int64_t last = now_ms() + 20000;
+    (void)lock;
+    if (slow.closes) {
+        dlock_close((dlock_factory *)user);
+    }
+    slow.threads = threads();
+    atomic_store(&slow.begun, 1);
+    while (now_ms() < last && server_integer(&slow.live->server, "EXISTS kept") == 1) {
+        pause_ms(10);
+    }
+    atomic_store(&slow.expired, now_ms() < last);
+}
+
+static void renewals_stop_when_close_begins(void **state)
+{
+    static const dlock_options renewed = {.expiry_ms = 900, .wait_ms = 60000, .auto_renew = true};
+    static dlock_lock locks[2][2];
+    slow.live = live_of(state);
+    for (int closes = 0; closes < 2; closes++) {
+        dlock_factory *factory = open_factory(slow.live->server.url, NULL);
+        dlock_options watched = {
+            .expiry_ms = 500, .wait_ms = 60000, .on_lost = outlast_the_lease, .user = factory};
+        slow.closes = closes;
+        atomic_store(&slow.begun, 0);
+        atomic_store(&slow.expired, 0);
+        assert_true(dlock_acquire(factory, &locks[closes][0], "kept", &renewed));
+        assert_true(dlock_acquire(factory, &locks[closes][1], "watched", &watched));
+        await(&slow.begun, 1);
+        if (!closes) {
+            dlock_close(factory);
+        }
+        while (threads() > slow.threads - 2) {
+            pause_ms(10);
+        }
+        assert_true(atomic_load(&slow.expired));
+    }
+    live_end(slow.live);
+}
+
+static void a_server_command_travels_on_the_factorys_connection(void **state)
+{
+    struct live *live = live_of(state);
+    char text[16384];
+    assert_true(dlock_server_command(live->factory, "INFO", NULL, text, sizeof text, NULL));
+    assert_non_null(strstr(text, "# Keyspace"));
+    assert_true(dlock_server_command(live->factory, "CONFIG GET", "*", text, sizeof text, NULL));
+    assert_non_null(strstr(text, "databases\n16"));
+    for (size_t size = 1; size <= sizeof "databases\n16"; size++) {
+        assert_true(
+            dlock_server_command(live->factory, "CONFIG GET", "databases", text, size, NULL));
+        assert_int_equal(strlen(text), size - 1);
+        assert_true(begins_with("databases\n16", text));
+    }
+    assert_true(dlock_server_command(live->factory, "CONFIG GET", "none", text, sizeof text, NULL));
+    assert_string_equal(text, "");
+    assert_true(dlock_server_command(live->factory, "DEL", "two words", text, sizeof text, NULL));
+    assert_string_equal(text, "0");
+    assert_true(dlock_server_command(live->factory, "TIME", NULL, NULL, 0, NULL));
+    assert_int_equal(stats_of(live->factory).connects, 1);
+    live_end(live);
+}
+
+static void a_server_command_that_is_not_allowed_leaves_no_text(void **state)
+{
+    static const dlock_config user = {.username = "locker", .password = "password"};
+    struct live *live = live_of(state);
+    char text[256];
+    dlock_error error;
+    obey_the_page(&live->server);
+    live_reopen(live, live->server.url, &user);
+    assert_false(dlock_server_command(live->factory, "INFO", NULL, text, sizeof text, &error));
+    assert_int_equal(error.code, DLOCK_REFUSED);
+    assert_string_equal(text, "");
+    assert_false(dlock_server_command(live->factory, "SELECT", "1", text, sizeof text, &error));
+    assert_int_equal(error.code, DLOCK_ARGUMENT);
+    assert_false(dlock_server_command(live->factory, NULL, NULL, NULL, 0, NULL));
+    assert_false(dlock_server_command(NULL, "TIME", NULL, NULL, 0, NULL));
+    live_end(live);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -1406,6 +1518,10 @@ int main(void)
         LIVE(close_releases_what_is_held_and_tells),
         LIVE_CLOSED(callbacks_may_call_everything_but_close),
         LIVE(events_of_many_threads_are_complete_and_in_order_for_each_lock),
+        LIVE(an_extend_writes_even_if_the_lease_is_long_enough),
+        LIVE(renewals_stop_when_close_begins),
+        LIVE(a_server_command_travels_on_the_factorys_connection),
+        LIVE(a_server_command_that_is_not_allowed_leaves_no_text),
     };
     return run_side_by_side(tests, sizeof tests / sizeof *tests, 3);
 }

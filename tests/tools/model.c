@@ -963,6 +963,7 @@ static void run_flushall(struct call *call)
 struct zadd {
     bool only_new;
     bool greater;
+    bool less;
     bool changes; /* count the updated ones, too */
     int added;
     int updated;
@@ -981,7 +982,7 @@ static void zadd_one(struct call *call, struct zadd *how, struct model_key *key,
         return;
     }
     if (how->only_new || (how->greater && score <= key->members[index].score) ||
-        score == key->members[index].score) {
+        (how->less && score >= key->members[index].score) || score == key->members[index].score) {
         return;
     }
     member_move(pool, key, index, score);
@@ -990,7 +991,7 @@ static void zadd_one(struct call *call, struct zadd *how, struct model_key *key,
 
 static void run_zadd(struct call *call)
 {
-    struct zadd how = {false, false, false, 0, 0};
+    struct zadd how = {0};
     struct model_key *key;
     double *scores;
     int at = 2;
@@ -1001,6 +1002,8 @@ static void run_zadd(struct call *call)
             how.only_new = true;
         } else if (word_is_like(call, at, "GT")) {
             how.greater = true;
+        } else if (word_is_like(call, at, "LT")) {
+            how.less = true;
         } else if (word_is_like(call, at, "CH")) {
             how.changes = true;
         } else {
@@ -1012,7 +1015,7 @@ static void run_zadd(struct call *call)
         put_error(call, "ERR syntax error");
         return;
     }
-    if (how.only_new && how.greater) {
+    if (how.only_new + how.greater + how.less > 1) {
         put_error(call, "ERR GT, LT, and/or NX options at the same time are not compatible");
         return;
     }
@@ -1036,7 +1039,7 @@ static void run_zadd(struct call *call)
 static void run_zincrby(struct call *call)
 {
     struct model_key *key;
-    struct zadd how = {false, false, false, 0, 0};
+    struct zadd how = {0};
     double score;
     if (!score_at(call, 2, &score) || !key_of_kind(call, true, &key)) {
         return;
@@ -1346,12 +1349,35 @@ static void run_wait(struct call *call)
     }
 }
 
+static bool knows_master(const struct call *call)
+{
+    const char *name = call->model->switches.master->name;
+    return name != NULL && same_bytes(call->argv[2], call->lengths[2], name, strlen(name));
+}
+
+/* Five of the twenty fields that a real sentinel has. */
+static void run_master(struct call *call)
+{
+    const struct model_master *master = call->model->switches.master;
+    char epoch[DIGITS_MAX];
+    const char *fields[] = {"name",   master->name,   "ip",  master->host, "flags",
+                            "master", "config-epoch", epoch, "quorum",     "2"};
+    if (!knows_master(call)) {
+        put_error(call, "ERR No such master with that name");
+        return;
+    }
+    (void)snprintf(epoch, sizeof epoch, "%d", master->epoch);
+    put_number(call->out, '*', sizeof fields / sizeof *fields);
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        put_text(call->out, fields[i]);
+    }
+}
+
 static void run_get_master(struct call *call)
 {
     const struct model_master *master = call->model->switches.master;
     char port[DIGITS_MAX];
-    if (master->name == NULL ||
-        !same_bytes(call->argv[2], call->lengths[2], master->name, strlen(master->name))) {
+    if (!knows_master(call)) {
         put(call->out, "*-1\r\n", 5);
         return;
     }
@@ -1461,6 +1487,7 @@ static const struct command commands[] = {
     {"keys", 2, 0, run_keys},
     {"info", -1, SENTINELS_TOO, run_info},
     {"wait", 3, NOT_IN_SCRIPTS, run_wait},
+    {"sentinel|master", 3, SENTINELS_ONLY, run_master},
     {"sentinel|get-master-addr-by-name", 3, SENTINELS_ONLY, run_get_master},
 };
 
@@ -1506,7 +1533,7 @@ static bool is_forbidden(const struct call *call)
     return (run == run_publish && switches->no_publish) ||
            (run == run_numsub && switches->no_pubsub) ||
            (run == run_subscribe && switches->no_subscribe) ||
-           (run == run_eval && switches->no_scripts);
+           (run == run_master && switches->no_epoch) || (run == run_eval && switches->no_scripts);
 }
 
 static bool is_forbidden_channel(const struct call *call)

@@ -8,7 +8,8 @@
  * EVAL EVALSHA SCRIPT LOAD|EXISTS|FLUSH CLIENT SETNAME INFO WAIT, which does not wait. AUTH is the
  * caller's business. Options that no script of ours uses are syntax errors.
  *
- * It can be a sentinel instead, with SENTINEL GET-MASTER-ADDR-BY-NAME and what both have.
+ * It can be a sentinel instead, with SENTINEL MASTER and GET-MASTER-ADDR-BY-NAME, and what both
+ * have.
  *
  * There are no globals: models are independent of each other. Nothing is random, and nothing
  * depends on an address. But for replies no memory comes from malloc, so that a test may watch it,
@@ -100,6 +101,7 @@ struct model_master {
     const char *name;               /* NULL: it knows none                                  */
     const char *host;
     int port;
+    int epoch;                      /* grows with each failover                             */
 };
 
 /* What a server may forbid or lack. All zero at first. */
@@ -111,6 +113,7 @@ struct model_switches {
     bool no_subscribe;              /* SUBSCRIBE                                            */
     bool no_channels;               /* the right to any channel: PUBLISH, SUBSCRIBE         */
     bool no_scripts;                /* EVAL, EVALSHA                                        */
+    bool no_epoch;                  /* SENTINEL MASTER                                      */
     int databases;                  /* 0 = 16                                               */
     int monitors;                   /* subscribed to all channels by PSUBSCRIBE *: PUBLISH
                                        counts them, PUBSUB NUMSUB does not                  */

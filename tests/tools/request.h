@@ -116,6 +116,9 @@ static inline int request_kind(const struct request *request)
                  {"SENTINEL", DLOCKI_COMMAND_SEEK},       {"INFO", DLOCKI_COMMAND_ROLE},
                  {"WAIT", DLOCKI_COMMAND_WAIT},           {"SET", DLOCKI_COMMAND_SET}};
     const struct script *script = request_script(request);
+    if (word_is(request, 0, "SENTINEL") && word_is(request, 1, "MASTER")) {
+        return DLOCKI_COMMAND_EPOCH;
+    }
     for (size_t i = 0; i < sizeof plain / sizeof plain[0]; i++) {
         if (word_is(request, 0, plain[i].name)) {
             return plain[i].kind;

@@ -2,7 +2,7 @@
  * from a seed, sockets that are arrays, and at the other end the model of a server, which runs the
  * library's own scripts, and breaks on request. Nothing here sleeps, and a run is the same every
  * time. Any number of factories may live in it, each with its two connections: commands, and the
- * inbox, which is the one that has subscribed. A third one is the scout, which leads to a sentinel.
+ * inbox, which is the one that has subscribed. Further connections lead to sentinels.
  *
  * It includes dlock.h with the implementation, so that statics are in reach; define other limits
  * before it. Programs that use it are linked with tests/tools/model.c. */
@@ -23,7 +23,7 @@ enum {
     WORLD_TIMER_FD = 20000,
     WORLD_SOCKETS = 96,
     WORLD_SETS = 64,      /* sets of descriptors, and as many timers                    */
-    WORLD_WATCHED = 8,    /* descriptors in one set                                     */
+    WORLD_WATCHED = 13,   /* descriptors in one set                                     */
     WORLD_FAULTS = 8,
     WORLD_EVENTS = 16,
     WORLD_LOG = 2048,
@@ -60,7 +60,7 @@ enum fault_kind {
 };
 
 /* Which of a factory's connections? */
-enum side { ANY_SIDE, ON_COMMANDS, ON_INBOX, ON_SCOUT };
+enum side { ANY_SIDE, ON_COMMANDS, ON_INBOX, ON_SENTINEL };
 
 /* A fault of a message is that of a reply: it may be dropped, delayed (with all that comes behind
  * it on this connection), doubled, cut, replaced, and so on. */
@@ -89,7 +89,7 @@ struct fake_socket {
     bool deaf;
     bool authenticated;
     bool inbox; /* it has sent SUBSCRIBE                                         */
-    bool scout; /* it leads to a sentinel                                        */
+    const struct fake_address *address;
     const char *flood;
     int connect_errno;
     unsigned number; /* counted from 1, in the order of connecting                     */
@@ -107,7 +107,8 @@ struct fake_address {
     int later_errno;  /* it fails after delay_ms                                        */
     int64_t delay_ms; /* DLOCKI_NEVER: a black hole                                     */
     const char *name; /* the only one that leads there; NULL: any does                  */
-    bool sentinel;    /* world->sentinel is there, in place of the server               */
+    bool sentinel;
+    struct model *model; /* what answers there; NULL: the world's server */
 };
 
 /* One command that the server saw. */
@@ -171,6 +172,7 @@ struct world {
     int64_t latency_ms; /* one way                                                        */
     int64_t pause_ms;   /* every wait takes so much longer: a busy machine                */
     bool no_descriptors;
+    bool no_watches; /* a set of descriptors accepts none */
     bool vanishes; /* the server never learns that the library closes a connection    */
     bool direct;   /* no proxy goes on sending what the library has aborted            */
     bool one_byte; /* send takes one, then EAGAIN                                    */
@@ -214,7 +216,6 @@ struct world {
     int64_t jump_ms; /* its clock was set                                              */
     uint64_t fence;  /* the last one given                                             */
     struct model *model;
-    struct model *sentinel; /* NULL: there is none */
     int fault_count;
     int served; /* commands                                                       */
     int wholes; /* scripts that came as text                                      */
@@ -600,14 +601,14 @@ static inline void server_authenticate(struct world *world, struct fake_socket *
 
 static inline enum side socket_side(const struct fake_socket *socket)
 {
-    return socket->scout ? ON_SCOUT : socket->inbox ? ON_INBOX : ON_COMMANDS;
+    return socket->address->sentinel ? ON_SENTINEL : socket->inbox ? ON_INBOX : ON_COMMANDS;
 }
 
 /* Who is at the other end? */
 static inline struct model *socket_model(const struct world *world,
                                          const struct fake_socket *socket)
 {
-    return socket->scout ? world->sentinel : world->model;
+    return socket->address->model != NULL ? socket->address->model : world->model;
 }
 
 /* A connection that is over for the server is nobody's inbox any more. */
@@ -1089,7 +1090,7 @@ static int fake_connect(void *world, const dlocki_address *address)
     socket->deaf = false;
     socket->authenticated = false;
     socket->inbox = false;
-    socket->scout = plan->sentinel;
+    socket->address = plan;
     socket->flood = NULL;
     socket->number = ++our->socket_number;
     socket->connect_errno = plan->later_errno;
@@ -1244,16 +1245,19 @@ static int fake_set_open(void *world)
     return WORLD_SET_FD + i;
 }
 
-static void fake_set_watch(void *world, int set, int fd, short events)
+static int fake_set_watch(void *world, int set, int fd, short events)
 {
     struct fake_set *one = &world_of(world)->sets[set - WORLD_SET_FD];
     int free_at = -1;
     assert_true(one->open);
+    if (world_of(world)->no_watches && events != 0) {
+        return -ENOSPC;
+    }
     for (int i = 0; i < WORLD_WATCHED; i++) {
         if (one->watched[i].fd == fd) {
             one->watched[i].events = events;
             one->watched[i].fd = events != 0 ? fd : 0;
-            return;
+            return 0;
         }
         free_at = one->watched[i].fd == 0 ? i : free_at;
     }
@@ -1262,6 +1266,7 @@ static void fake_set_watch(void *world, int set, int fd, short events)
         one->watched[free_at].fd = fd;
         one->watched[free_at].events = events;
     }
+    return 0;
 }
 
 static int fake_timer_open(void *world)
@@ -1487,7 +1492,9 @@ static inline struct world *world_begin(void)
 {
     struct world *world = &the_world;
     model_close(world->model);
-    model_close(world->sentinel);
+    for (int i = 0; i < WORLD_ADDRESSES; i++) {
+        model_close(world->addresses[i].model);
+    }
     memset(world, 0, offsetof(struct world, sockets));
     for (int i = 0; i < WORLD_SOCKETS; i++) {
         world->sockets[i].alive = false;

@@ -717,6 +717,7 @@ static const char *const plain_commands[] = {
     "ZADD Q 0 dl1-short",
     "ZADD Q NX N T",
     "ZADD Q GT CH N T",
+    "ZADD Q LT N T",
     "ZADD Q CH N T",
     "zadd Q gt N T",
     "ZADD F N f",
@@ -1532,6 +1533,7 @@ static void a_sentinel_answers_as_a_real_one_does(void **state)
                                         "SENTINEL GET-MASTER-ADDR-BY-NAME",
                                         "SENTINEL",
                                         "SENTINEL FOO",
+                                        "SENTINEL MASTER other",
                                         "PING",
                                         "SELECT 0",
                                         "EVALSHA 0123456789012345678901234567890123456789 0",
@@ -1551,7 +1553,7 @@ static void a_sentinel_answers_as_a_real_one_does(void **state)
                                         "SUBSCRIBE a",
                                         "UNSUBSCRIBE a +switch-master +promoted-slave",
                                         "SENTINEL GET-MASTER-ADDR-BY-NAME led"};
-    static const struct model_master master = {"led", "127.0.0.1", 1};
+    static const struct model_master master = {"led", "127.0.0.1", 1, 0};
     struct model *model = model_open(both.lua, NULL, NULL);
     struct model_client client = {0};
     pid_t pid = child_start(be_sentinel, both.server.directory);

@@ -1187,7 +1187,7 @@ static void a_lock_is_looked_at_by_asking_for_the_lease_it_is_believed_to_have(v
     (void)state;
     lock._wake_at = NOW + 4000;
     assert_int_equal(feed(&lock, DLOCKI_EVENT_TIME, NOW + 4000), SEND);
-    assert_int_equal(lock._ask_expiry_ms, lock._valid_until - (NOW + 4000));
+    assert_int_equal(dlocki_validity_ends(NOW + 4000, lock._ask_expiry_ms), lock._valid_until);
     assert_in_range(lock._ask_expiry_ms, 5000, 6000);
 }
 

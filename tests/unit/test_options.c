@@ -331,12 +331,13 @@ static int world_wait(void *at, struct pollfd *fds, int count, int timeout_ms)
     return 1;
 }
 
-static void world_set_watch(void *at, int set, int fd, short events)
+static int world_set_watch(void *at, int set, int fd, short events)
 {
     (void)at;
     (void)set;
     (void)fd;
     (void)events;
+    return 0;
 }
 
 static void world_timer_set(void *at, int timer, int64_t when)

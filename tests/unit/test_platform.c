@@ -258,7 +258,10 @@ static int fake_munmap(void *page, size_t size)
 static int fake_posix_madvise(void *page, size_t size, int advice)
 {
     long answer;
-    return fakes(&fake_call.posix_madvise, &answer) ? errno : posix_madvise(page, size, advice);
+    if (!fakes(&fake_call.posix_madvise, &answer)) {
+        return posix_madvise(page, size, advice);
+    }
+    return answer < 0 ? errno : 0;
 }
 
 static int fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
@@ -1173,12 +1176,13 @@ static void a_thousand_factories_leave_no_page_behind(void **state)
 /* Then a factory knows its process by the number. */
 static void a_kernel_that_wipes_no_pages_is_not_left_with_one(void **state)
 {
-    source *const each[] = {&fake_call.mmap, &fake_call.posix_madvise};
+    source *const each[] = {&fake_call.mmap, &fake_call.posix_madvise, &fake_call.posix_madvise};
+    const long answers[] = {-ENOMEM, -EINVAL, 0};   /* 0: qemu-user accepts any advice */
     (void)state;
     for (size_t i = 0; i < COUNT(each); i++) {
         int pages = fake_call.pages;
         dlock_factory *factory;
-        *each[i] = (source)GIVES(i == 0 ? -ENOMEM : -EINVAL);
+        *each[i] = (source)GIVES(answers[i]);
         assert_null(dlocki_mark_open());
         assert_int_equal(fake_call.pages, pages);
         factory = open_factory("unix:///nowhere/redis.sock", NULL);

@@ -263,7 +263,8 @@ static void a_set_shows_what_is_watched_and_only_that(void **state)
     assert_true(set >= 0);
     assert_true((fcntl(set, F_GETFD) & FD_CLOEXEC) != 0);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
-    dlocki_linux.set_watch(NULL, set, pair[0], POLLIN);
+    assert_int_equal(dlocki_linux.set_watch(NULL, set, -1, POLLIN), -EBADF);
+    assert_int_equal(dlocki_linux.set_watch(NULL, set, pair[0], POLLIN), 0);
     assert_false(shows(set));
     assert_int_equal(write(pair[1], "x", 1), 1);
     assert_true(shows(set));

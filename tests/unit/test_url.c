@@ -335,6 +335,9 @@ static const struct {
     {"redis-sentinel://a?master_name=0", "sentinel a:26379/0 0"},
     {"redis-sentinel://a:1,b/3#name", "sentinel a:1 b:26379/3 name"},
     {"redis-sentinel://a:1,b/name#name", "sentinel a:1 b:26379/0 name"},
+    {"rediss+sentinel://a/name?sentinel_tls=false", "tls sentinel a:26379/0 name plain"},
+    {"redis+sentinel://a/name?sentinelSsl=no&ssl=true", "tls sentinel a:26379/0 name plain"},
+    {"rediss+sentinel://a/name?sentinel_tls=true", "tls sentinel a:26379/0 name"},
     {"redis+sentinel://a/name?ssl=true", "tls sentinel a:26379/0 name"},
     {"redis+sentinel://a/name?sentinelUser=u&sentinel_password=%40", "sentinel a:26379/0 name u:@"},
     {"redis+sentinel://a,b,c,d,e,f,g,h/name",
@@ -352,7 +355,8 @@ static void say_meaning(const dlocki_url *url, char *to, size_t room)
     }
     used += (size_t)snprintf(to + used, room - used, "/%d", (int)url->database);
     if (url->is_sentinel) {
-        used += (size_t)snprintf(to + used, room - used, " %s", url->master);
+        used += (size_t)snprintf(to + used, room - used, " %s%s", url->master,
+                                 url->sentinel_plain ? " plain" : "");
         if (url->sentinel_username[0] != 0) {
             used += (size_t)snprintf(to + used, room - used, " %s:%s", url->sentinel_username,
                                      url->sentinel_password);
@@ -1144,6 +1148,21 @@ static void the_strings_of_the_config_and_the_url_are_copied(void **state)
     dlock_close(factory);
 }
 
+static void tls_for_sentinels_is_never_dropped_silently(void **state)
+{
+    static const char *const urls[] = {
+        "redis+sentinel://a/name?sentinel_tls=true",
+        "rediss+sentinel://a/name?sentinel_tls=true&sentinel_tls=false",
+        "rediss+sentinel://a/name?sentinel_tls=perhaps",
+        "rediss://a?sentinel_tls=false",
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof urls / sizeof *urls; i++) {
+        dlocki_url url = {0};
+        assert_false(dlocki_url_parse(urls[i], &url, NULL));
+    }
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -1162,6 +1181,7 @@ int main(void)
         cmocka_unit_test(the_config_stands_in_for_the_urls_user_and_password),
         cmocka_unit_test(the_longest_password_may_end_in_a_line_break),
         cmocka_unit_test(the_strings_of_the_config_and_the_url_are_copied),
+        cmocka_unit_test(tls_for_sentinels_is_never_dropped_silently),
     };
     watchdog(120);
     return cmocka_run_group_tests(tests, make_the_page, NULL);

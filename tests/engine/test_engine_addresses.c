@@ -1,0 +1,81 @@
+/* One host name for a master and its replicas, as a Kubernetes service has it. */
+#include "tests/engine/crowd.h"
+
+enum { LATENCY = 3, NO_MASTER = -1 };
+
+static const dlock_options one_attempt = {.expiry_ms = 10000};
+
+/* Makes every address lead to a replica, except this one. */
+static void promote(struct world *world, int master)
+{
+    for (int i = 0; i < world->address_count; i++) {
+        struct fake_address *address = &world->addresses[i];
+        if (i == master) {
+            model_close(address->model);
+            address->model = NULL;
+        } else if (address->model == NULL) {
+            address->model = model_open(world->lua, server_deliver, world);
+            model_switches(address->model)->read_only = true;
+        }
+    }
+}
+
+static struct crowd *begin(int addresses, int master)
+{
+    struct crowd *crowd = crowd_begin(0, LATENCY);
+    crowd->world->url = "redis://all";
+    crowd->world->address_count = addresses;
+    promote(crowd->world, master);
+    crowd_join(crowd, &fake_kernel, NULL);
+    return crowd;
+}
+
+static void one_attempt_finds_the_master_at_any_address(void **state)
+{
+    (void)state;
+    for (int master = 0; master < WORLD_ADDRESSES; master++) {
+        struct crowd *crowd = begin(WORLD_ADDRESSES, master);
+        crowd_take(crowd, 0, "k", &one_attempt);
+        assert_int_equal(crowd->world->connects, master + 1);
+        crowd_close(crowd);
+    }
+}
+
+static void one_attempt_finds_the_master_after_each_failover(void **state)
+{
+    struct crowd *crowd = begin(3, 1);
+    (void)state;
+    for (int i = 2; i < 8; i++) {
+        crowd_release(crowd_take(crowd, 0, "k", &one_attempt));
+        crowd_run(crowd, 1000);
+        promote(crowd->world, i % 3);
+    }
+    crowd_close(crowd);
+}
+
+/* With or without a dead address among them. */
+static void a_name_with_only_replicas_is_tried_once_and_reported(void **state)
+{
+    (void)state;
+    for (int dead = 0; dead < 2; dead++) {
+        struct crowd *crowd = begin(3, NO_MASTER);
+        struct call *call;
+        crowd->world->addresses[1].now_errno = dead ? ECONNREFUSED : 0;
+        call = crowd_acquire(crowd, 0, "k", &one_attempt);
+        crowd_finish(crowd, call);
+        assert_no(call->answer, &call->lock, DLOCK_UNREACHABLE);
+        assert_non_null(strstr(dlock_why(&call->lock)->text, "is a replica"));
+        assert_int_equal(crowd->world->connects, dead ? 5 : 3);
+        crowd_close(crowd);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_attempt_finds_the_master_at_any_address),
+        cmocka_unit_test(one_attempt_finds_the_master_after_each_failover),
+        cmocka_unit_test(a_name_with_only_replicas_is_tried_once_and_reported),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
