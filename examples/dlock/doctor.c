@@ -1,7 +1,9 @@
-/* Is this server fit for locks? Each check is one line: ok, warning or problem, with the reason and
- * what to do. The first tries a lock; the others look at what the server says of itself. */
+/* Checks whether a server is set up well for locks. Each check prints one line: ok, warning or
+ * problem, with the reason and advice. The first check tries a lock. The others read the server's
+ * INFO, settings and clock. */
 #include "server.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -15,11 +17,17 @@ enum level { LEVEL_OK, LEVEL_WARNING, LEVEL_PROBLEM };
 
 enum { TRIES = 20, SLOW_US = 20000, CLOCK_MS = 1000, KEEPALIVE_S = 60, FULL_PERCENT = 90 };
 
+/* A healthy replica acknowledges once a second, and INFO counts whole seconds. */
+enum { HEALTHY_LAG_S = 2, RECOMMENDED_MAX_LAG_S = 10 };
+
 static const char *const levels[] = {"ok", "warning", "problem"};
 
 struct report {
     struct server server;
-    const char *info;        /* what INFO says; "" = this user may not ask */
+    const char *url;
+    struct clock_offset clock;   /* of the master, if has_clock             */
+    bool has_clock;
+    bool mute;                   /* a release cannot notify the next waiter */
     enum level worst;
     bool json;
     bool began;
@@ -31,11 +39,16 @@ static void say(struct report *report, enum level level, const char *subject, co
 static void say(struct report *report, enum level level, const char *subject, const char *format,
                 ...)
 {
-    char text[512];
+    char text[1024];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
+    for (char *c = text; *c != '\0'; c++) {
+        if (*c < ' ' || *c > '~') {   /* a server's text must not control the terminal */
+            *c = '?';
+        }
+    }
     if (report->json) {
         printf("%s{\"level\": \"%s\", \"check\": \"%s\", \"text\": ", report->began ? ",\n " : "[",
                levels[level], subject);
@@ -48,39 +61,16 @@ static void say(struct report *report, enum level level, const char *subject, co
     report->worst = level > report->worst ? level : report->worst;
 }
 
-/* The value of a line "name:value" of INFO; "" if there is none. Lives until the next call. */
-static const char *fact(const struct report *report, const char *name)
-{
-    static char value[128];
-    const char *line = report->info;
-    size_t length = strlen(name);
-    value[0] = '\0';
-    while (line != NULL) {
-        if (strncmp(line, name, length) == 0 && line[length] == ':') {
-            snprintf(value, sizeof value, "%.*s", (int)strcspn(line + length + 1, "\r\n"),
-                     line + length + 1);
-            break;
-        }
-        line = strchr(line, '\n');
-        line = line != NULL ? line + 1 : NULL;
-    }
-    return value;
-}
-
 static long long number(const struct report *report, const char *name)
 {
-    return atoll(fact(report, name));
+    return atoll(server_info(&report->server, name).text);
 }
 
-/* -1: this user may not ask, or the server does not know the setting. */
-static long long setting(const struct report *report, const char *name)
+/* -1: this user may not read the setting, or the server does not have it. */
+static long long setting(struct report *report, const char *name)
 {
-    char command[64];
-    snprintf(command, sizeof command, "CONFIG GET %s", name);
-    redisReply *reply = server_ask(&report->server, command);
-    long long value = reply != NULL && reply->elements == 2 ? atoll(reply->element[1]->str) : -1;
-    freeReplyObject(reply);
-    return value;
+    struct value value = server_setting(&report->server, name);
+    return value.text[0] != '\0' ? atoll(value.text) : -1;
 }
 
 /* ------------------------------------------------------------------------------------- a lock */
@@ -105,7 +95,7 @@ static void done(dlock_lock *lock, bool answer, void *user)
     *(bool *)user = answer;
 }
 
-/* Uses every right that a lock needs: one is acquired, extended, and handed to one who waits. */
+/* Uses every right that a lock needs: acquires a lock, extends it, and hands it to a waiter. */
 static bool hand_over(dlock_factory *factory, const char *key, dlock_error *why)
 {
     dlock_lock first = DLOCK_INIT;
@@ -154,27 +144,27 @@ static void check_lock(struct report *report, const char *key)
     }
     qsort(took, TRIES, sizeof took[0], compare);
     say(report, took[TRIES / 2] > SLOW_US ? LEVEL_WARNING : LEVEL_OK, "lock",
-        "acquired and given back in %.2f ms, at most %.2f ms", (double)took[TRIES / 2] / 1000,
+        "acquired and released in %.2f ms, at most %.2f ms", (double)took[TRIES / 2] / 1000,
         (double)took[TRIES - 1] / 1000);
-    if (report->server.mute) {
+    if (report->mute) {
         say(report, LEVEL_WARNING, "rights",
-            "a release cannot tell the next in line: allow +publish +pubsub|numsub &dlock:*");
+            "a release cannot notify the next waiter: allow +publish +pubsub|numsub &dlock:*");
     } else {
-        say(report, LEVEL_OK, "rights", "this user may do all that a lock needs");
+        say(report, LEVEL_OK, "rights", "this user has every right that a lock needs");
     }
 }
 
-/* --------------------------------------------------------------- what the server says of itself */
+/* --------------------------------------------------------------- ----------- INFO and settings */
 
 static void check_version(struct report *report)
 {
-    bool is_valkey = fact(report, "valkey_version")[0] != '\0';
+    bool is_valkey = server_info(&report->server, "valkey_version").text[0] != '\0';
     int major = 0;
     int minor = 0;
     char version[32];
     snprintf(version, sizeof version, "%.31s",
-             fact(report, is_valkey ? "valkey_version" : "redis_version"));
-    sscanf(fact(report, "redis_version"), "%d.%d", &major, &minor);
+             server_info(&report->server, is_valkey ? "valkey_version" : "redis_version").text);
+    sscanf(server_info(&report->server, "redis_version").text, "%d.%d", &major, &minor);
     bool old = major < 6 || (major == 6 && minor < 2);
     say(report, old ? LEVEL_PROBLEM : LEVEL_OK, "version", "%s %s%s",
         is_valkey ? "Valkey" : "Redis", version, old ? ": 6.2 or later is needed" : "");
@@ -182,11 +172,10 @@ static void check_version(struct report *report)
 
 static void check_role(struct report *report)
 {
-    if (strcmp(fact(report, "role"), "master") != 0) {
-        say(report, LEVEL_PROBLEM, "role", "a replica grants no locks: name its master");
+    if (strcmp(server_info(&report->server, "role").text, "master") != 0) {
+        say(report, LEVEL_PROBLEM, "role", "a replica grants no locks: use its master's URL");
     } else if (number(report, "cluster_enabled") != 0) {
-        say(report, LEVEL_WARNING, "role",
-            "a node of a cluster grants only the keys of its own slots");
+        say(report, LEVEL_WARNING, "role", "a cluster node grants only the keys of its own slots");
     } else {
         say(report, LEVEL_OK, "role", "master");
     }
@@ -196,7 +185,8 @@ static void check_memory(struct report *report)
 {
     long long most = number(report, "maxmemory");
     long long used = number(report, "used_memory");
-    const char *policy = fact(report, "maxmemory_policy");
+    struct value value = server_info(&report->server, "maxmemory_policy");
+    const char *policy = value.text;
     if (strcmp(policy, "noeviction") != 0 && most > 0) {
         say(report, LEVEL_PROBLEM, "eviction",
             "%s may remove a lock that is held: set maxmemory-policy noeviction", policy);
@@ -214,10 +204,7 @@ static void check_memory(struct report *report)
 
 static void check_persistence(struct report *report)
 {
-    redisReply *reply = server_ask(&report->server, "CONFIG GET appendfsync");
-    bool always =
-        reply != NULL && reply->elements == 2 && strcmp(reply->element[1]->str, "always") == 0;
-    freeReplyObject(reply);
+    bool always = strcmp(server_setting(&report->server, "appendfsync").text, "always") == 0;
     if (number(report, "aof_enabled") == 0) {
         say(report, LEVEL_WARNING, "persistence",
             "a restart frees locks that are held: set appendonly yes");
@@ -225,22 +212,6 @@ static void check_persistence(struct report *report)
         say(report, LEVEL_OK, "persistence", "%s",
             always ? "a restart loses no lock"
                    : "a host that crashes loses the locks of about the last second");
-    }
-}
-
-static void check_replicas(struct report *report)
-{
-    long long there = number(report, "connected_slaves");
-    long long wanted = setting(report, "min-replicas-to-write");
-    if (there < wanted) {
-        say(report, LEVEL_PROBLEM, "replicas",
-            "%lld of the %lld without which no lock is granted (min-replicas-to-write)", there,
-            wanted);
-    } else if (there > 0) {
-        say(report, LEVEL_WARNING, "replicas",
-            "%lld: one that takes over may not know the newest locks; use the fence", there);
-    } else {
-        say(report, LEVEL_OK, "replicas", "none, so that none takes over without the locks");
     }
 }
 
@@ -253,17 +224,18 @@ static void check_clients(struct report *report)
     bool full = most > 0 && there > most / 100 * FULL_PERCENT;
     say(report, full ? LEVEL_WARNING : LEVEL_OK, "clients", "%lld connected, %lld allowed%s", there,
         most > 0 ? most : setting(report, "maxclients"),
-        full ? ": set maxclients higher, for a full server lets nobody in" : "");
+        full ? ": raise maxclients, because a full server refuses new clients" : "");
     if (idle < 0 || keepalive < 0) {
         say(report, LEVEL_WARNING, "settings",
-            "this user may not read them (+config|get): see that tcp-keepalive is 10");
+            "not checked: CONFIG GET failed (it needs +config|get); make sure that "
+            "tcp-keepalive is 10");
         return;
     }
     say(report, LEVEL_OK, "idle clients",
         idle > 0 ? "closed after %lld s; the next call connects again" : "stay connected", idle);
     if (keepalive == 0 || keepalive > KEEPALIVE_S) {
         say(report, LEVEL_WARNING, "dead clients",
-            "hosts that vanish keep their places in line for minutes: set tcp-keepalive 10");
+            "a host that dies stays in the queue for minutes: set tcp-keepalive 10");
     } else {
         say(report, LEVEL_OK, "dead clients", "noticed after about %lld s", 2 * keepalive);
     }
@@ -271,50 +243,187 @@ static void check_clients(struct report *report)
 
 static void check_clock(struct report *report)
 {
-    struct timespec here;
-    int64_t began = now_us();
-    redisReply *reply = server_ask(&report->server, "TIME");
-    clock_gettime(CLOCK_REALTIME, &here);
-    if (reply != NULL && reply->elements == 2) {
-        int64_t there_ms =
-            atoll(reply->element[0]->str) * 1000 + atoll(reply->element[1]->str) / 1000;
-        int64_t here_ms = (int64_t)here.tv_sec * 1000 + here.tv_nsec / 1000000;
-        int64_t ahead_ms = there_ms - here_ms;
-        bool apart = llabs(ahead_ms) > CLOCK_MS + (now_us() - began) / 1000;
-        say(report, apart ? LEVEL_WARNING : LEVEL_OK, "clock", "%+.3f s against this host's%s",
-            (double)ahead_ms / 1000,
-            apart ? ": one of them is wrong; if the server's is set, leases end early or late"
-                  : "");
+    report->has_clock = server_read_clock(&report->server, &report->clock);
+    if (!report->has_clock) {
+        say(report, LEVEL_WARNING, "clock", "not checked: %s", report->server.error.text);
+        return;
     }
-    freeReplyObject(reply);
+    bool apart = llabs(report->clock.ahead_ms) > CLOCK_MS + report->clock.error_ms;
+    say(report, apart ? LEVEL_WARNING : LEVEL_OK, "clock", "%+.3f s from this host's clock%s",
+        (double)report->clock.ahead_ms / 1000,
+        apart ? ": one clock is wrong; when the server's is corrected, locks expire early or late"
+              : "");
 }
 
-/* The fence would stay for a day. It has the second name if the key has a hash tag. */
-static void tidy_up(const struct report *report, const char *key)
+/* ------------------------------------------------------------------------------------ replicas */
+
+/* The master enforces the two settings only if neither is 0. */
+static void check_replicas(struct report *report)
 {
-    if (report->server.connection != NULL) {
-        freeReplyObject(redisCommand(report->server.connection, "DEL {%s}:fence", key));
-        freeReplyObject(redisCommand(report->server.connection, "DEL %s:dlock:fence", key));
+    long long connected = number(report, "connected_slaves");
+    long long wanted = setting(report, "min-replicas-to-write");
+    long long max_lag = wanted < 0 ? -1 : setting(report, "min-replicas-max-lag");
+    long long good = number(report, "min_slaves_good_slaves");
+    if (max_lag > 0 && good < wanted) {
+        say(report, LEVEL_PROBLEM, "replicas",
+            "%lld up to date, but the master grants locks only with %lld (min-replicas-to-write)",
+            good, wanted);
+    } else if (connected > 0) {
+        say(report, LEVEL_WARNING, "replicas",
+            "%lld connected: a failover can lose the newest locks, so use the fence", connected);
+    } else {
+        say(report, LEVEL_OK, "replicas", "none, so no failover can lose a lock");
     }
+    if (connected <= 0) {
+        return;
+    }
+    if (max_lag < 0) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "not checked: cannot read min-replicas-to-write and min-replicas-max-lag: %s",
+            report->server.error.text);
+    } else if (wanted == 0 || max_lag == 0) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose minutes of locks: set min-replicas-to-write 1 and "
+            "min-replicas-max-lag %d",
+            RECOMMENDED_MAX_LAG_S);
+    } else if (max_lag > RECOMMENDED_MAX_LAG_S) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose the locks of the last %lld s: set min-replicas-max-lag %d",
+            max_lag, RECOMMENDED_MAX_LAG_S);
+    } else {
+        say(report, LEVEL_OK, "min replicas",
+            "min-replicas-to-write %lld, min-replicas-max-lag %lld", wanted, max_lag);
+    }
+}
+
+static void check_replica_lag(struct report *report, const char *name, const char *fields)
+{
+    struct value state = list_field(fields, "state");
+    long long lag = atoll(list_field(fields, "lag").text);
+    if (strcmp(state.text, "online") != 0) {
+        say(report, LEVEL_WARNING, "replica lag", "%s: not synchronized yet (%s)", name,
+            state.text);
+    } else if (lag > HEALTHY_LAG_S) {
+        say(report, LEVEL_WARNING, "replica lag",
+            "%s: %lld s; a failover to this replica can lose the locks of that time", name, lag);
+    } else {
+        say(report, LEVEL_OK, "replica lag", "%s: %lld s", name, lag);
+    }
+}
+
+/* A replica can announce any text as its address. */
+static bool is_host(const char *text)
+{
+    const char *c = text;
+    while (isalnum((unsigned char)*c) || (*c != '\0' && strchr(".:-_%", *c) != NULL)) {
+        c++;
+    }
+    return c != text && *c == '\0';
+}
+
+/* Returns NULL, or the reason why the clock cannot be read. The caller closes replica->factory. */
+static const char *read_replica_clock(const struct report *report, const char *fields,
+                                      struct server *replica, struct clock_offset *clock)
+{
+    struct value host = list_field(fields, "ip");
+    long port = strtol(list_field(fields, "port").text, NULL, 10);
+    if (!report->has_clock) {
+        return "The master's clock is unknown.";
+    }
+    if (!is_host(host.text) || port < 1 || port > 65535) {
+        return "The master reports no valid address for this replica.";
+    }
+    dlock_config config = {.host = host.text, .port = (int)port};
+    replica->factory = dlock_open(report->url, &config, &replica->error);
+    if (replica->factory == NULL || !server_read_info(replica)) {
+        return replica->error.text;
+    }
+    /* The address is the one that the master sees. With NAT it may mean another server here. */
+    if (strcmp(server_info(replica, "role").text, "master") == 0 ||
+        strcmp(server_info(replica, "master_replid").text,
+               server_info(&report->server, "master_replid").text) != 0) {
+        return "The server at this address is not a synchronized replica of this master.";
+    }
+    return server_read_clock(replica, clock) ? NULL : replica->error.text;
+}
+
+/* Expiries are replicated as absolute times, so the clocks of master and replica must agree. */
+static void check_replica_clock(struct report *report, const char *name, const char *fields)
+{
+    struct server replica = {.factory = NULL};
+    struct clock_offset clock = {0, 0};
+    const char *failure = read_replica_clock(report, fields, &replica, &clock);
+    dlock_close(replica.factory);
+    if (failure != NULL) {
+        say(report, LEVEL_WARNING, "replica time", "%s: clock not checked: %s", name, failure);
+        return;
+    }
+    int64_t ahead_ms = clock.ahead_ms - report->clock.ahead_ms;
+    bool apart = llabs(ahead_ms) > CLOCK_MS + clock.error_ms + report->clock.error_ms;
+    say(report, apart ? LEVEL_WARNING : LEVEL_OK, "replica time",
+        "%s: clock is %+.3f s from the master's%s", name, (double)ahead_ms / 1000,
+        apart ? "; after a failover locks expire early or late: synchronize the clocks" : "");
+}
+
+static void check_each_replica(struct report *report)
+{
+    for (int i = 0;; i++) {
+        char name[300];
+        snprintf(name, sizeof name, "slave%d", i);
+        struct value fields = server_info(&report->server, name);
+        if (fields.text[0] == '\0') {
+            return;
+        }
+        struct value host = list_field(fields.text, "ip");
+        snprintf(name, sizeof name,
+                 strchr(host.text, ':') != NULL ? "[%.255s]:%.9s" : "%.255s:%.9s", host.text,
+                 list_field(fields.text, "port").text);
+        check_replica_lag(report, name, fields.text);
+        check_replica_clock(report, name, fields.text);
+    }
+}
+
+/* ---------------------------------------------------------------------------------- all checks */
+
+/* The test lock's fence would stay for a day. It has the second name if the key has a hash tag. */
+static void delete_fence(dlock_factory *factory, const char *key)
+{
+    char name[DLOCK_KEY_MAX + 32];
+    char reply[32];
+    snprintf(name, sizeof name, "{%s}:fence", key);
+    dlock_server_command(factory, "DEL", name, reply, sizeof reply, NULL);
+    snprintf(name, sizeof name, "%s:dlock:fence", key);
+    dlock_server_command(factory, "DEL", name, reply, sizeof reply, NULL);
+}
+
+static void on_event(const dlock_event *event, void *user)
+{
+    struct report *report = user;
+    report->mute = report->mute || event->kind == DLOCK_EVENT_MUTE;
 }
 
 int examine_server(const struct settings *settings)
 {
-    struct report report = {.json = settings->json};
+    struct report report = {.url = settings->url, .json = settings->json};
+    dlock_config config = {.on_event = on_event, .user = &report};
     dlock_error error;
     char key[DLOCK_KEY_MAX + 1];
     snprintf(key, sizeof key, "%.*sdlock-doctor-%d-%" PRId64, DLOCK_KEY_MAX / 2,
              settings->key != NULL ? settings->key : "", (int)getpid(), now_us());
-    if (!server_open(&report.server, settings->url, key, &error)) {
-        server_close(&report.server);
+    dlock_factory *factory = dlock_open(settings->url, &config, &error);
+    if (factory == NULL ||
+        (!dlock_inspect(factory, key, 0, NULL, &error) && error.code != DLOCK_OK)) {
+        dlock_close(factory);
         complain("%s", error.text);
         return status_of(settings, error.code);
     }
+    report.server.factory = factory;
     check_lock(&report, key);
-    redisReply *info = server_ask(&report.server, "INFO");
-    report.info = info != NULL ? info->str : "";
-    if (info == NULL) {
-        say(&report, LEVEL_WARNING, "info", "this user may not ask for it (+info), so that is all");
+    delete_fence(factory, key);
+    if (!server_read_info(&report.server)) {
+        say(&report, LEVEL_WARNING, "info",
+            "settings, replicas and clocks not checked: INFO failed (it needs +info): %s",
+            report.server.error.text);
     } else {
         check_version(&report);
         check_role(&report);
@@ -323,10 +432,9 @@ int examine_server(const struct settings *settings)
         check_replicas(&report);
         check_clients(&report);
         check_clock(&report);
+        check_each_replica(&report);
     }
-    freeReplyObject(info);
-    tidy_up(&report, key);
-    server_close(&report.server);
+    dlock_close(factory);
     fputs(report.json ? "]\n" : "", stdout);
     return (int)report.worst;
 }

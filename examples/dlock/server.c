@@ -1,108 +1,72 @@
 #include "server.h"
 
-#include <netdb.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
+#include <time.h>
 
-enum { DESCRIPTORS = 256 };
-
-/* URLs have many forms, and the library reads them all: it tells whom it logs in as, and its
- * connection tells where the server is. */
-static void on_login(char *username, char *password, size_t size, void *user)
+static struct value find_value(const char *text, const char *name, char sign,
+                               const char *separators)
 {
-    struct server *server = user;
-    snprintf(server->username, sizeof server->username, "%.*s", (int)size, username);
-    snprintf(server->password, sizeof server->password, "%.*s", (int)size, password);
+    struct value value = {""};
+    size_t length = strlen(name);
+    while (*text != '\0') {
+        size_t item = strcspn(text, separators);
+        if (strncmp(text, name, length) == 0 && text[length] == sign) {
+            snprintf(value.text, sizeof value.text, "%.*s", (int)(item - length - 1),
+                     text + length + 1);
+            break;
+        }
+        text += item + strspn(text + item, separators);
+    }
+    return value;
 }
 
-static void on_event(const dlock_event *event, void *user)
+struct value server_info(const struct server *server, const char *name)
 {
-    struct server *server = user;
-    server->mute = server->mute || event->kind == DLOCK_EVENT_MUTE;
+    return find_value(server->info, name, ':', "\r\n");
 }
 
-static bool is_connected(int fd)
+struct value list_field(const char *list, const char *name)
 {
-    struct sockaddr_storage address;
-    socklen_t size = sizeof address;
-    return getpeername(fd, (struct sockaddr *)&address, &size) == 0;
+    return find_value(list, name, '=', ",");
 }
 
-static redisContext *connect_as(int fd)
+bool server_read_info(struct server *server)
 {
-    struct sockaddr_storage address;
-    socklen_t size = sizeof address;
-    const struct timeval limit = {3, 0};
-    char host[NI_MAXHOST];
-    char port[NI_MAXSERV];
-    memset(&address, 0, sizeof address);
-    if (getpeername(fd, (struct sockaddr *)&address, &size) != 0) {
-        return NULL;
-    }
-    if (address.ss_family == AF_UNIX) {
-        return redisConnectUnixWithTimeout(((struct sockaddr_un *)&address)->sun_path, limit);
-    }
-    if (getnameinfo((struct sockaddr *)&address, size, host, sizeof host, port, sizeof port,
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-        return NULL;
-    }
-    return redisConnectWithTimeout(host, atoi(port), limit);
+    return dlock_server_command(server->factory, "INFO", NULL, server->info, sizeof server->info,
+                                &server->error);
 }
 
-static void log_in(const struct server *server)
+struct value server_setting(struct server *server, const char *name)
 {
-    redisReply *reply = NULL;
-    if (server->username[0] != '\0') {
-        reply = redisCommand(server->connection, "AUTH %s %s", server->username, server->password);
-    } else if (server->password[0] != '\0') {
-        reply = redisCommand(server->connection, "AUTH %s", server->password);
+    struct value value = {""};
+    char reply[256];
+    if (dlock_server_command(server->factory, "CONFIG GET", name, reply, sizeof reply,
+                             &server->error) &&
+        sscanf(reply, "%*s %255s", value.text) != 1) {
+        snprintf(server->error.text, sizeof server->error.text, "The server does not show %s.",
+                 name);
     }
-    freeReplyObject(reply);
+    return value;
 }
 
-bool server_open(struct server *server, const char *url, const char *key, dlock_error *error)
+bool server_read_clock(struct server *server, struct clock_offset *offset)
 {
-    dlock_config config = {.login = on_login, .on_event = on_event, .user = server};
-    bool before[DESCRIPTORS];
-    memset(server, 0, sizeof *server);
-    for (int fd = 0; fd < DESCRIPTORS; fd++) {
-        before[fd] = is_connected(fd);
-    }
-    server->factory = dlock_open(url, &config, error);
-    if (server->factory == NULL ||
-        (!dlock_inspect(server->factory, key, 0, NULL, error) && error->code != DLOCK_OK)) {
+    char reply[64];
+    long long seconds;
+    long long microseconds;
+    struct timespec here;
+    int64_t began = clock_ms();
+    if (!dlock_server_command(server->factory, "TIME", NULL, reply, sizeof reply, &server->error)) {
         return false;
     }
-    for (int fd = 0; fd < DESCRIPTORS && server->connection == NULL; fd++) {
-        server->connection = !before[fd] && is_connected(fd) ? connect_as(fd) : NULL;
+    clock_gettime(CLOCK_REALTIME, &here);
+    offset->error_ms = (clock_ms() - began) / 2;
+    if (sscanf(reply, "%12lld %6lld", &seconds, &microseconds) != 2) {
+        snprintf(server->error.text, sizeof server->error.text, "The reply to TIME is not a time.");
+        return false;
     }
-    if (server->connection != NULL && server->connection->err == 0) {
-        log_in(server);
-    }
+    offset->ahead_ms = (seconds - here.tv_sec) * 1000 +
+                       (microseconds - here.tv_nsec / 1000) / 1000 + offset->error_ms;
     return true;
-}
-
-void server_close(struct server *server)
-{
-    if (server->connection != NULL) {
-        redisFree(server->connection);
-    }
-    dlock_close(server->factory);
-    memset(server, 0, sizeof *server);
-}
-
-redisReply *server_ask(const struct server *server, const char *command)
-{
-    redisReply *reply = NULL;
-    if (server->connection != NULL && server->connection->err == 0) {
-        reply = redisCommand(server->connection, command);
-    }
-    if (reply != NULL && reply->type == REDIS_REPLY_ERROR) {
-        freeReplyObject(reply);
-        reply = NULL;
-    }
-    return reply;
 }

@@ -1,26 +1,35 @@
-/* The server itself, for what the library does not ask it. */
+/* Reads a server's INFO, settings and clock for doctor. Every command travels on a connection that
+ * the library has made, so it has the URL's login and TLS. */
 #ifndef SERVER_H
 #define SERVER_H
 
 #include "command.h"
 
-#include <hiredis/hiredis.h>
-
-enum { SECRET_SIZE = 4097 };
+/* A value, returned by copy; "" if it is missing. */
+struct value {
+    char text[512];
+};
 
 struct server {
     dlock_factory *factory;
-    redisContext *connection;     /* NULL = none                                          */
-    bool mute;                    /* a release may not tell the next in line              */
-    char username[SECRET_SIZE];
-    char password[SECRET_SIZE];
+    dlock_error error;   /* why the last call failed */
+    char info[65536];
 };
 
-/* Where the library connects to, and as whom. False: `error` says why; closed in either case. */
-bool server_open(struct server *server, const char *url, const char *key, dlock_error *error);
-void server_close(struct server *server);
+/* The server's clock minus this host's. The true value is within error_ms of that. */
+struct clock_offset {
+    int64_t ahead_ms;
+    int64_t error_ms;
+};
 
-/* The reply, to be freed; NULL: there was none, or it was an error. */
-redisReply *server_ask(const struct server *server, const char *command);
+bool server_read_info(struct server *server);
+bool server_read_clock(struct server *server, struct clock_offset *offset);
+struct value server_setting(struct server *server, const char *name);
+
+/* From a line "name:value" of the INFO that was read last. */
+struct value server_info(const struct server *server, const char *name);
+
+/* From a list "name=value,name=value", as INFO has for each replica. */
+struct value list_field(const char *list, const char *name);
 
 #endif /* SERVER_H */

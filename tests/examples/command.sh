@@ -12,6 +12,8 @@ export DLOCK_URL="unix://$socket"
 
 says_only() { [ "$(cat "$out")" = "$1" ]; }
 says_nothing() { [ ! -s "$out" ]; }
+# finds LEVEL CHECK: doctor printed such a line
+finds() { grep -q "^$1 *$2 " "$out"; }
 not() { ! "$@"; }
 children() { # of a process: their directories in /proc
     grep -lE "^PPid:[[:blank:]]$1$" /proc/[0-9]*/status 2>/dev/null | sed 's/\/status$//'

@@ -299,8 +299,6 @@ exec 6>&-
 ends
 check 'hold: refuses an empty input that ended during the wait' eval 'is "$status" 64 && free'
 
-# finds LEVEL CHECK: the doctor said so
-finds() { grep -q "^$1 *$2 " "$out"; }
 redis config set appendonly yes tcp-keepalive 10 >/dev/null
 run 20 "$dlock" doctor
 check 'doctor: a good server: status 0' is "$status" 0
