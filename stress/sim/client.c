@@ -435,6 +435,7 @@ void client_begin(struct world *world, int number)
     client->blocks = one_in(world, 3);
     client->hand_count = client->blocks ? 1 : (int)between(world, 1, HANDS);
     client->waits_until = world->now;
+    client->no_epoch = world->fleet.stands && one_in(world, 3);
     client->replicas =
         world->fleet.stands && one_in(world, 2) ? (int)between(world, 1, HOSTS - 1) : 0;
     for (int i = 0; i < client->hand_count; i++) {
@@ -450,8 +451,9 @@ void client_begin(struct world *world, int number)
     context->uc_stack.ss_size = STACK_SIZE;
     context->uc_link = NULL;
     makecontext(context, client_enter_stack, 0);
-    tell(world, "client %d begins, with %d locks at a time, and %s", number, client->hand_count,
-         client->blocks ? "blocks" : "has a loop");
+    tell(world, "client %d begins, with %d locks at a time, and %s%s", number, client->hand_count,
+         client->blocks ? "blocks" : "has a loop",
+         client->no_epoch ? "; it may not read epochs" : "");
 }
 
 void client_kill(struct client *client)

@@ -105,21 +105,36 @@ bool fleet_vouches(struct world *world, struct server *server, struct socket *so
 
 /* ------------------------------------------------------------------------------------ sentinels */
 
-static void sentinel_name(struct sentinel *sentinel, int host)
+static void sentinel_name(const struct fleet *fleet, struct sentinel *sentinel, int host)
 {
+    sentinel->master.epoch = host >= 0 ? fleet->epochs[host] : 0;
     sentinel->names = host;
     sentinel->master.name = host >= 0 ? NAME : NULL;
     sentinel->master.host = host >= 0 ? hosts[host] : NULL;
     sentinel->master.port = PORT;
 }
 
-static void publish(struct world *world, int number, int host, const char *channel,
+void fleet_replied(struct world *world, struct socket *socket, const struct request *request,
+                   const char *reply)
+{
+    const struct sentinel *sentinel = &world->fleet.sentinels[socket->server - SENTINEL];
+    if (word_is(request, 1, "MASTER")) {
+        socket->epoch = sentinel->master.epoch;
+    } else if (word_is(request, 1, "GET-MASTER-ADDR-BY-NAME")) {
+        /* After an error or nil the client hangs up, and parses nothing that follows. */
+        socket->discredited = socket->discredited || strncmp(reply, "*2", 2) != 0;
+        news_send(socket,
+                  (struct news){sentinel->names, -1,
+                                .epoch = (int)least(socket->epoch, sentinel->master.epoch)});
+    }
+}
+
+static void publish(struct world *world, int number, struct news news, const char *channel,
                     const char *text)
 {
-    world->fleet.says = host;
+    world->fleet.says = news;
     tell(world, "sentinel %d: %s %s", number, channel, text);
     model_publish(world->servers[SENTINEL + number].model, channel, text);
-    world->fleet.says = -1;
 }
 
 /* They watch other masters, too. */
@@ -133,14 +148,15 @@ static void gossip(struct world *world)
     };
     int which = (int)pick(world, 4);
     for (int i = 0; i < SENTINELS; i++) {
-        publish(world, i, -1, news[which][0], news[which][1]);
+        publish(world, i, (struct news){.host = -1}, news[which][0], news[which][1]);
     }
 }
 
-/* That another host than `was` is the master now. The one that leads the failover says so at once,
+/* That another host is the master now. The one that leads the failover says so at once,
  * but in other words. */
-static void announce(struct world *world, int number, int was, bool promoted)
+static void announce(struct world *world, int number, bool promoted)
 {
+    int was = world->fleet.sentinels[number].replaced;
     int host = world->fleet.master;
     char text[100];
     if (promoted) {
@@ -150,7 +166,8 @@ static void announce(struct world *world, int number, int was, bool promoted)
         (void)snprintf(text, sizeof text, "%s %s %d %s %d", NAME, hosts[was], PORT, hosts[host],
                        PORT);
     }
-    publish(world, number, host, promoted ? "+promoted-slave" : "+switch-master", text);
+    publish(world, number, (struct news){host, was, .epoch = world->fleet.epoch},
+            promoted ? "+promoted-slave" : "+switch-master", text);
 }
 
 static void sentinel_learn(struct world *world, int number)
@@ -165,15 +182,16 @@ static void sentinel_learn(struct world *world, int number)
     }
     sentinel->learns_at = NEVER;
     model_switches(server->model)->master = &sentinel->master;
-    sentinel_name(sentinel, world->fleet.master);
+    sentinel_name(&world->fleet, sentinel, world->fleet.master);
     if (was >= 0 && was != sentinel->names) {
         sentinel->learned_at = world->now;
-        announce(world, number, was, sentinel->leads);
+        sentinel->replaced = was;
+        announce(world, number, sentinel->leads);
+        if (sentinel->leads) {
+            sentinel->tells_at = world->now + pick(world, one_in(world, 2) ? 10 * SECOND : SECOND);
+        }
     }
-    if (sentinel->leads) {
-        sentinel->leads = false;
-        sentinel->tells_at = world->now + pick(world, one_in(world, 2) ? 10 * SECOND : SECOND);
-    }
+    sentinel->leads = false;
 }
 
 /* ------------------------------------------------------------------------------------- failover */
@@ -209,6 +227,8 @@ static void change_master(struct world *world)
     tell(world, "%s takes over from %s", hosts[heir], hosts[fleet->master]);
     fleet->old = fleet->master;
     fleet->master = heir;
+    fleet->epochs[heir] = ++fleet->epoch;
+    fleet->switched_at = world->now;
     fleet->old_until = known_at + between(world, SECOND, 10 * SECOND);
     fleet->alone_at = known_at + pick(world, SECOND);
     memory = fleet->copies[heir].memory;
@@ -224,6 +244,12 @@ static void change_master(struct world *world)
         sentinel->learns_at = known_at + (i == leader ? 0 : pick(world, 200 * MS));
         sentinel->learned_at = 0;
         sentinel->tells_at = NEVER;
+    }
+    if (fleet->outvotes) {
+        int outvoted = (leader + (int)between(world, 1, SENTINELS - 1)) % SENTINELS;
+        tell(world, "sentinel %d misses the failover", outvoted);
+        fleet->sentinels[outvoted].learns_at = between(world, known_at + SECOND, fleet->old_until);
+        fleet->outvotes = false;
     }
     hinder(world, ALL, 0, known_at + SECOND);
 }
@@ -257,9 +283,11 @@ static void strike_sentinel(struct world *world, int fault, int64_t until)
     struct server *server = &world->servers[SENTINEL + number];
     tell(world, "fault: %s, sentinel %d, until %lld ms", fault == FAULT_LIE ? "lie" : "sentinel",
          number, (long long)(until / MS));
+    hinder(world, ALL, server->number, until);
     if (fault == FAULT_LIE) {
+        sentinel->tells_at = NEVER;
         hinder(world, ALL, 0, until);
-        sentinel_name(sentinel, (int)pick(world, HOSTS + 1) - 1);
+        sentinel_name(&world->fleet, sentinel, (int)pick(world, HOSTS + 1) - 1);
         sentinel->learns_at = until;
         sentinel->learned_at = 0;
         if (one_in(world, 8)) {   /* it is none at all */
@@ -285,6 +313,9 @@ void fleet_strike(struct world *world, int fault)
         copy->due_at = copy->due_at < NEVER ? most(copy->due_at, until) : NEVER;
     } else if (fault == FAULT_GOSSIP) {
         gossip(world);
+    } else if (fault == FAULT_OUTVOTE) {
+        fleet->outvotes = true;
+        fleet->switches_at = world->now;
     } else if (fault != FAULT_SWITCH) {
         strike_sentinel(world, fault, until);
     } else if (one_in(world, 2)) {   /* planned */
@@ -362,15 +393,16 @@ void fleet_begin(struct world *world)
         world->servers[i] = (struct server){.number = i};
     }
     fleet->old = -1;
-    fleet->says = -1;
+    fleet->epoch = HOSTS;
     fleet->switches_at = NEVER;
     for (int i = 0; i < HOSTS; i++) {
         fleet->copies[i].due_at = NEVER;
+        fleet->epochs[i] = HOSTS - i;
     }
     for (int i = 0; i < SENTINELS; i++) {
         struct sentinel *sentinel = &fleet->sentinels[i];
         server_begin(world, SENTINEL + i);
-        sentinel_name(sentinel, 0);
+        sentinel_name(&world->fleet, sentinel, 0);
         sentinel->learns_at = NEVER;
         sentinel->tells_at = NEVER;
         model_switches(world->servers[SENTINEL + i].model)->master = &sentinel->master;
@@ -414,7 +446,7 @@ void fleet_run(struct world *world)
         }
         if (world->now >= fleet->sentinels[i].tells_at) {
             fleet->sentinels[i].tells_at = NEVER;
-            announce(world, i, (fleet->master + 1) % HOSTS, false);
+            announce(world, i, false);
         }
     }
     if (fleet->old >= 0 && world->now >= fleet->old_until) {

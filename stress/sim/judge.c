@@ -10,9 +10,7 @@
 #include <string.h>
 
 enum {
-    UNREAD_US = 15000,
     ABANDONED_US = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * 980,   /* clocks drift */
-    TOLD_US = 100000,
     HEARS_US = 1500000,
     MOVED_US = 55000000,
     KNOWS_AFTER_US = 50000,   /* who was granted a lock, when all goes well, knows it by then */
@@ -95,70 +93,6 @@ void judge_giver_up(struct world *world, const struct socket *socket)
         !abandoned && socket->connects_at > world->strict_at &&
         !world->clients[socket->client].hurries) {
         find(world, "client %d gives up a connection to the master for nothing", socket->client);
-    }
-}
-
-/* When was who has subscribed there told of the present master? */
-static int64_t told_since(const struct world *world, const struct socket *socket)
-{
-    const struct sentinel *sentinel = &world->fleet.sentinels[socket->server - SENTINEL];
-    bool told = socket->is_inbox && !socket->discredited &&
-                socket->subscribed_at < sentinel->learned_at &&
-                sentinel->names == world->fleet.master && net_is_sound(socket) &&
-                socket->down.held_until < sentinel->learned_at;
-    return told ? sentinel->learned_at + TOLD_US : NEVER;
-}
-
-/* Since when could the client have read that this host is no master any more? */
-static int64_t unread_since(const struct world *world, int client, int host)
-{
-    int64_t since = NEVER;
-    for (int i = 0; i < world->socket_count; i++) {
-        const struct socket *socket = &world->sockets[i];
-        if (socket->open && socket->client == client && socket->server >= SENTINEL) {
-            since = least(since, told_since(world, socket));
-        }
-        for (int j = 0; socket->open && socket->client == client && j < socket->news_count; j++) {
-            if (socket->news[j].host != host) {
-                size_t ends = socket->news[j].ends - socket->heard;
-                since = least(since, stream_next(&socket->down.stream, ends - 1));
-            }
-        }
-    }
-    return since;
-}
-
-/* Nothing is sent to a master that is none any more as soon as a sentinel has said so; and that is
- * read first, if it may have been lying there for a while. A connection may be so old that its host
- * is the master again. */
-void judge_sender(struct world *world, struct socket *socket)
-{
-    const struct client *client = &world->clients[socket->client];
-    if (socket->server == OLD_MASTER && socket->host != world->fleet.master &&
-        client->told_host >= 0) {
-        int64_t since = unread_since(world, client->number, socket->host);
-        socket->astray_for = client->told_host != socket->host ? 1 : most(0, world->now - since);
-    }
-}
-
-/* But a connection that is given up may be sent what is to be undone. */
-static void judge_followers(const struct client *client)
-{
-    struct world *world = client->world;
-    for (int i = 0; i < world->socket_count && world->fleet.old >= 0; i++) {
-        struct socket *socket = &world->sockets[i];
-        if (!socket->open || socket->client != client->number || socket->astray_for == 0) {
-            continue;
-        }
-        if (socket->astray_for == 1) {
-            find(world,
-                 "client %d has read that another server is the master, and asks the old one",
-                 client->number);
-        } else if (socket->astray_for > UNREAD_US) {
-            find(world, "client %d asks the old master, and has not read for %d ms that it is none",
-                 client->number, (int)(socket->astray_for / MS));
-        }
-        socket->astray_for = 0;
     }
 }
 
@@ -250,8 +184,8 @@ static void judge_forgotten_lock(const struct hand *hand)
     const struct client *client = hand->client;
     if (hand->forgotten && hand->excused && hand->doing == HOLDING && !client->blocks &&
         (hand->options.auto_renew || hand->options.on_lost != NULL) &&
-        client->told_host == world->fleet.master && world->now - client->told_at > HEARS_US &&
-        lock_valid_until(hand) > world->now && !is_hindered(world, hand, client->told_at)) {
+        knows_master_since(client) < world->now - HEARS_US && lock_valid_until(hand) > world->now &&
+        !is_hindered(world, hand, knows_master_since(client))) {
         find(world, "client %d.%d does not hear that a failover has forgotten its lock",
              client->number, hand->number);
     }
@@ -264,7 +198,7 @@ static void judge_own(const struct hand *hand)
     struct world *world = hand->client->world;
     char holder[OWNER_LENGTH + 1];
     if (hand->doing == ASKING && hand->own[0] != 0 && world->now - hand->own_at > HEARS_US &&
-        world->now - hand->client->told_at < MOVED_US) {
+        world->now - world->fleet.switched_at < MOVED_US) {
         const struct undone *undone = undone_find(world, hand->own);
         holder_of(world, &world->servers[0], hand->key, holder);
         if (strcmp(holder, hand->own) == 0 && undone != NULL && !undone->left &&
@@ -299,7 +233,7 @@ void judge_client(struct client *client)
         }
     }
     judge_leftovers(client);
-    judge_followers(client);
+    judge_follower(client);
 }
 
 /* Does somebody else believe that he has this lock? */
@@ -315,12 +249,23 @@ static bool is_doubled(const struct world *world, const struct hand *hand)
     return false;
 }
 
+/* Was it given by an old master that has not seen the last fence, and whose clock is behind it? */
+static bool is_led_back(struct world *world, const struct hand *hand, const struct place *place)
+{
+    struct server *old = &world->servers[OLD_MASTER];
+    const struct model_key *key =
+        old->model != NULL ? server_key(world, old, hand->key, NULL) : NULL;
+    return key != NULL && !key->sorted && strcmp(key->bytes, hand->lock._owner) == 0 &&
+           server_clock(old, world->now) <= (int64_t)place->told;
+}
+
 /* Whoever is given the lock later has a larger fence, whatever took over in between. */
 static void judge_growth(struct world *world, const struct hand *hand, struct place *place)
 {
     uint64_t fence = dlock_fence(&hand->lock);
     if (fence != 0 && fence <= place->told && place->granted_at > place->told_at &&
-        !place->may_repeat && strcmp(place->holder, hand->lock._owner) == 0) {
+        !place->may_repeat && strcmp(place->holder, hand->lock._owner) == 0 &&
+        !is_led_back(world, hand, place)) {
         find(world, "client %d.%d has fence %llu for lock%d, and somebody before had %llu",
              hand->client->number, hand->number, (unsigned long long)fence, hand->key,
              (unsigned long long)place->told);

@@ -12,7 +12,7 @@ enum {
     SOCKET_FD = 10000,
     TIMER_FD = 20000,
     SET_FD = 30000,
-    WATCHED = 6,
+    WATCHED = 5 + SENTINELS,
     CALLS_MAX = 200000   /* without waiting: it spins */
 };
 
@@ -312,7 +312,7 @@ static void wait_for(struct client *client, struct watch *watches, int count, in
 static int sim_wait(void *world, struct pollfd *fds, int count, int timeout_ms)
 {
     struct client *client = port_of(world)->client;
-    struct watch watches[4];
+    struct watch watches[WATCHED];
     int watched = 0;
     int ready = 0;
     for (int i = 0; i < count; i++) {
@@ -414,7 +414,6 @@ dlock_factory *kernel_open(struct client *client, int server)
     }
     if (client->world->fleet.stands) {
         int first = client->number % SENTINELS;
-        client->told_host = -1;
         config.replicas = client->replicas;
         config.replicas_timeout_ms = client->replicas > 0 ? 100 : 0;
         (void)snprintf(url, sizeof url, "redis+sentinel://sentinel%d,sentinel%d,sentinel%d/led",

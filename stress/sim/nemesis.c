@@ -91,7 +91,7 @@ static void strike_socket(struct world *world, struct socket *socket, int fault)
     switch (fault) {
     case FAULT_DELAY:
         pipe_hold(pipe, world->now + span, world->now);
-        if (!socket->is_inbox) {
+        if (net_carries_requests(socket)) {
             hinder(world, socket->client, socket->server, world->now + span);
         }
         break;

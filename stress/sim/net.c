@@ -123,29 +123,6 @@ long net_send(struct world *world, struct socket *socket, const void *bytes, siz
     return count > 0 ? (long)count : -EAGAIN;
 }
 
-/* The client has read more: does it know of another master now? */
-static void net_tell(struct client *client, struct socket *socket, size_t count)
-{
-    socket->heard += count;
-    while (socket->news_count > 0 && socket->news[0].ends <= socket->heard) {
-        client->told_at =
-            client->told_host != socket->news[0].host ? client->world->now : client->told_at;
-        client->told_host = socket->news[0].host;
-        memmove(socket->news, socket->news + 1, sizeof socket->news - sizeof socket->news[0]);
-        socket->news_count--;
-    }
-}
-
-void net_note(struct socket *socket, int host)
-{
-    const struct stream *stream = &socket->down.stream;
-    if (host >= 0 && !socket->down.dead && !socket->discredited) {
-        socket->news_count = (int)least(socket->news_count, 3);
-        socket->news[socket->news_count].ends = socket->heard + stream->to - stream->from;
-        socket->news[socket->news_count++].host = host;
-    }
-}
-
 long net_receive(struct world *world, struct socket *socket, void *bytes, size_t count)
 {
     size_t arrived = stream_arrived(&socket->down.stream, world->now);
@@ -155,8 +132,13 @@ long net_receive(struct world *world, struct socket *socket, void *bytes, size_t
     count = arrived < count ? arrived : count;
     memcpy(bytes, socket->down.stream.bytes + socket->down.stream.from, count);
     stream_take(&socket->down.stream, count);
-    net_tell(&world->clients[socket->client], socket, count);
+    news_read(world, socket, count);
     return (long)count;
+}
+
+bool net_carries_requests(const struct socket *socket)
+{
+    return !socket->is_inbox || socket->server >= SENTINEL;
 }
 
 /* Does it carry everything, in both directions, and will it? */
@@ -171,7 +153,7 @@ void net_close(struct world *world, struct socket *socket)
 {
     int64_t due = most(stream_last(&socket->up.stream), world->now + travel_us(world, socket));
     socket->open = false;
-    if (!socket->is_inbox && !net_is_sound(socket)) {
+    if (net_carries_requests(socket) && !net_is_sound(socket)) {
         hinder(world, socket->client, socket->server, world->now);
     }
     if (!socket->up.dead) {

@@ -196,7 +196,7 @@ static void deliver(void *user, struct model_client *to, const char *bytes, size
          strstr(text, "\r\ng dl1-") != NULL ? "grant" : "message");
     net_reply(world, socket, bytes, length);
     if (socket->server >= SENTINEL) {
-        net_note(socket, world->fleet.says);
+        news_send(socket, world->fleet.says);
     }
 }
 
@@ -238,6 +238,7 @@ static void server_execute(struct world *world, struct server *server, struct so
     struct scene scene;
     reply->length = 0;
     switch_all(server, world->now);
+    model_switches(server->model)->no_epoch = world->clients[socket->client].no_epoch;
     if (socket->model.machine != MODEL_SERVER) {
         model_switches(server->model)->read_only = true;
     }
@@ -263,11 +264,7 @@ static void server_execute(struct world *world, struct server *server, struct so
     if (server->number == OLD_MASTER) {
         judge_astray(world, server, order);
     } else if (server->number >= SENTINEL) {
-        if (word_is(&order->request, 1, "GET-MASTER-ADDR-BY-NAME")) {
-            /* After an error or nil the client hangs up, and parses nothing that follows. */
-            socket->discredited = socket->discredited || strncmp(reply->bytes, "*2", 2) != 0;
-            net_note(socket, world->fleet.sentinels[server->number - SENTINEL].names);
-        }
+        fleet_replied(world, socket, &order->request, reply->bytes);
     } else {
         judge_after(world, server, socket, order, &scene);
     }

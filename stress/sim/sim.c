@@ -30,31 +30,35 @@ static struct settings {
     int64_t seconds;
     bool led;
     bool trials;
+    bool first;
     const char *faults;
     bool chosen[FAULT_COUNT];
-} settings = {-1, -1, -1, false, false, "all", {false}};
+} settings = {-1, -1, -1, false, false, false, "all", {false}};
 
 static const char usage[] =
     "usage: sim [options]\n"
     "\n"
-    "A few clients of dlock.h and one to three servers live in virtual time, while clients,\n"
-    "connections and servers are stopped, killed, cut and worse; a judge who knows the true time\n"
-    "looks on. Thousands of such lives, each from a seed: was a rule of dlock.h ever broken?\n"
+    "Tests the rules of dlock.h in thousands of simulated runs, called lives. In each\n"
+    "life a few clients and one to three servers run in virtual time, while they are\n"
+    "stopped and killed and their connections fail. A judge that knows the true time\n"
+    "checks every step. The same seed with the same options gives the same life.\n"
     "\n"
-    "  --seconds N       so long, with seeds that are new every time (60)\n"
-    "  --seeds N         seeds 1 to N instead\n"
-    "  --seed N          this one only, and tell what happens\n"
-    "  --sentinels       only lives in which sentinels say where the server is, and replicas take\n"
-    "                    over; without it every fourth seed has one besides its own\n"
-    "  --faults LIST     names with commas between them, \"all\", or \"none\" (all); a seed is\n"
-    "                    another life with other faults\n"
-    "  --list-faults     which there are\n"
-    "  --check-judge     test the judge on scripted situations instead\n"
-    "  --help            this\n"
+    "  --seconds N     run for N seconds, with new seeds each time (default: 60)\n"
+    "  --seeds N       run seeds 1 to N instead\n"
+    "  --seed N        run only this seed, and print every step\n"
+    "  --sentinels     run only lives with sentinels and failovers; by default every\n"
+    "                  fourth seed runs such a life in addition to its own\n"
+    "  --faults LIST   comma-separated faults, \"all\" or \"none\" (default: all)\n"
+    "  --first         stop at the first life that breaks a rule, not the tenth\n"
+    "  --list-faults   list the faults\n"
+    "  --check-judge   test the judge on scripted situations instead\n"
+    "  --help          show this text\n"
     "\n"
-    "Exit status: 0 never broken, 1 broken, 2 it could not run, 128 + N ended early by signal N "
-    "and\n"
-    "not broken until then.\n";
+    "Exit status:\n"
+    "  0        no rule was broken\n"
+    "  1        a rule was broken\n"
+    "  2        the simulation could not run\n"
+    "  128 + N  signal N ended the run, and no rule was broken until then\n";
 
 static const struct {
     const char *name;
@@ -79,14 +83,11 @@ static void list_faults(FILE *out)
 }
 
 static const struct setting options[] = {
-    {"seconds", .number = &settings.seconds, 1},
-    {"seeds", .number = &settings.seeds, 1},
+    {"seconds", .number = &settings.seconds, 1}, {"seeds", .number = &settings.seeds, 1},
     {"seed", .number = &settings.seed, 0},   /* the only one that is told */
-    {"sentinels", .given = &settings.led},
-    {"faults", .text = &settings.faults},
-    {"list-faults", .list = list_faults},
-    {"check-judge", .given = &settings.trials},
-    {NULL},
+    {"sentinels", .given = &settings.led},       {"faults", .text = &settings.faults},
+    {"list-faults", .list = list_faults},        {"check-judge", .given = &settings.trials},
+    {"first", .given = &settings.first},         {NULL},
 };
 
 static bool choose_faults(const char *list)
@@ -212,12 +213,13 @@ static void live(uint64_t seed, bool led)
 static void live_all(void)
 {
     int64_t ends_ms = run.began_ms + (settings.seconds > 0 ? settings.seconds : SECONDS) * 1000;
+    int broken_max = settings.first ? 1 : BROKEN_MAX;
     uint32_t drawn = 0;
     if (settings.seeds < 0 && getrandom(&drawn, sizeof drawn, 0) != (ssize_t)sizeof drawn) {
         drawn = (uint32_t)run.began_ms;
     }
     run.first = settings.seeds < 0 ? (uint64_t)drawn * 1000000 : 1;
-    for (run.next = run.first; interrupted == 0 && run.broken < BROKEN_MAX; run.next++) {
+    for (run.next = run.first; interrupted == 0 && run.broken < broken_max; run.next++) {
         if (settings.seeds < 0 ? now_ms() >= ends_ms : run.next > (uint64_t)settings.seeds) {
             break;
         }
@@ -295,7 +297,8 @@ static int say_verdict(void)
 {
     print_table();
     if (run.broken > 0) {
-        printf("verdict: BAD: a rule was broken in %d lives\n", run.broken);
+        printf("verdict: BAD: a rule was broken in %d %s\n", run.broken,
+               run.broken == 1 ? "life" : "lives");
         return VIOLATED;
     }
     printf("verdict: good: no rule was broken\n");

@@ -77,9 +77,10 @@ void judge_dial(struct client *client, int server)
 void hinder(struct world *world, int client, int server, int64_t until)
 {
     server = server == OLD_MASTER ? 0 : server;
-    for (int i = 0; i < CLIENTS * SERVERS; i++) {
-        int64_t *hindered = &world->clients[i / SERVERS].hindered_until[i % SERVERS];
-        if ((client == ALL || client == i / SERVERS) && (server == ALL || server == i % SERVERS)) {
+    for (int i = 0; i < CLIENTS * MACHINES; i++) {
+        int64_t *hindered = &world->clients[i / MACHINES].hindered_until[i % MACHINES];
+        if ((client == ALL || client == i / MACHINES) &&
+            (server == ALL || server == i % MACHINES)) {
             *hindered = most(*hindered, until);
         }
     }

@@ -18,6 +18,7 @@
  *   nemesis.c  what goes wrong
  *   witness.c  what must not be on servers
  *   sleeper.c  who asks too late, and sleeps beside a free lock, or too often
+ *   follower.c when a client must leave an old master
  *   judge.c    what must not be for clients
  *   trials.c   tests of the judge itself
  *
@@ -52,7 +53,8 @@ enum {
     LOCKS = 3,      /* keys on each server                   */
     DIALS = 5,      /* connections that a factory begins in one second */
     ALL = -1,
-    SOCKETS = 128,
+    SOCKETS = 256,
+    NEWS = 16,      /* unread ones that the judge remembers  */
     OWNER_LENGTH = 36,
     QUICK_MS = 100, /* shorter leases are short for a network */
     STOOD_MS = 3000, /* who has waited for so long may have vanished: */
@@ -99,7 +101,8 @@ enum {
     X(LIE, "lie", "a sentinel names an old master, a replica or nobody") \
     X(SENTINEL, "sentinel", "a sentinel is gone, or stands still") \
     X(LAG, "lag", "a replica is seconds behind") \
-    X(GOSSIP, "gossip", "sentinels tell of other masters")
+    X(GOSSIP, "gossip", "sentinels tell of other masters") \
+    X(OUTVOTE, "outvote", "a sentinel misses a failover, and names the old, writable master")
 
 #define FAULT(name, text, means) FAULT_##name,
 enum fault { FAULTS(FAULT) FAULT_COUNT };
@@ -158,10 +161,13 @@ struct pipe {
     struct stream stream;
 };
 
-/* Says up to some byte which host is the master. */
+/* A sentinel names the master: in a reply, which is its vote, or in an announcement. */
 struct news {
-    size_t ends;
-    int host;
+    int host;                                     /* -1: it is about another master            */
+    int replaced;                                 /* the host before; -1 in a vote             */
+    int epoch;
+    size_t ends;                                  /* at this byte of the connection            */
+    int64_t read_at;                              /* 0 = not yet                               */
 };
 
 struct socket {
@@ -191,10 +197,12 @@ struct socket {
     size_t looked;                                /* so much has arrived, and is no command    */
     int host;                                     /* of a fleet; -1 = none of its servers      */
     size_t heard;                                 /* bytes that the client has read            */
-    int64_t astray_for;                           /* since the client could know better, it was
-                                                     used for so long; 1: the client does know */
+    const char *astray;                           /* why the client should not have used it    */
+    struct news vote;                             /* the last ones that the client has read    */
+    struct news announcement;
+    int epoch;                                    /* its sentinel's at the last SENTINEL MASTER */
     int news_count;
-    struct news news[4];                          /* that it has not read yet                  */
+    struct news news[NEWS];                       /* that it has not read yet                  */
     struct model_client model;
     struct pipe up;
     struct pipe down;
@@ -307,11 +315,11 @@ struct client {
     int hand_count;
     int expiry_scale_ms;
     int replicas;                                 /* so many have to know of its locks         */
-    int told_host;                                /* it read last that this is the master; -1  */
-    int64_t told_at;
+    bool no_epoch;                                /* its user may not run SENTINEL MASTER      */
+    struct news announcements[SENTINELS];         /* the last that it has read from each       */
     int64_t clogged_until[MACHINES];
     int64_t strays_until[SERVERS];                /* who subscribes; 0: never                  */
-    int64_t hindered_until[SERVERS];              /* what it asks                              */
+    int64_t hindered_until[MACHINES];             /* what it asks                              */
     int busy;                                     /* in calls that are about something else    */
     int dawdles[CALLBACKS];                       /* so many of the next ones will take long   */
     int64_t dawdles_until;
@@ -338,6 +346,7 @@ struct copy {
 struct sentinel {
     struct model_master master;                   /* what it answers                           */
     int names;                                    /* that is this host; -1 = nobody            */
+    int replaced;                                 /* the host that it named before             */
     bool leads;                                   /* the failover: it tells in another order   */
     int64_t learns_at;                            /* who the master is                         */
     int64_t learned_at;                           /* and has told so; 0 = not yet              */
@@ -352,7 +361,11 @@ struct fleet {
     int64_t old_until;
     int64_t alone_at;                             /* it has no replica any more                */
     int64_t switches_at;                          /* a replica takes over                      */
-    int says;                                     /* host in the message that is being sent    */
+    int64_t switched_at;                          /* the last one did                          */
+    bool outvotes;                                /* one sentinel will miss the next failover  */
+    int epoch;                                    /* grows with each failover                  */
+    int epochs[HOSTS];                            /* in which each host was last the master    */
+    struct news says;                             /* the message that is being sent            */
     struct copy copies[HOSTS];
     struct sentinel sentinels[SENTINELS];
 };
@@ -451,12 +464,12 @@ void net_close(struct world *world, struct socket *socket);
 
 /* What the client has sent, and has not arrived, never will. */
 void net_abort(struct world *world, struct socket *socket);
+
+/* False for an inbox, whose faults do not keep a client from asking. */
+bool net_carries_requests(const struct socket *socket);
 bool net_is_sound(const struct socket *socket);
 int64_t net_readable_at(const struct socket *socket);
 int64_t net_writable_at(const struct socket *socket);
-
-/* What was just sent to it says that this host is the master. */
-void net_note(struct socket *socket, int host);
 
 /* The server's side: it sends, and hangs up. */
 void net_reply(struct world *world, struct socket *socket, const char *bytes, size_t count);
@@ -505,6 +518,10 @@ int64_t fleet_next(const struct world *world);
 void fleet_run(struct world *world);
 void fleet_strike(struct world *world, int fault);
 void fleet_heal(struct world *world);
+
+/* A sentinel has replied to a command. */
+void fleet_replied(struct world *world, struct socket *socket, const struct request *request,
+                   const char *reply);
 
 /* The master has something new for its replicas. */
 void fleet_written(struct world *world);
@@ -656,6 +673,19 @@ void judge_sleeper(struct world *world, struct hand *hand);
 /* Has something kept it from asking the server since then? */
 bool is_hindered(const struct world *world, const struct hand *hand, int64_t since);
 
+/* --- follower.c */
+
+/* The bytes just sent on this connection carry the news; the client has read more bytes. */
+void news_send(struct socket *socket, struct news news);
+void news_read(struct world *world, struct socket *socket, size_t count);
+
+/* Since when have the votes that the client has read decided for the master? NEVER: not yet. */
+int64_t knows_master_since(const struct client *client);
+
+/* A client sends something; its turn has ended. */
+void judge_sender(struct world *world, struct socket *socket);
+void judge_follower(const struct client *client);
+
 /* --- judge.c */
 
 /* Has nothing gone wrong since the call began? */
@@ -669,9 +699,6 @@ void judge_switch(struct world *world, struct server *server);
 
 /* A client has closed a connection, and goes on. */
 void judge_giver_up(struct world *world, const struct socket *socket);
-
-/* A client sends something. */
-void judge_sender(struct world *world, struct socket *socket);
 
 /* After each command about a lock, and after each turn of a client. */
 void judge_believers(struct world *world, const struct server *server, int lock);

@@ -94,29 +94,43 @@ check 'SIGINT: a verdict all the same' says '^verdict: good'
 
 # --------------------------------------------------------------------------- a lock that is none
 
-# broken NAME SED: builds the program with a header that was changed so.
+cflags="-std=gnu11 -I. ${HIREDIS_CFLAGS:-}"
+cflags="$cflags $(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)"
+libs="${HIREDIS_LIBS:--lhiredis} $(pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)"
+
+# Only kernel.c contains the library, so the other files are compiled once.
+compile_the_world() {
+    for file in stress/sim/*.c stress/program.c tests/tools/model.c; do
+        # shellcheck disable=SC2086 # words
+        [ "$file" = stress/sim/kernel.c ] ||
+            ${CC:-cc} $cflags -c -o "$work/${file##*/}.o" "$file" >"$out" 2>&1 || return 1
+    done
+}
+check 'the simulator compiles' compile_the_world
+
+# broken NAME SED: builds the simulator with a header that SED has changed.
 broken() {
     mkdir "$work/$1"
     sed "$2" dlock.h >"$work/$1/dlock.h"
-    # shellcheck disable=SC2046,SC2086 # words
+    # shellcheck disable=SC2086 # words
     ! cmp -s dlock.h "$work/$1/dlock.h" &&
-        ${CC:-cc} -std=gnu11 -O1 "-I$work/$1" -I. ${HIREDIS_CFLAGS:-} \
-            $(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1) \
-            -o "$work/$1/sim" stress/sim/*.c stress/program.c tests/tools/model.c \
-            ${HIREDIS_LIBS:--lhiredis} $(pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1) \
+        ${CC:-cc} "-I$work/$1" $cflags -o "$work/$1/sim" stress/sim/kernel.c "$work"/*.o $libs \
             -lm -lpthread >"$out" 2>&1
 }
 
-# finds NAME SED: it is seen, shown, and seen again with its seed.
+# finds NAME SED [OPTION]: the simulator reports the defect, and again with the seed that it names.
 finds() {
-    check "$1: builds" broken "$1" "$2"
-    run 300 "$work/$1/sim" --seeds 1000
-    check "$1: status 1" is "$status" 1
-    check "$1: says what" says '^FAILED seed [0-9]*: '
-    check "$1: shows it" says '  BROKEN: '
-    seed=$(sed -n 's/^FAILED seed \([0-9]*\):.*/\1/p' "$out" | head -n 1)
-    run 300 "$work/$1/sim" --seed "${seed:-0}"
-    check "$1: again, with its seed" is "$status" 1
+    defect=$1
+    check "$defect: builds" broken "$defect" "$2"
+    shift 2
+    run 300 "$work/$defect/sim" --seeds 1000 --first "$@"
+    check "$defect: status 1" is "$status" 1
+    check "$defect: says what" says '^FAILED seed [0-9]*( --sentinels)?: '
+    check "$defect: shows it" says '  BROKEN: '
+    check "$defect: stops at the first" says 'broken in 1 li'
+    # shellcheck disable=SC2046 # the seed, and perhaps --sentinels
+    run 300 "$work/$defect/sim" --seed $(sed -n 's/^FAILED seed \([^:]*\):.*/\1/p' "$out")
+    check "$defect: again, with its seed" is "$status" 1
 }
 
 finds drift 's/^    return expiry_ms \/ 100 + 2;/    return -expiry_ms \/ 10;/'
@@ -127,6 +141,10 @@ finds untruth '/^static bool dlocki_answer_take/,/^}/{
     s/bool claims = /&false \&\& /
     s/^    if (lock->_loss != DLOCKI_LOSS_NONE)/    if (claims)/
     }'
+finds first-vote '/^static void dlocki_votes_count/,/^}/{
+    s/dlocki_votes_close_at(node, &best)/best.votes > 0 \&\& best.witness == 0 ? 0 : &/
+    }' --sentinels
+check 'first-vote: an old master is asked' says 'asks the old master'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
