@@ -173,7 +173,29 @@ static double seconds(int64_t us)
     return (double)us / 1e6;
 }
 
-/* One event, one line, one write: lines of several processes do not mix. */
+enum { COLUMNS = 80 };
+
+/* Prints a paragraph, broken at blanks to fit the columns. Lines after the first are indented. */
+__attribute__((format(printf, 2, 3))) static void paragraph(int indent, const char *format, ...)
+{
+    char text[DLOCK_KEY_MAX + 600];
+    const char *rest = text;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    for (int room = COLUMNS; (int)strlen(rest) > room; room = COLUMNS - indent) {
+        int length = room;
+        while (length > 0 && rest[length] != ' ') {
+            length--;
+        }
+        printf("%.*s\n%*s", length > 0 ? length : room, rest, indent, "");
+        rest += length > 0 ? length + 1 : room;
+    }
+    printf("%s\n", rest);
+}
+
+/* One event, one write: the lines of several processes do not mix. */
 __attribute__((format(printf, 3, 4))) static void say(int64_t at_us, int person, const char *format,
                                                       ...)
 {
@@ -182,7 +204,7 @@ __attribute__((format(printf, 3, 4))) static void say(int64_t at_us, int person,
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    printf("%7.3f s  %s %s\n", seconds(at_us), names[person], text);
+    paragraph(13, "%7.3f s  %s %s", seconds(at_us), names[person], text);
     fflush(stdout);
 }
 
@@ -534,7 +556,7 @@ static int64_t waited_until(const struct visit *visit)
 
 /* --------------------------------------------------------------------------------- picture */
 
-enum { WIDTH_DEFAULT = 80, WIDTH_MIN = 50, WIDTH_MAX = 160, NAME_WIDTH = 10, MARGIN = 2 };
+enum { WIDTH_MIN = 50, WIDTH_MAX = 160, NAME_WIDTH = 10, MARGIN = 2 };
 
 /* What a cell holds, beside the digits of who waits. */
 enum { NOBODY = ' ', EATS = '#', ON_A_LAP = '!', LEAVES = 'x', FAR_BACK = '+' };
@@ -549,7 +571,7 @@ static struct picture {
 static void measure_picture(void)
 {
     struct winsize window;
-    int width = WIDTH_DEFAULT;
+    int width = COLUMNS;
     bool terminal = isatty(STDOUT_FILENO) == 1;
     if (terminal && ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 0) {
         width = window.ws_col;
@@ -784,7 +806,7 @@ static void judge_visits(void)
             printf("%s had lost the seat before giving it back.\n", name);
         } else if (!is_ordinary(code)) {
             verdict.untold++;
-            printf("%s learned nothing about the seat: %s\n", name, dlock_code_text(code));
+            paragraph(0, "%s learned nothing about the seat: %s", name, dlock_code_text(code));
         }
     }
     for (int person = 0; person < settings.people; person++) {
@@ -810,11 +832,11 @@ static void pronounce_order(void)
         printf("no; %d time%s somebody was overtaken.\n", verdict.overtaken,
                plural(verdict.overtaken));
     } else if (verdict.behind > 0) {
-        printf("yes%s; %d time%s somebody came behind one who waited.\n",
-               settings.no_queue ? " (by luck: there was no queue)" : "", verdict.behind,
+        printf("yes%s%d time%s a guest came while another waited.\n",
+               settings.no_queue ? " (by luck: there was no queue);\n" : "; ", verdict.behind,
                plural(verdict.behind));
     } else {
-        printf("nobody came behind one who waited.\n");
+        printf("no guest came while another waited.\n");
     }
     if (verdict.too_close > 0) {
         printf("(%d time%s two came too close together to judge.)\n", verdict.too_close,
@@ -833,10 +855,12 @@ static int judge(void)
     judge_order();
     judge_visits();
     if (verdict.clashes > 0 || verdict.met > 0) {
-        printf("Two sat at once: %d sitting%s, %d overlap%s by the clock, %d time%s somebody sat "
-               "there already.\n",
-               sitting_count, plural(sitting_count), verdict.clashes, plural(verdict.clashes),
-               verdict.met, plural(verdict.met));
+        paragraph(
+            0,
+            "Two sat at once: %d sitting%s, %d overlap%s by the clock, %d time%s somebody sat "
+            "there already.",
+            sitting_count, plural(sitting_count), verdict.clashes, plural(verdict.clashes),
+            verdict.met, plural(verdict.met));
         if (settings.no_lock) {
             printf("That is what the lock is for: try the same without --no-lock.\n");
         }
@@ -849,9 +873,9 @@ static int judge(void)
                plural(sitting_count),
                faulty ? "not all was as it should be" : "this was no whole dinner");
     } else {
-        printf("Nobody ever sat on anybody's lap: %d sitting%s, never two at once%s.\n",
-               sitting_count, plural(sitting_count),
-               settings.no_lock ? " (by luck: there was no lock)" : ", fences grew");
+        paragraph(0, "Nobody ever sat on anybody's lap: %d sitting%s, never two at once%s.",
+                  sitting_count, plural(sitting_count),
+                  settings.no_lock ? " (by luck: there was no lock)" : ", fences grew");
     }
     if (!settings.no_lock) {
         pronounce_order();
@@ -869,30 +893,32 @@ static void print_usage(void)
     printf("usage: dinner [--people N] [--seed N] [--url URL] [--key KEY]\n"
            "              [--no-queue | --no-lock] [--help]\n"
            "\n"
-           "N people want to eat at one table with one seat. Each is a process of its own, and\n"
-           "the seat is a dlock: who has patience stands in line for it. Somebody who knows\n"
-           "nothing of the lock watches, and says at the end whether two ever sat at once, and\n"
-           "whether anybody was overtaken. It takes 5 to 10 seconds.\n"
+           "N people want to eat at a table with one seat. Each is a process, and the seat\n"
+           "is a lock; patient guests queue for it. An observer that does not use the lock\n"
+           "reports whether two guests ever sat at once, and whether one was overtaken.\n"
+           "It takes 5 to 10 seconds.\n"
            "\n"
-           "  --people N   how many, 1 to %d (default: %d)\n"
-           "  --seed N     another evening: other habits, arrivals and meals (default: 0)\n"
-           "  --url URL    a server of yours: redis://[user:password@]host[:port][/db] or\n"
-           "               unix:///path.sock (default: a private redis-server on a unix socket\n"
-           "               in a temporary directory, stopped and removed at the end)\n"
-           "  --key KEY    the lock's name, 1 to %d bytes (default: %s); nothing else on the\n"
-           "               server is touched but its queue, and its fence, {KEY}:fence, which\n"
-           "               stays for a day\n"
-           "  --no-queue   who waits asks again and again instead: shows what the queue is for,\n"
-           "               and that the verdict can be another one\n"
-           "  --no-lock    everybody just sits down, without server and lock: shows what the\n"
-           "               lock is for\n"
-           "  --help       this text\n"
+           "  --people N   number of guests, 1 to %d (default: %d)\n"
+           "  --seed N     vary the guests' habits, arrivals and meals (default: 0)\n"
+           "  --url URL    your server: redis://[user:password@]host[:port][/db] or\n"
+           "               unix:///path.sock (default: a private redis-server on a unix\n"
+           "               socket in a temporary directory, removed at the end)\n"
+           "  --key KEY    the lock's name, 1 to %d bytes (default: %s). The only\n"
+           "               other keys used are its queue and its fence, {KEY}:fence, which\n"
+           "               stays for a day.\n"
+           "  --no-queue   guests poll instead of queueing, and can be overtaken\n"
+           "  --no-lock    guests sit down without a server or a lock, and collide\n"
+           "  --help       show this text\n"
            "\n"
            "Environment: TMPDIR (default: /tmp), NO_COLOR, LC_ALL. A lease lasts %d s.\n"
-           "Who asks within %d ms after the server has seen another one is not judged.\n"
-           "Exit status: 0 never two at once, and with the queue nobody was overtaken; 1 not so,\n"
-           "or a seat was lost; 2 it could not run; 64 wrong arguments; 128 + n ended by signal n\n"
-           "(Ctrl-C: 130).\n",
+           "The order of two guests is not judged if they arrive within %d ms.\n"
+           "\n"
+           "Exit status:\n"
+           "  0        two never sat at once and, with the queue, no guest was overtaken\n"
+           "  1        one of these rules was broken, or a guest lost the lock\n"
+           "  2        it could not run\n"
+           "  64       wrong arguments\n"
+           "  128 + N  signal N ended it (Ctrl-C: 130)\n",
            PEOPLE_MAX, PEOPLE_DEFAULT, DLOCK_KEY_MAX, settings.key, LEASE_MS / 1000, NOISE_MS);
 }
 
@@ -969,12 +995,12 @@ static void introduce(void)
         printf("There is no lock: whoever comes sits down.\n\n");
         return;
     }
-    printf("The seat is the lock \"%s\" on %s.\n", settings.key,
-           settings.own_server ? "a Redis server of our own, started just for this"
-                               : "the server that you named");
-    printf("Whoever gets the lock sits down; the others %s, or go. The fence is the\n"
-           "number that comes with every lock and only grows.\n\n",
-           settings.no_queue ? "ask again and again" : "stand in line");
+    paragraph(0, "The seat is the lock \"%s\" on %s.", settings.key,
+              settings.own_server ? "a private Redis server" : "the server that you named");
+    paragraph(0,
+              "The guest who gets the lock sits down; the others %s, or leave. The fence is a "
+              "number that grows with every lock.\n",
+              settings.no_queue ? "ask again and again" : "stand in line");
 }
 
 /* The server runs; a status that says why the dinner did not take place, or the verdict. */

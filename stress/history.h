@@ -62,12 +62,12 @@ struct tape {
  * the verdict counts those by themselves: outside the promise. */
 #define FAULTS(X) \
     X(STOP_HOLDER, "stop-holder", "SIGSTOP of a holder for longer than a lease", false) \
-    X(STOP_WAITER, "stop-waiter", "SIGSTOP of one who waits", false) \
+    X(STOP_WAITER, "stop-waiter", "SIGSTOP of a waiter", false) \
     X(KILL_HOLDER, "kill-holder", "SIGKILL of a holder; a new one takes its place", false) \
-    X(KILL_WAITER, "kill-waiter", "SIGKILL of one who waits", false) \
+    X(KILL_WAITER, "kill-waiter", "SIGKILL of a waiter", false) \
     X(STOP_SERVER, "stop-server", "SIGSTOP of the server for a while", false) \
-    X(RESTART_SERVER, "restart-server", "killed, started again with all its data", false) \
-    X(LOSE_SERVER, "lose-server", "killed, started again empty", true) \
+    X(RESTART_SERVER, "restart-server", "kill and restart the server, with its data", false) \
+    X(LOSE_SERVER, "lose-server", "kill and restart the server, without its data", true) \
     X(KILL_CLIENTS, "kill-clients", "CLIENT KILL of commands and inboxes", false) \
     X(SCRIPT_FLUSH, "script-flush", "SCRIPT FLUSH", false) \
     X(FLUSHALL, "flushall", "FLUSHALL", true) \

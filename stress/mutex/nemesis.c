@@ -93,11 +93,11 @@ void nemesis_list(FILE *out)
     for (int fault = 0; fault < FAULT_COUNT; fault++) {
         enum need need = need_of(fault);
         fprintf(out, "  %-15s %s%s%s\n", kinds[fault].name, kinds[fault].means,
-                need == NEEDS_SERVER    ? "; with a server of our own only"
+                need == NEEDS_SERVER    ? "; private server only"
                 : need == NEEDS_CONSENT ? "; with --url only if named"
                 : need == NEEDS_FLEET   ? "; with --sentinel only"
                                         : "",
-                kinds[fault].outside ? "; outside the promise" : "");
+                kinds[fault].outside ? "; can lose locks" : "");
     }
 }
 

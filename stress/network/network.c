@@ -30,21 +30,25 @@ static struct settings {
 static const char usage[] =
     "usage: network [options]\n"
     "\n"
-    "What does a lock of dlock.h do when a cable is pulled? Some hosts take one lock again and\n"
-    "again while their network fails, in one way after the other: did two ever hold it at once,\n"
-    "and for how long was it free although somebody wanted it?\n"
+    "Tests a lock under network faults. Several hosts compete for one lock, and each\n"
+    "case breaks their network in a different way. Reports whether two hosts ever\n"
+    "held the lock at once, and how long it was free while a host waited for it.\n"
     "\n"
-    "The hosts are network namespaces of its own, which end with it; no network of this machine\n"
-    "is touched. Needs root, /dev/net/tun and a redis-server, which it starts there.\n"
+    "The hosts are temporary network namespaces; the machine's own network is not\n"
+    "changed. Needs root, /dev/net/tun and redis-server, which it starts on one host.\n"
     "\n"
-    "  --cases LIST      names with commas between them, or \"all\" (all)\n"
-    "  --list            which there are\n"
-    "  --jobs N          so many cases side by side, 1 to 64 (4); they mostly wait\n"
-    "  --svg DIRECTORY   a picture of each case there: who waited, who held, when it failed\n"
-    "  --help            this\n"
+    "  --cases LIST      comma-separated cases, or \"all\" (default: all)\n"
+    "  --list            list the cases\n"
+    "  --jobs N          number of cases at a time, 1 to 64 (default: 4); a case\n"
+    "                    needs little processor time\n"
+    "  --svg DIRECTORY   draw a timeline of waiters, holders and faults for each case\n"
+    "  --help            show this text\n"
     "\n"
-    "Exit status: 0 all as it should be, 1 a rule was broken, 2 it could not run, 128 + N ended\n"
-    "early by signal N and nothing broken until then.\n";
+    "Exit status:\n"
+    "  0        no rule was broken\n"
+    "  1        a rule was broken\n"
+    "  2        the test could not run\n"
+    "  128 + N  signal N ended the run, and no rule was broken until then\n";
 
 static void list_cases(FILE *out)
 {

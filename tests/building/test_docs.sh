@@ -115,11 +115,14 @@ done
 
 # One that includes dlock.h is a whole file and is left as it is. Others are lines of a file: they
 # get every header, and are wrapped in a function if they have none of their own.
+# shellcheck disable=SC2086 # words
+${CC:-cc} $HIREDIS_CFLAGS -DDLOCK_IMPLEMENTATION -x c -c -o "$work/dlock.o" dlock.h
 blocks=0
 for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
     [ -f "$file" ] || continue
     blocks=$((blocks + 1))
     block=$(basename "$file")
+    case $block in fuzzing-*) continue ;; esac # a fuzz target: see below
     if grep -q '^#include "dlock.h"' "$file"; then
         compiles "$block, as it is," "$file"
         includes "$block" "$file"
@@ -127,9 +130,10 @@ for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
     fi
     mv "$file" "$work/block"
     {
-        echo '#define DLOCK_IMPLEMENTATION'
         echo '#include "dlock.h"'
-        for name in errno signal stdio stdlib string unistd; do echo "#include <$name.h>"; done
+        for name in errno poll pthread signal stdio stdlib string time unistd; do
+            echo "#include <$name.h>"
+        done
         case $file in *.cc) echo '#include <mutex>' ;; esac
         if grep -q '^[a-z].*)$' "$work/block"; then
             cat "$work/block"
@@ -144,7 +148,7 @@ for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
             echo 'int main() { return 0; }'
         fi
     } >"$file"
-    compiles "$block" "$file"
+    compiles "$block" "$file" "$work/dlock.o"
 done
 same 'the pages have blocks of code' "$([ $blocks -gt 0 ] && echo yes)" yes
 
@@ -190,8 +194,8 @@ tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/repository"
 git -C "$work/repository" init -q -b given
 git -C "$work/repository" add -A
 git -C "$work/repository" -c user.name=tests -c user.email= -c commit.gpgsign=false commit -qm it
-shown() { # the block of code in this language
-    sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" $building | sed "/^\`\`\`/d
+shown() { # LANGUAGE [PAGE]: the block of code in this language
+    sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "${2:-$building}" | sed "/^\`\`\`/d
         s|<url>|file://$work/repository|; s|<tag>|given|"
 }
 shown cmake >"$work/user/CMakeLists.txt"
@@ -202,6 +206,27 @@ run 200 sh -ec "cd '$work/user'; cmake -S . -B by_cmake; cmake --build by_cmake;
 check "$building: CMake fetches dlock and builds a program" says 'acquired, fence 1'
 run 200 sh -ec "cd '$work/user'; meson setup by_meson; meson compile -C by_meson; by_meson/program"
 check "$building: so does Meson" says 'acquired, fence 1'
+
+# --- the steps of the CI workflow, with a shorter run
+
+workflow() { # against this socket
+    rm -rf "$work/user/dlock"
+    shown yaml docs/testing.md | sed -n 's/^ *- run: //p' |
+        sed "s|redis://[^ ']*|unix://$1|; s/--seconds 60/--seconds 3/" >"$work/steps"
+    run 300 env -C "$work/user" MAKEFLAGS= CFLAGS=-O0 sh -e "$work/steps"
+}
+workflow "$socket"
+check 'docs/testing.md: the workflow passes' eval "is $status 0 && says 'verdict: good'"
+workflow "$work/no.sock"
+check 'docs/testing.md: without a server it fails' eval "is $status 2 && says 'mutex: '"
+
+# --- a fuzz target of the user's, in that clone
+
+cp "$work/fuzzing-1.c" "$work/user/dlock/fuzz/mine.c"
+run 300 env -C "$work/user/dlock" MAKEFLAGS= CFLAGS=-O0 sh -ec "$(shown sh docs/fuzzing.md)"
+check 'docs/fuzzing.md: the fuzzer finds the bug' says heap-buffer-overflow
+check 'docs/fuzzing.md: the input is kept' [ -s "$work"/user/dlock/fuzz/findings/mine-* ]
+check 'docs/fuzzing.md: make fails' is "$status" 2
 
 # --- the event loops
 
@@ -277,7 +302,7 @@ done
 # shellcheck disable=SC2086 # words
 commands=$(awk '
     /^```/ { shell = /^```(sh|console|bash)$/; next }
-    (shell || /^    /) && sub(/^\$? *make /, "") { print $1 }
+    (shell || /^    /) && sub(/^\$? *make /, "") && $1 !~ /^build\// { print $1 }
     { while (match($0, /`make [a-z-]+[` ]/)) {
         print substr($0, RSTART + 6, RLENGTH - 7); $0 = substr($0, RSTART + RLENGTH) } }
     ' $pages | sort -u)
@@ -287,12 +312,12 @@ done
 same 'README.md names make test' "$(sed -n 's/^make \(test\)\>.*/\1/p' README.md)" test
 
 # shellcheck disable=SC2013,SC2086 # words
-for word in $(grep -ohE '[A-Z]+_(FLAGS|SECONDS)\>' $pages | sort -u); do
+for word in $(grep -ohE '[A-Z]+_(FLAGS|SECONDS|TARGETS)\>' $pages | sort -u); do
     check "make reads $word" grep -rqE '[$][({]'"$word\>" Makefile fuzz
 done
 # shellcheck disable=SC2013,SC2086 # words
 for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
-    case $word in --cflags | --libs) continue ;; esac   # of pkg-config
+    case $word in --cflags | --libs | --depth | --health-*) continue ;; esac # of other tools
     check "some program knows $word" grep -rqF -- "$word" examples stress bench tests/tools
 done
 

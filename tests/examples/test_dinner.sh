@@ -9,6 +9,7 @@ set -u
 dinner=${1:?usage: sh tests/examples/test_dinner.sh PATH-OF-DINNER}
 . tests/tools/checks.sh
 
+narrow() { ! LC_ALL=C.UTF-8 grep -q '.\{81\}' "$out"; }
 both() { [ "$1" = "$3" ] && [ "$2" = "$3" ]; }
 
 # in_order: nobody sat down while another one still waited who had come long before. Read from the
@@ -54,6 +55,7 @@ check 'a dinner: says that it was in order of arrival' says 'Served in order of 
 check 'a dinner: it was' in_order
 moves_up() { sed -n '/^Who sat when/,/ wait, in order/p' "$out" | grep -q '^ .*21'; }
 check 'a dinner: the picture shows how a line moves up' moves_up
+check 'a dinner: fits 80 columns' narrow
 leaves_nothing 'a dinner'
 
 run 30 env LC_ALL=C "$dinner" --people 20 --key "$(printf '%0100d' 7)"
@@ -63,8 +65,7 @@ check 'twenty people: says that it was in order of arrival' says 'Served in orde
 check 'twenty people: it was' in_order
 only_ascii() { ! LC_ALL=C grep -q '[^ -~]' "$out"; }
 check 'LC_ALL=C, no terminal: printable ASCII only' only_ascii
-narrow() { ! sed -n '/^Who sat when/,$p' "$out" | grep -q '.\{81\}'; }
-check 'no terminal: the picture has 80 columns' narrow
+check 'twenty people, a long key: fits 80 columns' narrow
 
 # ------------------------------------------------------------------------ in order of arrival
 
@@ -89,7 +90,12 @@ for evenings in '1:5 2:5 3:7 7:20' '4:9 5:12 6:16'; do
     done
 done
 out=$work/7:20
-check 'seed 7: some leave because their patience ends' says 'the call may wait'
+gave_up() {
+    awk '/ (arrives|comes back);/ { waits[$3] = / at most/ }
+        / leaves without/ && waits[$3] { found = 1 }
+        END { exit !found }' "$out"
+}
+check 'seed 7: some leave because their patience ends' gave_up
 out=$work/1:5
 check 'seed 1: Ada does not wait' says 'Ada arrives; does not wait'
 out=$work/2:5
@@ -106,12 +112,14 @@ check '--no-queue: names who, and by whom' says ' was overtaken by '
 check '--no-queue: says what the queue is for' says 'try the same without --no-queue'
 check '--no-queue: never two at once all the same' says "Nobody ever sat on anybody's lap"
 check '--no-queue: it was not in order of arrival' out_of_order
+check '--no-queue: fits 80 columns' narrow
 leaves_nothing '--no-queue'
 
 run 30 "$dinner" --no-lock
 check '--no-lock: status 1' is "$status" 1
 check '--no-lock: says that two sat at once' says 'Two sat at once'
 check '--no-lock: names who and when' says "sat on Ada's lap from"
+check '--no-lock: fits 80 columns' narrow
 leaves_nothing '--no-lock'
 
 # -------------------------------------------------------------------------------- ended early
@@ -126,6 +134,7 @@ check 'SIGINT: the guest at the table gave back the seat' says 'gives the seat b
 run 5 "$dinner" --help
 check '--help: status 0' is "$status" 0
 check '--help: names the options' says '--people N'
+check '--help: fits 80 columns' narrow
 
 for arguments in --people '--people 0' '--people 21' '--people x' '--people=' '--people 3x' \
     --seed '--seed x' '--seed -1' --url --key '--key=' --what table '--url what://is/this' \

@@ -105,10 +105,11 @@ for name in $programs; do
     # ---------------------------------------------- control: another order is seen, and judged
 
     redis flushall >/dev/null
-    someone_holds_it 4000
+    someone_holds_it 600000
     start timeout 60 "$program" --url "$url" --key "$key" --locks 5
-    check "$name, a jumped queue: five stand in line" until_true 3 waiting 5
+    check "$name, a jumped queue: five stand in line" until_true 30 waiting 5
     redis zadd "{$key}:queue" xx 1 "$(redis zrange "{$key}:queue" -1 -1)" >/dev/null
+    redis del "$key" >/dev/null
     finish
     check "$name, a jumped queue: status 1" is "$status" 1
     check "$name, a jumped queue: says so" \

@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SHORT_MS 120    /* a lease that a test waits out */
+#define SHORT_MS 600    /* a lease that a test waits out; it outlasts a loaded machine's replies */
 
 static const dlock_options short_lease = {.expiry_ms = SHORT_MS};
 static const dlock_options ten_seconds = {.expiry_ms = 10000};
@@ -369,16 +369,16 @@ static void an_extend_of_zero_means_the_expiry_as_acquired(void **state)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options options = {.expiry_ms = 2000};
+    dlock_options options = {.expiry_ms = 10000};
     assert_yes(dlock_acquire(live->factory, &lock, "k", &options), &lock);
-    pause_ms(300);
+    pause_ms(1000);
     int64_t before = server_integer(&live->server, "PTTL k");
-    assert_true(before <= 1700);
+    assert_true(before <= 9000);
     assert_yes(dlock_extend(&lock, 0), &lock);
     int64_t after = server_integer(&live->server, "PTTL k");
     assert_true(after > before);
-    assert_in_range(after, 1000, 2000);
-    assert_true(dlock_remaining_ms(&lock) <= 2000 - 22);
+    assert_in_range(after, 9000, 10000);
+    assert_true(dlock_remaining_ms(&lock) <= 10000 - 102);
     live_end(live);
 }
 
@@ -698,20 +698,20 @@ static void attempts_are_counted_and_paced(void **state)
         {DLOCK_BUSY, 1, 5, 2, 2, {.retry_count = 1, .retry_delay_ms = 1}},
         {DLOCK_BUSY, 50, 50, 2, 2, {.retry_count = 1, .retry_delay_ms = 50, .wait_ms = 20000}},
         {DLOCK_TIMEOUT,
-         220,
-         220,
+         880,
+         880,
          2,
          6,
-         {.retry_count = 1000, .retry_delay_ms = 50, .wait_ms = 220}},
-        {DLOCK_TIMEOUT, 300, 300, 2, 8, {.wait_ms = 300}},
-        {DLOCK_TIMEOUT, 300, 300, 2, 5, {.wait_ms = 300, .retry_delay_ms = 100}},
+         {.retry_count = 1000, .retry_delay_ms = 200, .wait_ms = 880}},
+        {DLOCK_TIMEOUT, 900, 900, 2, 20, {.wait_ms = 900}},
+        {DLOCK_TIMEOUT, 900, 900, 2, 5, {.wait_ms = 900, .retry_delay_ms = 300}},
         {DLOCK_TIMEOUT,
-         300,
-         300,
+         900,
+         900,
          2,
          7,
-         {.wait_ms = 300, .retry_count = DLOCK_FOREVER, .retry_delay_ms = 60}},
-        {DLOCK_TIMEOUT, 120, 120, 1, 2, {.wait_ms = 120, .retry_delay_ms = 20000}},
+         {.wait_ms = 900, .retry_count = DLOCK_FOREVER, .retry_delay_ms = 180}},
+        {DLOCK_TIMEOUT, 600, 600, 1, 2, {.wait_ms = 600, .retry_delay_ms = 20000}},
         {DLOCK_BUSY,
          100,
          100,
@@ -752,12 +752,12 @@ static void a_waiter_is_in_soon_after_the_lease_has_ended(void **state)
     for (size_t i = 0; i < sizeof waits / sizeof *waits; i++) {
         dlock_lock holder = DLOCK_INIT;
         dlock_lock waiter = DLOCK_INIT;
-        dlock_options options = {.expiry_ms = 300};
+        dlock_options options = {.expiry_ms = SHORT_MS};
         int64_t start = now_ms();
         assert_yes(dlock_acquire(live->factory, &holder, "k", &options), &holder);
         int64_t validity = dlock_remaining_ms(&holder);
         assert_yes(dlock_acquire(live->factory, &waiter, "k", &waits[i]), &waiter);
-        assert_took(start, validity, 300);
+        assert_took(start, validity, SHORT_MS);
         assert_false(dlock_is_acquired(&holder));
         assert_no(dlock_release(&holder), &holder, DLOCK_LOST);
         assert_held(&live->server, &waiter, "k");
@@ -776,11 +776,11 @@ static void a_waiter_finds_a_key_given_back_within_its_own_pace(void **state)
     server_do(&live->server, "SET k theirs PX 600000");
     assert_int_equal(redisAppendCommand(other, "BLPOP never 0.4"), REDIS_OK);
     assert_int_equal(redisAppendCommand(other, "DEL k"), REDIS_OK);
+    int64_t start = now_ms();
     int sent = 0;
     do {
         assert_int_equal(redisBufferWrite(other, &sent), REDIS_OK);
     } while (sent == 0);
-    int64_t start = now_ms();
     assert_yes(dlock_acquire(live->factory, &lock, "k", &options), &lock);
     assert_took(start, 390, 650);
     redisFree(other);
@@ -791,11 +791,11 @@ static void a_key_without_expiry_is_waited_for_and_never_expired(void **state)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options options = {.wait_ms = 200, .retry_delay_ms = 10000};
+    dlock_options options = {.wait_ms = SHORT_MS, .retry_delay_ms = 10000};
     server_do(&live->server, "SET k theirs");
     int64_t start = now_ms();
     assert_no(dlock_acquire(live->factory, &lock, "k", &options), &lock, DLOCK_TIMEOUT);
-    assert_took(start, 200, 200);
+    assert_took(start, SHORT_MS, SHORT_MS);
     assert_int_equal(server_integer(&live->server, "PTTL k"), -1);
     live_end(live);
 }
@@ -908,5 +908,5 @@ int main(void)
         LIVE(a_flushed_script_cache_is_never_noticed),
         LIVE(scripts_forgotten_among_many_others_are_never_noticed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_side_by_side(tests, COUNT(tests), 4);
 }

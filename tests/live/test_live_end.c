@@ -37,7 +37,7 @@ static void on_signal(int number)
 static void stop_ends_every_wait_and_what_is_held_goes_on(void **state)
 {
     enum { THREADS = 5 };
-    static const dlock_options renewed = {.expiry_ms = 600, .auto_renew = true};
+    static const dlock_options renewed = {.expiry_ms = 1500, .auto_renew = true};
     struct live *live = live_of(state);
     struct sigaction action;
     struct waiter waiters[THREADS];
@@ -69,7 +69,7 @@ static void stop_ends_every_wait_and_what_is_held_goes_on(void **state)
     assert_no(dlock_acquire(live->factory, &later, "free", &once), &later, DLOCK_CANCELLED);
     assert_no(dlock_acquire(live->factory, &later, "k", &for_ever), &later, DLOCK_CANCELLED);
     assert_gone(&live->server, "free");
-    pause_ms(1500);   /* longer than its lease */
+    pause_ms(3000);   /* longer than its lease */
     assert_held(&live->server, &held, "k");
     assert_yes(dlock_extend(&held, 0), &held);
     assert_yes(dlock_release(&held), &held);
@@ -84,23 +84,23 @@ static void stop_ends_every_wait_and_what_is_held_goes_on(void **state)
 static void a_late_release_ends_the_lease_when_it_says(void **state)
 {
     static const dlock_options ways[] = {
-        {.expiry_ms = 30000}, {.expiry_ms = 300}, {.expiry_ms = 600, .auto_renew = true}};
+        {.expiry_ms = 30000}, {.expiry_ms = 1000}, {.expiry_ms = 1500, .auto_renew = true}};
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
     dlock_lock other = DLOCK_INIT;
     for (size_t i = 0; i < COUNT(ways); i++) {
         assert_yes(dlock_acquire(live->factory, &lock, "k", &ways[i]), &lock);
         if (ways[i].auto_renew) {
-            pause_ms(700);
+            pause_ms(1600);
         }
         int64_t start = now_ms();
-        assert_yes(dlock_release_after(&lock, 1000), &lock);
+        assert_yes(dlock_release_after(&lock, 2000), &lock);
         assert_false(dlock_is_acquired(&lock));
         assert_int_equal(dlock_fence(&lock), 0);
         assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
         assert_no(dlock_acquire(live->factory, &other, "k", &once), &other, DLOCK_BUSY);
         assert_yes(dlock_acquire(live->factory, &other, "k", &for_ever), &other);
-        assert_took(start, 999, 10000);   /* and not as long as a lease */
+        assert_took(start, 1999, 10000);   /* and not as long as a lease */
         assert_yes(dlock_release(&other), &other);
     }
     assert_no(dlock_release_after(&lock, 1000), &lock, DLOCK_LOST);
@@ -120,12 +120,12 @@ static void a_late_release_without_an_answer_is_believed_for_no_longer(void **st
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_config config = {.connect_timeout_ms = 200, .command_timeout_ms = 100};
+    dlock_config config = {.connect_timeout_ms = 1000, .command_timeout_ms = 500};
     live_reopen(live, live->server.url, &config);
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
     server_pause(&live->server);
-    assert_no(dlock_release_after(&lock, 2000), &lock, DLOCK_UNREACHABLE);
-    assert_in_range(dlock_remaining_ms(&lock), 0, 2000);
+    assert_no(dlock_release_after(&lock, 10000), &lock, DLOCK_UNREACHABLE);
+    assert_in_range(dlock_remaining_ms(&lock), 0, 10000);
     server_continue(&live->server);
     assert_yes(dlock_extend(&lock, 0), &lock);
     assert_yes(dlock_release(&lock), &lock);
@@ -164,16 +164,9 @@ static void close_in_event(const dlock_event *event, void *user)
     }
 }
 
-static int clients(const struct live *live)
-{
-    return (int)server_info((struct server *)(uintptr_t)&live->server, "clients",
-                            "connected_clients");
-}
-
 static void a_factory_may_be_closed_in_its_own_done(void **state)
 {
     struct live *live = live_of(state);
-    int before = clients(live);
     dlock_lock locks[2];
     struct told told = {0};
     closing.factory = open_factory(live->server.url, NULL);
@@ -190,7 +183,7 @@ static void a_factory_may_be_closed_in_its_own_done(void **state)
     assert_no(told.answer, &locks[1], DLOCK_CANCELLED);
     assert_false(dlock_is_acquired(&locks[0]));
     assert_gone(&live->server, "k");
-    assert_int_equal(clients(live), before);
+    clients_wait(&live->server, 0);
     live_end(live);
 }
 
@@ -198,11 +191,10 @@ static void a_factory_may_be_closed_in_its_own_done(void **state)
 static void a_factory_may_be_closed_in_its_own_event(void **state)
 {
     static const dlock_options ways[] = {{.expiry_ms = 30000},
-                                         {.expiry_ms = 300, .auto_renew = true}};
+                                         {.expiry_ms = 1500, .auto_renew = true}};
     static const int kinds[] = {DLOCK_EVENT_ACQUIRED, DLOCK_EVENT_RENEWED};
     struct live *live = live_of(state);
     for (int i = 0; i < 2; i++) {
-        int before = clients(live);
         int kind = kinds[i];
         dlock_config config = {.on_event = close_in_event, .user = &kind};
         dlock_lock lock = DLOCK_INIT;
@@ -212,9 +204,10 @@ static void a_factory_may_be_closed_in_its_own_event(void **state)
         if (i == 0) {
             assert_no(answer, &lock, DLOCK_CANCELLED);
         }
-        while (__atomic_load_n(&closing.closed, __ATOMIC_SEQ_CST) == 0 || clients(live) > before) {
+        while (__atomic_load_n(&closing.closed, __ATOMIC_SEQ_CST) == 0) {
             pause_ms(5);
         }
+        clients_wait(&live->server, 0);
         assert_false(dlock_is_acquired(&lock));
         assert_gone(&live->server, "k");
     }
@@ -247,7 +240,7 @@ static const struct {
 
 static void data_at_the_key_is_named_and_never_broken(void **state)
 {
-    static const dlock_options briefly = {.wait_ms = 30, .retry_delay_ms = 10};
+    static const dlock_options briefly = {.wait_ms = 400, .retry_delay_ms = 100};
     struct live *live = live_of(state);
     for (size_t i = 0; i < COUNT(values); i++) {
         dlock_lock lock = DLOCK_INIT;
@@ -279,15 +272,13 @@ static void data_at_the_key_is_named_and_never_broken(void **state)
 static void what_was_hardly_meant_is_named(void **state)
 {
     struct live *live = live_of(state);
-    dlock_options seconds = {.expiry_ms = 30};   /* they were meant */
+    dlock_options seconds = {.expiry_ms = 600};   /* they were meant */
     dlock_lock lock = DLOCK_INIT;
     dlock_lock other = DLOCK_INIT;
-    while (!dlock_acquire(live->factory, &lock, "k", &seconds)) {   /* this machine may be busy */
-        assert_int_equal(dlock_why(&lock)->code, DLOCK_TIMEOUT);
-    }
-    pause_ms(60);
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &seconds), &lock);
+    pause_ms(630);
     assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
-    assert_non_null(strstr(dlock_why(&lock)->text, "its lease of 30 ms had ended."));
+    assert_non_null(strstr(dlock_why(&lock)->text, "its lease of 600 ms had ended."));
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
     dlock_options delay = {.retry_delay_ms = 100};
     assert_no(dlock_acquire(live->factory, &other, "k", &delay), &other, DLOCK_BUSY);

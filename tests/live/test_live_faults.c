@@ -935,5 +935,5 @@ int main(void)
         LIVE(a_factory_takes_few_descriptors_and_returns_them),
         LIVE(fail_open_counts_as_acquired_only_when_nobody_could_tell),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_side_by_side(tests, COUNT(tests), 4);
 }

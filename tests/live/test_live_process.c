@@ -94,9 +94,10 @@ static void processes_exclude_each_other_and_their_fences_grow(void **state)
 static int careless_person(void *argument)
 {
     struct witness *witness = (struct witness *)argument;
-    for (int i = 0; i < ROUNDS; i++) {
+    for (int i = 0; atomic_load(&witness->overlaps) == 0 && i < 100 * ROUNDS; i++) {
         stay_inside(witness, 1);
     }
+    stay_inside(witness, 1);
     return 0;
 }
 
@@ -167,23 +168,14 @@ static void threads_that_share_a_factory_exclude_each_other(void **state)
 static int sleepy_holder(void *argument)
 {
     struct witness *witness = (struct witness *)argument;
-    dlock_options brief = {.expiry_ms = 300};
+    dlock_options brief = {.expiry_ms = 600};
     dlock_lock lock = DLOCK_INIT;
     dlock_factory *factory = dlock_open(witness->url, NULL, NULL);
     child_check(factory != NULL);
     child_check(dlock_acquire(factory, &lock, "k", &brief));
-    atomic_store(&witness->ready, 1);
-    int64_t last = now_ms();
-    int64_t end = last + 20000;
-    while (last < end) {
-        int64_t now = now_ms();
-        bool acquired = dlock_is_acquired(&lock);
-        if (now - last > 250) {     /* we were stopped: this was the first question afterwards */
-            atomic_store(&witness->answer, acquired ? 1 : 0);
-            break;
-        }
-        last = now;
-    }
+    child_check(dlock_is_acquired(&lock));
+    child_check(raise(SIGSTOP) == 0);
+    atomic_store(&witness->answer, dlock_is_acquired(&lock) ? 1 : 0);
     atomic_store(&witness->ready, 2);
     while (atomic_load(&witness->go) == 0) {
         pause_ms(1);
@@ -197,15 +189,6 @@ static int sleepy_holder(void *argument)
     return 0;
 }
 
-static void wait_until(atomic_int *value, int expected)
-{
-    int64_t end = now_ms() + 20000;
-    while (atomic_load(value) != expected && now_ms() < end) {
-        pause_ms(1);
-    }
-    assert_int_equal(atomic_load(value), expected);
-}
-
 static void a_process_stopped_beyond_its_lease_knows_at_its_first_question(void **state)
 {
     struct live *live = live_of(state);
@@ -213,14 +196,15 @@ static void a_process_stopped_beyond_its_lease_knows_at_its_first_question(void 
     dlock_lock next = DLOCK_INIT;
     atomic_store(&witness->answer, -1);
     pid_t pid = child_start(sleepy_holder, witness);
-    wait_until(&witness->ready, 1);
-    assert_int_equal(kill(pid, SIGSTOP), 0);
-    pause_ms(450);
+    int status = 0;
+    assert_int_equal(waitpid(pid, &status, WUNTRACED), pid);
+    assert_true(WIFSTOPPED(status));
+    server_soon(&live->server, "EXISTS k", 0);
     dlock_options waits = {.wait_ms = 5000};
     assert_yes(dlock_acquire(live->factory, &next, "k", &waits), &next);
     int64_t heard = server_heard(&live->server);
     assert_int_equal(kill(pid, SIGCONT), 0);
-    wait_until(&witness->ready, 2);
+    await(&witness->ready, 2);
     assert_int_equal(atomic_load(&witness->answer), 0);
     assert_int_equal(server_heard(&live->server), heard);
     atomic_store(&witness->go, 1);
@@ -232,7 +216,7 @@ static void a_process_stopped_beyond_its_lease_knows_at_its_first_question(void 
 static int killed_holder(void *argument)
 {
     struct witness *witness = (struct witness *)argument;
-    dlock_options brief = {.expiry_ms = 500};
+    dlock_options brief = {.expiry_ms = 1000};
     dlock_lock lock = DLOCK_INIT;
     dlock_factory *factory = dlock_open(witness->url, NULL, NULL);
     child_check(factory != NULL && dlock_acquire(factory, &lock, "k", &brief));
@@ -248,9 +232,9 @@ static void a_killed_holder_is_followed_when_its_lease_has_ended(void **state)
     dlock_lock next = DLOCK_INIT;
     dlock_options waits = {.wait_ms = DLOCK_FOREVER, .retry_delay_ms = 10000};
     pid_t pid = child_start(killed_holder, witness);
-    wait_until(&witness->ready, 1);
-    int64_t left = server_integer(&live->server, "PTTL k");
+    await(&witness->ready, 1);
     int64_t start = now_ms();
+    int64_t left = server_integer(&live->server, "PTTL k");
     assert_int_equal(kill(pid, SIGKILL), 0);
     assert_int_equal(child_wait(pid), 128 + SIGKILL);
     assert_yes(dlock_acquire(live->factory, &next, "k", &waits), &next);
@@ -557,14 +541,12 @@ static void worker_end(pid_t pid)
     assert_int_equal(child_wait(pid), 128 + SIGKILL);
 }
 
-/* Connections that the server counts, without its own test's: waits until there are so many. */
-static void clients_wait(struct server *server, int64_t count)
+static void loop_until_subscribed(struct live *live)
 {
-    int64_t end = now_ms() + 10000;
-    while (server_info(server, "clients", "connected_clients") != count + 1 && now_ms() < end) {
-        pause_ms(1);
+    while (inboxes(&live->server) == 0) {
+        (void)loop_for(live->factory, 2);
     }
-    assert_int_equal(server_info(server, "clients", "connected_clients"), count + 1);
+    (void)loop_for(live->factory, 50);
 }
 
 static void close_ends_connections_that_a_worker_has_inherited(void **state)
@@ -582,7 +564,7 @@ static void close_ends_connections_that_a_worker_has_inherited(void **state)
             assert_yes(dlock_acquire(live->factory, &lock, "k", &kept), &lock);
         } else {
             assert_yes(loop_acquire(live->factory, &lock, "k", &kept), &lock);
-            (void)loop_for(live->factory, 50);
+            loop_until_subscribed(live);
         }
         inboxes_wait(&live->server, 1);
         clients_wait(&live->server, 2);
@@ -598,7 +580,7 @@ static void close_ends_connections_that_a_worker_has_inherited(void **state)
 /* The same for one that is given up in between, since the server was silent. */
 static void a_connection_that_is_given_up_ends_though_a_worker_has_it(void **state)
 {
-    static const dlock_config hasty = {.command_timeout_ms = 50};
+    static const dlock_config hasty = {.command_timeout_ms = 500};
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
     live_reopen(live, live->server.url, &hasty);
@@ -634,7 +616,7 @@ static void a_workers_close_cuts_nothing(void **state)
         live_reopen(live, live->server.url, NULL);
         if (by_loop) {
             assert_yes(loop_acquire(live->factory, &lock, "k", &kept), &lock);
-            (void)loop_for(live->factory, 50);
+            loop_until_subscribed(live);
         } else {
             assert_yes(dlock_acquire(live->factory, &lock, "k", &kept), &lock);
         }
@@ -655,7 +637,7 @@ static void a_workers_close_cuts_nothing(void **state)
         if (by_loop) {
             (void)loop_until(live->factory, &losses.count, 1);
         } else {
-            wait_until(&losses.count, 1);
+            await(&losses.count, 1);
         }
         assert_took(start, 0, 1000);        /* the next renewal is due in ten seconds */
         assert_int_equal(stats_of(live->factory).connects, 2);
@@ -755,6 +737,9 @@ static void on_signal(int number)
 static void *canceller_body(void *argument)
 {
     struct canceller *canceller = (struct canceller *)argument;
+    while (!dlock_is_pending(canceller->lock)) {
+        pause_ms(1);
+    }
     pause_ms(canceller->delay_ms);
     atomic_store(&canceller->at, now_ms());
     if (canceller->by_signal) {
@@ -914,7 +899,6 @@ struct waiter {
     pthread_t thread;
     dlock_factory *factory;
     dlock_lock lock;
-    atomic_int started;
     bool answer;
     int code;
 };
@@ -923,7 +907,6 @@ static void *waiter_body(void *argument)
 {
     struct waiter *waiter = (struct waiter *)argument;
     dlock_options waits = {.wait_ms = DLOCK_FOREVER, .retry_delay_ms = 10000};
-    atomic_store(&waiter->started, 1);
     waiter->answer = dlock_acquire(waiter->factory, &waiter->lock, "k", &waits);
     waiter->code = dlock_why(&waiter->lock)->code;
     return NULL;
@@ -942,9 +925,8 @@ static void close_gives_back_what_is_held_and_cancels_who_waits(void **state)
     for (int i = 0; i < WAITERS; i++) {
         waiters[i].factory = live->factory;
         assert_int_equal(pthread_create(&waiters[i].thread, NULL, waiter_body, &waiters[i]), 0);
-        wait_until(&waiters[i].started, 1);
     }
-    pause_ms(150);
+    line_wait(&live->server, "k", WAITERS);
     int64_t start = now_ms();
     live_end(live);
     assert_took(start, 0, 200);
@@ -982,7 +964,7 @@ static void close_makes_held_handles_unused(void **state)
 /* It is not known to the factory any more, which cannot tell it that it is gone. */
 static void a_handle_whose_release_failed_may_be_asked_after_close(void **state)
 {
-    static const dlock_config hasty = {.connect_timeout_ms = 100, .command_timeout_ms = 100};
+    static const dlock_config hasty = {.connect_timeout_ms = 500, .command_timeout_ms = 500};
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
     live_reopen(live, live->server.url, &hasty);
@@ -1062,5 +1044,5 @@ int main(void)
         LIVE(a_handle_whose_release_failed_may_be_asked_after_close),
         LIVE(a_scope_releases_what_it_still_holds),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_side_by_side(tests, COUNT(tests), 4);
 }

@@ -1257,5 +1257,5 @@ int main(void)
         LIVE(who_polls_does_not_overtake_who_waits),
         LIVE(who_polls_a_free_key_serves_the_first_in_line),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_side_by_side(tests, COUNT(tests), 4);
 }

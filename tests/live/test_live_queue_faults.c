@@ -1253,5 +1253,5 @@ int main(void)
         LIVE(who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_ask),
         LIVE(who_may_not_subscribe_is_refused_without_a_ticket_and_may_poll),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_side_by_side(tests, COUNT(tests), 4);
 }

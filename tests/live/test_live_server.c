@@ -891,5 +891,5 @@ int main(void)
         LIVE(an_extend_and_a_release_survive_a_connection_killed_just_now),
         LIVE(a_server_that_comes_late_is_waited_for),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_side_by_side(tests, COUNT(tests), 4);
 }

@@ -260,8 +260,10 @@ int threads(void)
 
 void watchdog(unsigned seconds)
 {
+    double load = 0;
+    (void)getloadavg(&load, 1);
     tidy_prepare();
-    (void)alarm(seconds);
+    (void)alarm(seconds * (1 + (unsigned)(load / (double)sysconf(_SC_NPROCESSORS_ONLN))));
 }
 
 /* Below those that the kernel gives to connections: else one that begins before the server listens
@@ -931,6 +933,18 @@ void inboxes_wait(struct server *server, int64_t count)
     while ((is = inboxes(server)) != count) {
         if (now_ms() > end) {
             broken("%lld inboxes are subscribed, not %lld", (long long)is, (long long)count);
+        }
+        pause_ms(1);
+    }
+}
+
+void clients_wait(struct server *server, int64_t count)
+{
+    int64_t end = now_ms() + LINE_MS;
+    int64_t is;
+    while ((is = server_info(server, "clients", "connected_clients") - 1) != count) {
+        if (now_ms() > end) {
+            broken("%lld clients are connected, not %lld", (long long)is, (long long)count);
         }
         pause_ms(1);
     }

@@ -126,6 +126,9 @@ int64_t line_score(struct server *server, const char *key, const char *ticket);
 int64_t inboxes(struct server *server);
 void inboxes_wait(struct server *server, int64_t count);
 
+/* Waits until the server has this number of connections, besides that of server_command. */
+void clients_wait(struct server *server, int64_t count);
+
 /* Is nothing left of a key but its counter: not held, nobody in line? Waits for it. */
 void line_is_over(struct server *server, const char *key);
 
@@ -224,7 +227,8 @@ int free_port(void);
 /* Has this machine an IPv6 loopback? */
 bool has_ipv6(void);
 
-/* The test program fails, with a text, if it runs for longer from now on. */
+/* The test program fails, with a text, if it runs for longer from now on. On a loaded machine the
+ * time is multiplied by the number of processes that share each processor. */
 void watchdog(unsigned seconds);
 
 /* Runs tests that mostly sleep, each in a process of its own and several at once, and shows what
