@@ -166,10 +166,10 @@ static void file_replay(const char *path)
         give_up("fork");
     }
     if (child == 0) {
-        alarm(SECONDS);
         for (int i = 0; i <= mutations; i++) {
             struct input changed = input_mutated(&input, i);
             *progress = i;
+            alarm(SECONDS);
             input_run(&changed);
             free(changed.bytes);
         }

@@ -54,6 +54,7 @@ same 'every number that a zero stands for is a DLOCK_DEFAULT_' "$(
 )" "$(
     sed -n 's|^    [a-z].*/\*.*[ (]0 = \([0-9]\+\)[^0-9].*|\1|p' dlock.h | sort -u |
         while read -r value; do
+            [ "$value" != 6379 ] || echo 6379 # Redis's port is not a default of dlock's
             sed -n "s/^#define DLOCK_DEFAULT_[A-Z_]* $value$/$value/p" dlock.h
         done | sort -u
 )"

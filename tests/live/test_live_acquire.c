@@ -6,8 +6,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SHORT_MS 600    /* a lease that a test waits out; it outlasts a loaded machine's replies */
-
 static const dlock_options short_lease = {.expiry_ms = SHORT_MS};
 static const dlock_options ten_seconds = {.expiry_ms = 10000};
 

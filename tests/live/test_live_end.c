@@ -120,7 +120,7 @@ static void a_late_release_without_an_answer_is_believed_for_no_longer(void **st
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_config config = {.connect_timeout_ms = 1000, .command_timeout_ms = 500};
+    dlock_config config = {.connect_timeout_ms = 1000, .command_timeout_ms = SHORT_MS};
     live_reopen(live, live->server.url, &config);
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
     server_pause(&live->server);
@@ -240,7 +240,7 @@ static const struct {
 
 static void data_at_the_key_is_named_and_never_broken(void **state)
 {
-    static const dlock_options briefly = {.wait_ms = 400, .retry_delay_ms = 100};
+    static const dlock_options briefly = {.wait_ms = SHORT_MS, .retry_delay_ms = 100};
     struct live *live = live_of(state);
     for (size_t i = 0; i < COUNT(values); i++) {
         dlock_lock lock = DLOCK_INIT;

@@ -19,6 +19,19 @@ static void reopen(struct live *live, const char *url, int32_t command_timeout_m
     live_reopen(live, url, &config);
 }
 
+/* An acquire at a stopped server. Only this call gets a short timeout, so that a test can repeat it
+ * often, while calls that expect a reply have time for it. */
+static void acquire_times_out(struct live *live, dlock_lock *lock, const char *key,
+                              const dlock_options *options)
+{
+    int32_t usual = live->factory->command_timeout_ms;
+    server_pause(&live->server);
+    live->factory->command_timeout_ms = 20;
+    assert_no(dlock_acquire(live->factory, lock, key, options), lock, DLOCK_UNREACHABLE);
+    live->factory->command_timeout_ms = usual;
+    server_continue(&live->server);
+}
+
 /* A factory behind the proxy, connected and with its scripts on the server. */
 static void through_proxy(struct live *live, int32_t command_timeout_ms)
 {
@@ -68,12 +81,12 @@ static void a_lost_reply_with_no_attempt_left_is_unreachable_and_undone(void **s
             dlock_lock lock = DLOCK_INIT;
             dlock_lock other = DLOCK_INIT;
             dlock_options options = {.no_fence = plain == 1};
-            through_proxy(live, 150);
+            through_proxy(live, SHORT_MS);
             /* Whatever it says, nobody answers: it may ask again once, and try to undo. */
             proxy_set(&live->proxy, &(struct proxy_plan){.fault = faults[i]});
             int64_t start = now_ms();
             bool answer = dlock_acquire(live->factory, &lock, "k", &options);
-            assert_took(start, 0, 450);
+            assert_took(start, 0, SHORT_MS + 300);
             assert_no(answer, &lock, DLOCK_UNREACHABLE);
             assert_true(proxy_fired(&live->proxy) >= 1);
             assert_true(server_integer(&live->server, "EXISTS {k}:fence") == 1 || plain);
@@ -93,7 +106,7 @@ static void a_lost_reply_is_undone_by_a_call_on_another_key_or_by_close(void **s
     for (int by_close = 0; by_close < 2; by_close++) {
         dlock_lock lock = DLOCK_INIT;
         dlock_lock other = DLOCK_INIT;
-        through_proxy(live, 150);
+        through_proxy(live, SHORT_MS);
         proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_HANG_UP, .word = "EVALSHA"});
         assert_no(dlock_acquire(live->factory, &lock, "k", &once), &lock, DLOCK_UNREACHABLE);
         proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_PASS});
@@ -122,21 +135,21 @@ static void a_lost_reply_with_attempts_left_is_asked_again(void **state)
         dlock_options options;
         int64_t low;            /* the second ask comes at least so much later */
     } cases[] = {
-        {PROXY_SWALLOW, {.retry_count = 3}, 200}, {PROXY_SWALLOW, {.wait_ms = 5000}, 200},
-        {PROXY_HANG_UP, {.retry_count = 3}, 0},   {PROXY_HANG_UP, {.wait_ms = 5000}, 0},
+        {PROXY_SWALLOW, {.retry_count = 3}, SHORT_MS}, {PROXY_SWALLOW, {.wait_ms = 5000}, SHORT_MS},
+        {PROXY_HANG_UP, {.retry_count = 3}, 0},        {PROXY_HANG_UP, {.wait_ms = 5000}, 0},
         {PROXY_HANG_UP, {.retry_count = 0}, 0},
     };
     struct live *live = live_of(state);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         dlock_lock lock = DLOCK_INIT;
         char text[64];
-        through_proxy(live, 200);
+        through_proxy(live, SHORT_MS);
         proxy_set(&live->proxy,
                   &(struct proxy_plan){.fault = cases[i].fault, .times = 1, .word = "EVALSHA"});
         int64_t clock = server_time(&live->server);
         int64_t start = now_ms();
         assert_yes(dlock_acquire(live->factory, &lock, "k", &cases[i].options), &lock);
-        assert_took(start, cases[i].low, 600);
+        assert_took(start, cases[i].low, SHORT_MS + 400);
         assert_int_equal(proxy_fired(&live->proxy), 1);
         assert_held(&live->server, &lock, "k");
         server_text(&live->server, text, sizeof text, "ZSCORE {k}:fence f");
@@ -161,7 +174,7 @@ static void an_extend_or_a_release_whose_reply_was_lost_is_sent_again(void **sta
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         dlock_lock lock = DLOCK_INIT;
         struct proxy_plan plan = {.fault = faults[i], .times = 1, .word = "EVALSHA"};
-        through_proxy(live, 200);
+        through_proxy(live, SHORT_MS);
         assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
         proxy_set(&live->proxy, &plan);
         assert_yes(dlock_extend(&lock, 60000), &lock);
@@ -182,16 +195,17 @@ static void a_release_whose_retry_came_too_late_is_unreachable_and_theirs_is_unt
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options brief = {.expiry_ms = 150};
+    dlock_options brief = {.expiry_ms = 2 * SHORT_MS};
     char text[64];
-    through_proxy(live, 400);
+    through_proxy(live, 3 * SHORT_MS);
     assert_yes(dlock_acquire(live->factory, &lock, "k", &brief), &lock);
     server_do(&live->server, "SET k theirs XX PX 60000");
     proxy_set(&live->proxy,
               &(struct proxy_plan){.fault = PROXY_SWALLOW, .times = 1, .word = "EVALSHA"});
     int64_t start = now_ms();
+    int64_t left = dlock_remaining_ms(&lock);
     bool answer = dlock_release(&lock);
-    assert_took(start, 100, 800);
+    assert_took(start, left, 3 * SHORT_MS);
     assert_no(answer, &lock, DLOCK_UNREACHABLE);
     server_text(&live->server, text, sizeof text, "GET k");
     assert_string_equal(text, "theirs");
@@ -203,7 +217,7 @@ static void a_release_that_nobody_answers_is_unreachable_and_can_be_called_again
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    through_proxy(live, 100);
+    through_proxy(live, SHORT_MS);
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
     proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_REFUSE});
     server_do(&live->server, "CLIENT KILL TYPE normal SKIPME yes");
@@ -211,7 +225,7 @@ static void a_release_that_nobody_answers_is_unreachable_and_can_be_called_again
     for (int i = 0; i < 3; i++) {
         int64_t start = now_ms();
         assert_no(dlock_release(&lock), &lock, DLOCK_UNREACHABLE);
-        assert_took(start, 0, 200);
+        assert_took(start, 0, SHORT_MS + 100);
         assert_non_null(strstr(dlock_why(&lock)->text, " ms"));
     }
     assert_int_equal(server_integer(&live->server, "EXISTS k"), 1);
@@ -251,7 +265,7 @@ static void no_orphan_is_left_when_a_stopped_server_goes_on_and_we_call_again(vo
 {
     struct live *live = live_of(state);
     char key[32];
-    reopen(live, live->server.url, 20);
+    reopen(live, live->server.url, 5000);
     for (int i = 0; i < 150; i++) {
         dlock_lock lock = DLOCK_INIT;
         dlock_lock other = DLOCK_INIT;
@@ -259,11 +273,9 @@ static void no_orphan_is_left_when_a_stopped_server_goes_on_and_we_call_again(vo
         dlock_options waits = {.wait_ms = 5000};
         (void)snprintf(key, sizeof key, "k%d", i);
         if (i % 4 == 3) {
-            reopen(live, live->server.url, 20);     /* not even connected when it stops */
+            reopen(live, live->server.url, 5000);     /* not even connected when it stops */
         }
-        server_pause(&live->server);
-        assert_no(dlock_acquire(live->factory, &lock, key, &options), &lock, DLOCK_UNREACHABLE);
-        server_continue(&live->server);
+        acquire_times_out(live, &lock, key, &options);
         if (i % 2 == 0) {
             assert_yes(dlock_acquire(live->factory, &other, key, &waits), &other);
             assert_held(&live->server, &other, key);
@@ -289,15 +301,13 @@ static void no_orphan_is_left_when_a_stopped_server_goes_on_and_we_close(void **
     for (int i = 0; i < 50; i++) {
         dlock_lock lock = DLOCK_INIT;
         dlock_options options = {.no_fence = i % 3 == 1, .wait_ms = i % 2 == 0 ? 0 : 15};
-        reopen(live, live->server.url, 60);
+        reopen(live, live->server.url, 5000);
         if (i % 4 != 3) {
             assert_yes(dlock_acquire(live->factory, &lock, "warm", &once), &lock);
             assert_yes(dlock_release(&lock), &lock);
         }
         server_do(&live->server, "FLUSHALL");
-        server_pause(&live->server);
-        assert_no(dlock_acquire(live->factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
-        server_continue(&live->server);
+        acquire_times_out(live, &lock, "k", &options);
         dlock_close(live->factory);
         live->factory = NULL;
         server_settled(live);
@@ -317,7 +327,7 @@ static void close_is_bounded_while_the_server_is_stopped_and_leaves_no_orphan(vo
         dlock_lock lock = DLOCK_INIT;
         dlock_lock held = DLOCK_INIT;
         dlock_options options = {.wait_ms = 50};
-        reopen(live, live->server.url, 200);
+        reopen(live, live->server.url, SHORT_MS);
         assert_yes(dlock_acquire(live->factory, &held, "held", &once), &held);
         if (i % 2 == 0) {
             assert_yes(dlock_release(&held), &held);
@@ -330,7 +340,7 @@ static void close_is_bounded_while_the_server_is_stopped_and_leaves_no_orphan(vo
         start = now_ms();
         dlock_close(live->factory);
         live->factory = NULL;
-        assert_took(start, 0, 300);
+        assert_took(start, 0, SHORT_MS + 100);
         assert_false(dlock_is_acquired(&held));
         server_continue(&live->server);
         server_settled(live);
@@ -422,9 +432,9 @@ static void a_silent_server_is_unreachable_when_the_command_times_out(void **sta
         for (int fresh = 0; fresh < 2; fresh++) {
             dlock_lock lock = DLOCK_INIT;
             bool by_body = cases[i].word != NULL && strcmp(cases[i].word, "EVAL") == 0;
-            through_proxy(live, 200);
+            through_proxy(live, SHORT_MS);
             if (fresh == 1) {
-                reopen(live, live->proxy.url, 200);
+                reopen(live, live->proxy.url, SHORT_MS);
             }
             if (by_body) {
                 server_do(&live->server, "SCRIPT FLUSH");
@@ -439,7 +449,7 @@ static void a_silent_server_is_unreachable_when_the_command_times_out(void **sta
                 continue;
             }
             assert_no(answer, &lock, DLOCK_UNREACHABLE);
-            assert_took(start, 200, 450);
+            assert_took(start, SHORT_MS, SHORT_MS + 250);
             proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_PASS});
             dlock_options waits = {.wait_ms = 5000};
             assert_yes(dlock_acquire(live->factory, &lock, "k", &waits), &lock);
@@ -453,23 +463,25 @@ static void a_dripping_reply_is_read_and_does_not_stretch_the_bound(void **state
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    through_proxy(live, 2000);
+    through_proxy(live, 10000);
     proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_DRIP, .delay_ms = 5});
     int64_t asked = now_ms();
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
+    int64_t dripped = now_ms() - asked;
     /* The lease began before the reply came: validity counts from before the request. */
-    assert_true(now_ms() - asked >= 50);
-    assert_true(dlock_remaining_ms(&lock) <= 30000 - 302 - (now_ms() - asked) + 3);
+    assert_true(dripped >= 50);
+    assert_true(dlock_remaining_ms(&lock) <= 30000 - 302 - dripped + 3);
     assert_held(&live->server, &lock, "k");
     asked = now_ms();
     assert_yes(dlock_extend(&lock, 60000), &lock);
-    assert_true(dlock_remaining_ms(&lock) <= 60000 - 602 - (now_ms() - asked) + 3);
+    dripped = now_ms() - asked;
+    assert_true(dlock_remaining_ms(&lock) <= 60000 - 602 - dripped + 3);
     assert_yes(dlock_release(&lock), &lock);
-    through_proxy(live, 150);
-    proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_DRIP, .delay_ms = 40});
+    through_proxy(live, SHORT_MS);
+    proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_DRIP, .delay_ms = SHORT_MS / 4});
     int64_t start = now_ms();
     assert_no(dlock_acquire(live->factory, &lock, "k", &once), &lock, DLOCK_UNREACHABLE);
-    assert_took(start, 150, 350);
+    assert_took(start, SHORT_MS, SHORT_MS + 200);
     proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_PASS});
     live_end(live);
     assert_true(gone_soon(live, "k"));
@@ -517,7 +529,7 @@ static void a_request_cut_at_any_byte_is_undone_or_never_done(void **state)
             dlock_config config = {.client_name = "cut", .command_timeout_ms = 500};
             struct proxy_plan plan = {.fault = PROXY_CUT_REQUEST, .bytes = cut};
             char url[SERVER_URL_MAX + 8];
-            through_proxy(live, 500);
+            through_proxy(live, SHORT_MS);
             if (fresh == 1) {
                 (void)snprintf(url, sizeof url, "%s?db=0", live->proxy.url);
                 live_reopen(live, url, &config);
@@ -530,7 +542,7 @@ static void a_request_cut_at_any_byte_is_undone_or_never_done(void **state)
             dlock_close(live->factory);
             live->factory = NULL;
             assert_gone(&live->server, "k");
-            reopen(live, live->proxy.url, 500);
+            reopen(live, live->proxy.url, SHORT_MS);
             plan.times = 1;
             proxy_set(&live->proxy, &plan);
             memset(&lock, 0, sizeof lock);
@@ -546,7 +558,7 @@ static void two_replies_for_one_command_are_a_broken_protocol(void **state)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    through_proxy(live, 500);
+    through_proxy(live, SHORT_MS);
     proxy_set(&live->proxy,
               &(struct proxy_plan){.fault = PROXY_EXTRA, .word = "EVALSHA", .answer = ":1\r\n"});
     assert_no(dlock_acquire(live->factory, &lock, "k", &once), &lock, DLOCK_PROTOCOL);
@@ -562,7 +574,7 @@ static void unasked_bytes_replace_a_quiet_connection(void **state)
 {
     static const char *const unasked[] = {":1\r\n", "+PONG\r\n", "*4\r\n:1\r\n", "rubbish"};
     struct live *live = live_of(state);
-    through_proxy(live, 500);
+    through_proxy(live, SHORT_MS);
     for (size_t i = 0; i < sizeof unasked / sizeof *unasked; i++) {
         dlock_lock lock = DLOCK_INIT;
         assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
@@ -622,7 +634,7 @@ static void rubbish_is_a_broken_protocol_within_the_bounds(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct rusage before, after;
         dlock_lock lock = DLOCK_INIT;
-        reopen(live, live->proxy.url, 200);
+        reopen(live, live->proxy.url, SHORT_MS);
         proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_ANSWER,
                                                      .answer = cases[i].answer,
                                                      .answer_length = cases[i].length,
@@ -668,7 +680,7 @@ static void an_error_text_of_a_server_gives_nothing_away(void **state)
     (void)snprintf(url, sizeof url, "unix://:sekret@%s", live->proxy.socket);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         dlock_lock lock = DLOCK_INIT;
-        reopen(live, url, 500);
+        reopen(live, url, SHORT_MS);
         proxy_set(&live->proxy, &(struct proxy_plan){
                                     .fault = PROXY_ANSWER, .answer = cases[i].answer, .repeat = 2});
         assert_no(dlock_acquire(live->factory, &lock, "k", &once), &lock, cases[i].code);
@@ -808,7 +820,7 @@ static void without_a_descriptor_left_it_is_unreachable_and_nothing_leaks(void *
 
 static int wait_in_a_sandbox(void *argument)
 {
-    static const dlock_options waits = {.wait_ms = 300};
+    static const dlock_options waits = {.wait_ms = SHORT_MS};
     const struct server *server = (const struct server *)argument;
     for (rlim_t limit = 0; limit < 4; limit++) {
         dlock_factory *factory = dlock_open(server->url, NULL, NULL);
@@ -884,6 +896,7 @@ static void fail_open_counts_as_acquired_only_when_nobody_could_tell(void **stat
     server_do(&live->server, "RPUSH k theirs");
     assert_no(dlock_acquire(live->factory, &lock, "k", &open_too), &lock, DLOCK_REFUSED);
     server_kill(&live->server);
+    pause_ms(20);   /* an idle connection is checked before use, and does not cost an attempt */
     int64_t start = now_ms();
     assert_true(dlock_acquire(live->factory, &lock, "k", &tries));
     assert_took(start, 100, 200);

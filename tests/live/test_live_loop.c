@@ -122,11 +122,11 @@ static void a_wait_ends_with_a_timeout_and_leaves_no_ticket(void **state)
     dlock_lock held = DLOCK_INIT;
     assert_yes(dlock_acquire(other, &held, "k", &once), &held);
     for (BOTH(way)) {
-        dlock_options waits = {.wait_ms = 200};
+        dlock_options waits = {.wait_ms = SHORT_MS};
         dlock_lock lock = DLOCK_INIT;
         int64_t start = now_ms();
         assert_no(way->acquire(live->factory, &lock, "k", &waits), &lock, DLOCK_TIMEOUT);
-        assert_took(start, 200, 250);
+        assert_took(start, SHORT_MS, SHORT_MS + 50);
         server_soon(&live->server, "EXISTS {k}:queue", 0);
         assert_held(&live->server, &held, "k");
     }
@@ -189,10 +189,10 @@ static void a_lapsed_lock_is_lost_to_extend_and_release(void **state)
     struct live *live = live_of(state);
     for (BOTH(way)) {
         for (int extend_first = 0; extend_first < 2; extend_first++) {
-            dlock_options brief = {.expiry_ms = 100};
+            dlock_options brief = {.expiry_ms = SHORT_MS};
             dlock_lock lock = DLOCK_INIT;
             assert_yes(way->acquire(live->factory, &lock, "k", &brief), &lock);
-            pause_ms(120);
+            pause_ms(SHORT_MS + 20);
             assert_false(dlock_is_acquired(&lock));
             if (extend_first) {
                 assert_no(way->extend(live->factory, &lock, 60000), &lock, DLOCK_LOST);
@@ -444,13 +444,13 @@ static void a_lock_whose_loop_slept_beyond_its_validity_is_lost_and_told_once(vo
     for (int renewed = 0; renewed < 2; renewed++) {
         for (int anothers = 0; anothers < 2; anothers++) {
             struct losses losses = {0};
-            dlock_options options = {.expiry_ms = 300,
+            dlock_options options = {.expiry_ms = 2 * SHORT_MS,
                                      .auto_renew = renewed == 1,
                                      .on_lost = count_loss,
                                      .user = &losses};
             dlock_lock lock = DLOCK_INIT;
             assert_yes(loop_acquire(live->factory, &lock, "k", &options), &lock);
-            pause_ms(450);
+            pause_ms(2 * SHORT_MS + 150);
             assert_false(dlock_is_acquired(&lock));
             assert_int_equal(dlock_remaining_ms(&lock), 0);
             if (anothers == 1) {
@@ -477,7 +477,8 @@ static void a_grant_that_was_slept_through_is_no_grant(void **state)
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);
     for (int bounded = 0; bounded < 2; bounded++) {
-        dlock_options options = {.expiry_ms = 150, .wait_ms = bounded ? 300 : DLOCK_FOREVER};
+        dlock_options options = {.expiry_ms = SHORT_MS,
+                                 .wait_ms = bounded ? 2 * SHORT_MS : DLOCK_FOREVER};
         struct told told = {0};
         dlock_lock held = DLOCK_INIT;
         dlock_lock lock = DLOCK_INIT;
@@ -485,7 +486,7 @@ static void a_grant_that_was_slept_through_is_no_grant(void **state)
         assert_true(dlock_acquire_start(live->factory, &lock, "k", &options, tell, &told));
         loop_soon(live->factory, &live->server, "ZCARD {k}:queue", 1);
         assert_yes(dlock_release(&held), &held);
-        pause_ms(500);
+        pause_ms(2 * SHORT_MS + 200);
         assert_gone(&live->server, "k");
         (void)loop_until(live->factory, &told.count, 1);
         if (bounded) {      /* the time is up, whether or not the server was asked once more */
@@ -575,7 +576,7 @@ static void starts_inside_done_need_no_recursion_and_no_stack(void **state)
         churn_step(&locks[i], keys[i]);
     }
     assert_int_equal(atomic_load(&churn.answered), 0);
-    int64_t end = now_ms() + 40000;
+    int64_t end = now_ms() + stretched(40000);
     while (churn.left > 0 && now_ms() < end) {
         (void)loop_turn(live->factory, 5000);
     }
@@ -702,7 +703,7 @@ static void the_descriptor_is_one_quiet_and_not_inherited(void **state)
 
 static void the_descriptor_wakes_when_a_wait_ends(void **state)
 {
-    static const int64_t waits[] = {1, 50, 200, 400};
+    static const int64_t waits[] = {1, 50, SHORT_MS, 2 * SHORT_MS};
     struct live *live = live_of(state);
     server_do(&live->server, "SET k theirs");
     for (size_t i = 0; i < sizeof waits / sizeof *waits; i++) {
@@ -713,7 +714,7 @@ static void the_descriptor_wakes_when_a_wait_ends(void **state)
         assert_true(dlock_acquire_start(live->factory, &lock, "k", &options, tell, &told));
         (void)loop_until(live->factory, &told.count, 1);
         assert_took(start, waits[i], waits[i] + 100);
-        assert_no(told.answer, &lock, waits[i] < 10 ? dlock_why(&lock)->code : DLOCK_TIMEOUT);
+        assert_no(told.answer, &lock, waits[i] < SHORT_MS ? dlock_why(&lock)->code : DLOCK_TIMEOUT);
     }
     live_end(live);
 }
@@ -1115,12 +1116,12 @@ static void a_handle_that_is_given_back_inside_of_close_may_be_freed(void **stat
         server_soon(&live->server, "EXISTS k0 k1 k2 k3 k4 other", 0);
     }
     atomic_int lost = 0;
-    dlock_options brief = {.expiry_ms = 60, .on_lost = lost_and_free, .user = &lost};
+    dlock_options brief = {.expiry_ms = SHORT_MS, .on_lost = lost_and_free, .user = &lost};
     dlock_lock *lock = (dlock_lock *)calloc(1, sizeof *lock);
     assert_non_null(lock);
     live_reopen(live, live->server.url, NULL);
     assert_yes(dlock_acquire(live->factory, lock, "brief", &brief), lock);
-    pause_ms(80);
+    pause_ms(SHORT_MS + 20);
     loop_close(live->factory);      /* which may find out, and tell, or just give it back */
     live->factory = NULL;
     if (atomic_load(&lost) == 0) {
@@ -1202,7 +1203,7 @@ static void a_forked_child_changes_nothing_in_its_parents_loop(void **state)
     assert_yes(loop_extend(live->factory, &held, 60000), &held);
     struct told ended = {0};
     dlock_lock again = DLOCK_INIT;
-    dlock_options waits = {.wait_ms = 100};
+    dlock_options waits = {.wait_ms = SHORT_MS};
     assert_yes(dlock_acquire(other, &theirs, "other", &once), &theirs);
     assert_true(dlock_acquire_start(live->factory, &again, "other", &waits, tell, &ended));
     (void)loop_until(live->factory, &ended.count, 1);
@@ -1279,9 +1280,9 @@ static void ten_thousand_rounds_leave_nothing_behind(void **state)
     dlock_config config = {.alloc = heap_alloc, .free = heap_free, .user = &heap};
     dlock_lock held = DLOCK_INIT;
     dlock_lock lock = DLOCK_INIT;
-    assert_yes(dlock_acquire(other, &held, "busy", &once), &held);
+    assert_yes(dlock_acquire(other, &held, "busy", &(dlock_options){.expiry_ms = 3600000}), &held);
     live_reopen(live, live->server.url, &config);
-    dlock_options waits = {.wait_ms = 50};
+    dlock_options waits = {.wait_ms = SHORT_MS};
     assert_no(loop_acquire(live->factory, &lock, "busy", &waits), &lock, DLOCK_TIMEOUT);
     for (int i = 0; i < 40; i++) {
         round_of(live, i, &lock);
@@ -1427,6 +1428,7 @@ static void a_thousand_that_wait_in_one_thread_are_served_in_order(void **state)
     line.factory = live->factory;
     assert_yes(dlock_acquire(other, &held, "k", &patient), &held);
     int64_t connections = server_info(&live->server, "stats", "total_connections_received");
+    int64_t start = now_ms();
     for (int i = 0; i < COUNT; i++) {
         assert_true(
             dlock_acquire_start(live->factory, &line_locks[i], "k", &patient, line_done, NULL));
@@ -1441,7 +1443,8 @@ static void a_thousand_that_wait_in_one_thread_are_served_in_order(void **state)
     loop_soon(live->factory, &live->server, "EXISTS k {k}:queue", 0);
     loop_debts(live->factory);
     int64_t spent = server_scripts(&live->server) - scripts;
-    assert_in_range(spent, COUNT + 1, COUNT * 3 / 2);
+    /* A waiter sends one more command for every 2.5 s that it waits. */
+    assert_in_range(spent, COUNT + 1, COUNT * 3 / 2 + (now_ms() - start) / 2500 * COUNT);
     assert_int_equal(server_info(&live->server, "stats", "total_connections_received"),
                      connections + 2);
     assert_int_equal(stats_of(live->factory).handed_over, COUNT);
@@ -1570,11 +1573,11 @@ static void a_start_ends_on_time_beside_a_blocked_call(void **state)
     server_soon(&live->server, "ZCARD {k}:queue", 1);
     for (int i = 0; i < 3; i++) {
         struct told told = {0};
-        dlock_options waits = {.wait_ms = 250};
+        dlock_options waits = {.wait_ms = SHORT_MS};
         int64_t start = now_ms();
         assert_true(dlock_acquire_start(live->factory, &lock, "x", &waits, tell, &told));
         (void)loop_until(live->factory, &told.count, 1);
-        assert_took(start, 250, 350);
+        assert_took(start, SHORT_MS, SHORT_MS + 100);
         assert_no(told.answer, &lock, DLOCK_TIMEOUT);
         assert_int_equal(atomic_load(&told.astray), 0);
     }
@@ -1885,7 +1888,7 @@ static void sixteen_threads_on_one_key_exclude_each_other_and_all_are_served(voi
         assert_true(diners[i].well);
         assert_int_equal(atomic_load(&witness.served[i]), ROUNDS);
     }
-    assert_took(start, 0, 8000);
+    assert_took(start, 0, stretched(8000));
     assert_int_equal(atomic_load(&witness.overlaps), 0);
     assert_int_equal(atomic_load(&witness.fence_faults), 0);
     assert_true(stats_of(live->factory).handed_over > THREADS * ROUNDS / 2);
@@ -2091,5 +2094,5 @@ int main(void)
         LIVE(a_leader_wakes_the_others),
         LIVE(close_beside_blocked_calls_ends_them_and_waits_until_they_have_left),
     };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 3);
+    return run_side_by_side(tests, sizeof tests / sizeof *tests, 4);
 }

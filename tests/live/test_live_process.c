@@ -168,7 +168,7 @@ static void threads_that_share_a_factory_exclude_each_other(void **state)
 static int sleepy_holder(void *argument)
 {
     struct witness *witness = (struct witness *)argument;
-    dlock_options brief = {.expiry_ms = 600};
+    dlock_options brief = {.expiry_ms = SHORT_MS};
     dlock_lock lock = DLOCK_INIT;
     dlock_factory *factory = dlock_open(witness->url, NULL, NULL);
     child_check(factory != NULL);
@@ -541,14 +541,6 @@ static void worker_end(pid_t pid)
     assert_int_equal(child_wait(pid), 128 + SIGKILL);
 }
 
-static void loop_until_subscribed(struct live *live)
-{
-    while (inboxes(&live->server) == 0) {
-        (void)loop_for(live->factory, 2);
-    }
-    (void)loop_for(live->factory, 50);
-}
-
 static void close_ends_connections_that_a_worker_has_inherited(void **state)
 {
     static const dlock_options kept = {.expiry_ms = 30000, .auto_renew = true};
@@ -580,7 +572,7 @@ static void close_ends_connections_that_a_worker_has_inherited(void **state)
 /* The same for one that is given up in between, since the server was silent. */
 static void a_connection_that_is_given_up_ends_though_a_worker_has_it(void **state)
 {
-    static const dlock_config hasty = {.command_timeout_ms = 500};
+    static const dlock_config hasty = {.command_timeout_ms = SHORT_MS};
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
     live_reopen(live, live->server.url, &hasty);
@@ -829,7 +821,7 @@ static void signals_neither_end_nor_stretch_a_wait(void **state)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options waits = {.wait_ms = 400, .retry_delay_ms = 10000};
+    dlock_options waits = {.wait_ms = SHORT_MS, .retry_delay_ms = 10000};
     struct sigaction action;
     struct sigevent event;
     timer_t timer;
@@ -856,7 +848,7 @@ static void signals_neither_end_nor_stretch_a_wait(void **state)
     assert_int_equal(timer_settime(timer, 0, &never, NULL), 0);
     assert_int_equal(timer_delete(timer), 0);
     assert_no(answer, &lock, DLOCK_TIMEOUT);
-    assert_in_range(span, 398, 1300);
+    assert_in_range(span, SHORT_MS - 2, SHORT_MS + 900);
     assert_true(all_well);
     live_end(live);
 }
@@ -964,7 +956,8 @@ static void close_makes_held_handles_unused(void **state)
 /* It is not known to the factory any more, which cannot tell it that it is gone. */
 static void a_handle_whose_release_failed_may_be_asked_after_close(void **state)
 {
-    static const dlock_config hasty = {.connect_timeout_ms = 500, .command_timeout_ms = 500};
+    static const dlock_config hasty = {.connect_timeout_ms = SHORT_MS,
+                                       .command_timeout_ms = SHORT_MS};
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
     live_reopen(live, live->server.url, &hasty);

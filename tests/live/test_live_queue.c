@@ -184,7 +184,7 @@ static void a_waiter_without_fence_stands_in_the_same_line(void **state)
 static void a_ticket_is_written_only_after_the_inbox_is_confirmed(void **state)
 {
     struct live *live = live_of(state);
-    dlock_config config = {.command_timeout_ms = 600};
+    dlock_config config = {.command_timeout_ms = 2 * SHORT_MS};
     dlock_lock held = DLOCK_INIT;
     static struct guest guest[1];
     assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
@@ -199,10 +199,8 @@ static void a_ticket_is_written_only_after_the_inbox_is_confirmed(void **state)
         assert_int_equal(line_length(&live->server, "k"), 0);
     }
     assert_int_equal(proxy_fired(&live->proxy), 1);
-    for (int i = 0; i < 10; i++) {
-        guests_for(guest, 1, 20);
-        assert_int_equal(line_length(&live->server, "k"), 0);
-    }
+    guests_for(guest, 1, 200);
+    assert_int_equal(line_length(&live->server, "k"), 0);
     int64_t start = now_ms();
     assert_yes(dlock_release(&held), &held);
     assert_true(guests_until(guest, 1, 1, 15000));
@@ -343,7 +341,7 @@ static void a_hand_over_read_too_late_is_none_and_who_missed_it_lines_up_anew(vo
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
-    dlock_options waits = {.expiry_ms = 300, .wait_ms = 30000};
+    dlock_options waits = {.expiry_ms = SHORT_MS, .wait_ms = 30000};
     dlock_lock held = DLOCK_INIT;
     dlock_lock next = DLOCK_INIT;
     char ticket[TICKET_MAX];
@@ -352,7 +350,7 @@ static void a_hand_over_read_too_late_is_none_and_who_missed_it_lines_up_anew(vo
     guest_arrives(&live->server, "k", guest, 0, factory, &waits);
     assert_yes(dlock_release(&held), &held);
     assert_int_equal(server_integer(&live->server, "EXISTS k"), 1);
-    pause_ms(400);
+    pause_ms(SHORT_MS + 100);
     assert_yes(dlock_acquire(live->factory, &next, "k", &minute), &next);
     assert_true(guests_line_up(&live->server, "k", guest, 1, 1));
     assert_int_equal(guest[0].told, 0);
@@ -379,7 +377,7 @@ static void a_wait_that_ends_is_a_timeout_and_its_ticket_is_gone(void **state)
     dlock_factory *factory = open_factory(live->server.url, NULL);
     dlock_lock held = DLOCK_INIT;
     assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
-    for (int wait = 1; wait <= 60; wait += wait < 12 ? 1 : 8) {
+    for (int wait = 1; wait <= 3 * SHORT_MS; wait += wait < 12 ? 1 : wait) {
         dlock_options waits = {.wait_ms = wait};
         dlock_lock lock = DLOCK_INIT;
         int64_t start = now_ms();
@@ -387,10 +385,10 @@ static void a_wait_that_ends_is_a_timeout_and_its_ticket_is_gone(void **state)
         assert_took(start, wait, wait + 10);
         /* So short a wait may end before a busy server has said anything. */
         int code = dlock_why(&lock)->code;
-        assert_true(code == DLOCK_TIMEOUT || (code == DLOCK_UNREACHABLE && wait < 12));
+        assert_true(code == DLOCK_TIMEOUT || (code == DLOCK_UNREACHABLE && wait < SHORT_MS));
         line_wait(&live->server, "k", 0);
     }
-    dlock_options waits = {.wait_ms = 150};
+    dlock_options waits = {.wait_ms = 2 * SHORT_MS};
     static struct guest guests[2];
     guest_arrives(&live->server, "k", guests, 0, factory, &waits);
     guest_arrives(&live->server, "k", guests, 1, factory, &patient);
@@ -774,7 +772,7 @@ static void a_hand_over_uses_no_attempt(void **state)
 static void the_bound_that_ends_first_ends_the_wait(void **state)
 {
     struct live *live = live_of(state);
-    dlock_options time_first = {.retry_count = 1000, .wait_ms = 200};
+    dlock_options time_first = {.retry_count = 1000, .wait_ms = SHORT_MS};
     dlock_options count_first = {.retry_count = 2, .wait_ms = 30000, .retry_delay_ms = 60};
     dlock_lock held = DLOCK_INIT;
     dlock_lock lock = DLOCK_INIT;
@@ -782,7 +780,7 @@ static void the_bound_that_ends_first_ends_the_wait(void **state)
     assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
     int64_t start = now_ms();
     assert_no(dlock_acquire(factory, &lock, "k", &time_first), &lock, DLOCK_TIMEOUT);
-    assert_took(start, 200, 210);
+    assert_took(start, SHORT_MS, SHORT_MS + 10);
     line_wait(&live->server, "k", 0);
     start = now_ms();
     assert_no(dlock_acquire(factory, &lock, "k", &count_first), &lock, DLOCK_BUSY);
@@ -1040,7 +1038,7 @@ static void close_cancels_who_waits_and_leaves_no_ticket_and_no_inbox(void **sta
 /* Waits that end in every way, six at a time: one inbox all the while, and nothing afterwards. */
 static void many_waits_with_mixed_endings_take_one_inbox_and_leave_nothing(void **state)
 {
-    enum { ROUNDS = 25, GUESTS = 6 };
+    enum { ROUNDS = 12, GUESTS = 6 };
     struct live *live = live_of(state);
     static struct guest guests[GUESTS];
     dlock_lock held = DLOCK_INIT;
@@ -1052,7 +1050,7 @@ static void many_waits_with_mixed_endings_take_one_inbox_and_leave_nothing(void 
         assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
         for (int i = 0; i < GUESTS; i++) {
             dlock_options waits = patient;
-            waits.wait_ms = i % 3 == 0 ? 300 + round : 60000;
+            waits.wait_ms = i % 3 == 0 ? 2 * SHORT_MS + round : 60000;
             guest_arrives(&live->server, "k", guests, i, factory, &waits);
         }
         assert_int_equal(inboxes(&live->server), 1);

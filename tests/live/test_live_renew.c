@@ -385,16 +385,16 @@ static void an_acquire_that_failed_renews_nothing(void **state)
     struct live *live = live_of(state);
     for (EITHER(mode)) {
         FRESH(struct losses, losses);
-        dlock_options options = renewed(300, &losses);
+        dlock_options options = renewed(SHORT_MS, &losses);
         FRESH(dlock_lock, lock);
         server_do(&live->server, "SET k theirs PX 60000");
         assert_no(take(live, mode, &lock, "k", &options), &lock, DLOCK_BUSY);
-        options.wait_ms = 50;
+        options.wait_ms = SHORT_MS;
         assert_no(take(live, mode, &lock, "k", &options), &lock, DLOCK_TIMEOUT);
         server_soon(&live->server, "EXISTS {k}:queue", 0);
         go_on(live, mode, 50);
         int64_t scripts = server_scripts(&live->server);
-        go_on(live, mode, 500);
+        go_on(live, mode, SHORT_MS + 200);
         assert_int_equal(server_scripts(&live->server), scripts);
         assert_int_equal(atomic_load(&losses.count), 0);
     }
@@ -547,9 +547,9 @@ static void a_renewal_whose_reply_is_lost_is_tried_again(void **state)
     for (EITHER(mode)) {
         for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
             FRESH(struct losses, losses);
-            dlock_options options = renewed(1500, &losses);
+            dlock_options options = renewed(5 * SHORT_MS, &losses);
             FRESH(dlock_lock, lock);
-            through_proxy(live, 200);
+            through_proxy(live, SHORT_MS);
             assert_yes(take(live, mode, &lock, "k", &options), &lock);
             uint64_t before = stats_of(live->factory).renewed;
             proxy_set(&live->proxy,
@@ -570,9 +570,9 @@ static void renewals_are_tried_until_the_old_validity_ends(void **state)
     struct live *live = live_of(state);
     for (EITHER(mode)) {
         FRESH(struct losses, losses);
-        dlock_options options = renewed(1200, &losses);
+        dlock_options options = renewed(6 * SHORT_MS, &losses);
         FRESH(dlock_lock, lock);
-        through_proxy(live, 150);
+        through_proxy(live, SHORT_MS);
         assert_yes(take(live, mode, &lock, "k", &options), &lock);
         proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_SWALLOW});
         int64_t start = now_ms();
@@ -1023,7 +1023,7 @@ static void a_loop_starts_no_thread_whatever_it_does(void **state)
 static void a_call_without_renewal_starts_no_thread(void **state)
 {
     struct live *live = live_of(state);
-    dlock_options waits = {.wait_ms = 100};
+    dlock_options waits = {.wait_ms = SHORT_MS};
     FRESH(dlock_lock, lock);
     FRESH(dlock_lock, other);
     int before = settled_threads();
@@ -1126,7 +1126,7 @@ static void the_thread_costs_nothing_and_stands_in_nobodys_way(void **state)
     FRESH(dlock_lock, lock);
     FRESH(dlock_lock, other);
     assert_yes(dlock_acquire(live->factory, &lock, "k", &options), &lock);
-    pause_ms(50);
+    inboxes_wait(&live->server, 1);
     int64_t heard = server_heard(&live->server);
     int64_t busy = cpu_ms();
     pause_ms(1500);
@@ -1137,7 +1137,7 @@ static void the_thread_costs_nothing_and_stands_in_nobodys_way(void **state)
         assert_yes(dlock_acquire(live->factory, &other, "x", &once), &other);
         assert_yes(dlock_release(&other), &other);
     }
-    assert_took(start, 0, 2000);
+    assert_took(start, 0, stretched(2000));
     assert_yes(dlock_release(&lock), &lock);
     live_end(live);
 }
@@ -1412,5 +1412,5 @@ int main(void)
         LIVE_CLOSED(a_process_stopped_beyond_its_lease_knows_at_once_and_is_told_once),
         LIVE_CLOSED(a_fork_leaves_renewal_to_the_parent),
     };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 4);
+    return run_side_by_side(tests, sizeof tests / sizeof *tests, 6);
 }

@@ -402,8 +402,8 @@ static void a_queue_of_another_type_keeps_nobody_from_the_lock(void **state)
     for (size_t i = 0; i < sizeof makers / sizeof *makers; i++) {
         dlock_lock lock = DLOCK_INIT;
         dlock_lock other = DLOCK_INIT;
-        dlock_options queues = {.wait_ms = 100};
-        dlock_options polls = {.wait_ms = 100, .no_queue = true};
+        dlock_options queues = {.wait_ms = SHORT_MS};
+        dlock_options polls = {.wait_ms = SHORT_MS, .no_queue = true};
         server_do(&live->server, makers[i]);
         assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
         assert_held(&live->server, &lock, "k");
@@ -461,7 +461,7 @@ static void a_waiting_acquire_without_fence_does_not_barge(void **state)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options options = {.no_fence = true, .wait_ms = 60};
+    dlock_options options = {.no_fence = true, .wait_ms = SHORT_MS};
     redisContext *inbox = subscribe(live, INBOX);
     ticket(live, 1, WAITER " 7000 g");
     int64_t before = server_time(&live->server);
@@ -476,10 +476,10 @@ static void a_waiter_of_this_version_leaves_no_ticket(void **state)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options waits = {.wait_ms = 300, .retry_delay_ms = 20};
+    dlock_options waits = {.wait_ms = SHORT_MS, .retry_delay_ms = 20};
     server_do(&live->server, "SET k theirs PX 60000");
     assert_no(dlock_acquire(live->factory, &lock, "k", &waits), &lock, DLOCK_TIMEOUT);
-    assert_int_equal(server_integer(&live->server, "EXISTS {k}:queue"), 0);
+    line_wait(&live->server, "k", 0);
     assert_int_equal(server_integer(&live->server, "DBSIZE"), 1);
     live_end(live);
 }
@@ -833,5 +833,5 @@ int main(void)
         LIVE(a_leave_takes_its_ticket_off),
         LIVE(a_release_says_what_it_did),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_side_by_side(tests, COUNT(tests), 4);
 }

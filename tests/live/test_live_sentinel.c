@@ -851,6 +851,9 @@ static void sentinels_without_tls_may_lead_to_servers_with_tls(void **state)
     (void)fprintf(file, "\ntls-port 0\nport %d\n", sentinel->port);
     assert_int_equal(fclose(file), 0);
     assert_true(member_begin(&scene->fleet, sentinel));
+    while (!member_ask(&scene->fleet, sentinel, text, sizeof text, "PING")) {
+        pause_ms(5);
+    }
     (void)snprintf(text, sizeof text, "rediss+sentinel://127.0.0.1:%d/%s?sentinel_tls=false",
                    sentinel->port, FLEET_NAME);
     live_reopen(&scene->live, text, &config);

@@ -580,7 +580,7 @@ static void edges_check(struct edges *edges, int count)
 
 static void edges_until(struct edges *edges, const atomic_int *count, int wanted)
 {
-    int64_t end = now_ms() + 30000;
+    int64_t end = now_ms() + stretched(30000);
     while (atomic_load(count) < wanted) {
         edges_check(edges, atomic_load(count));
         (void)edges_turn(edges, 10);
@@ -614,7 +614,7 @@ static void widen_connections(void)
 /* All their locks are given back to a loop that is busy with something else. */
 static void a_loop_that_was_busy_is_woken_for_all(void **state)
 {
-    static const dlock_options waits = {.expiry_ms = 60000, .wait_ms = 60000};
+    static const dlock_options waits = {.expiry_ms = 600000, .wait_ms = 600000};
     struct live *live = live_of(state);
     FRESH(struct told, told);
     struct edges edges;
@@ -623,7 +623,7 @@ static void a_loop_that_was_busy_is_woken_for_all(void **state)
     server_stop(&live->server);
     server_start(&live->server, true, NULL);
     (void)snprintf(url, sizeof url, "redis://127.0.0.1:%d", live->server.port);
-    live_reopen(live, url, NULL);
+    live_reopen(live, url, &(dlock_config){.command_timeout_ms = 600000});
     holder = open_factory(live->server.url, NULL);
     edges_open(&edges, live->factory);
     for (int i = 0; i < CROWD; i++) {
@@ -632,8 +632,12 @@ static void a_loop_that_was_busy_is_woken_for_all(void **state)
         assert_yes(dlock_acquire(holder, &theirs[i], key, &waits), &theirs[i]);
         assert_true(dlock_acquire_start(live->factory, &ours[i], key, &waits, tell, &told));
     }
-    while (crowd_length(live) < CROWD || edges_turn(&edges, 100)) {
-        (void)edges_turn(&edges, 10);
+    /* The loop may never fall quiet: on a slow machine the first waiters soon ask again. */
+    for (bool all_wait = false; !all_wait;) {
+        all_wait = crowd_length(live) == CROWD;
+        for (int64_t end = now_ms() + 200; now_ms() < end;) {
+            (void)edges_turn(&edges, 10);
+        }
     }
     widen_connections();
     for (int i = 0; i < CROWD; i++) {

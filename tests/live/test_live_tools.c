@@ -300,7 +300,7 @@ static void tools_with_nonsense_are_an_argument_and_nothing_is_sent(void **state
 static void tools_are_bounded_when_no_server_answers(void **state)
 {
     struct live *live = live_of(state);
-    dlock_config config = {.command_timeout_ms = 200};
+    dlock_config config = {.command_timeout_ms = SHORT_MS};
     dlock_lock held = DLOCK_INIT;
     dlock_info info;
     dlock_error error;
@@ -313,10 +313,10 @@ static void tools_are_bounded_when_no_server_answers(void **state)
         int64_t start = now_ms();
         assert_error(dlock_inspect(live->factory, "k", 0, &info, &error), &error,
                      DLOCK_UNREACHABLE);
-        assert_took(start, 200, 250);
+        assert_took(start, SHORT_MS, SHORT_MS + 50);
         start = now_ms();
         assert_error(dlock_break(live->factory, "k", 0, &error), &error, DLOCK_UNREACHABLE);
-        assert_took(start, 0, 700);
+        assert_took(start, 0, SHORT_MS + 500);
         server_continue(&live->server);
         bool found = dlock_inspect(live->factory, "k", 0, &info, &error);
         assert_int_equal(error.code, DLOCK_OK);
@@ -365,7 +365,7 @@ static int holder_body(void *argument)
     dlock_factory *factory = dlock_open(shared->url, NULL, NULL);
     child_check(factory != NULL);
     if (shared->what == WAITED_ONCE) {
-        dlock_options waits = {.wait_ms = 50};
+        dlock_options waits = {.wait_ms = SHORT_MS};
         child_check(!dlock_acquire(factory, &before, "busy", &waits));
     }
     if (shared->what == RENEWED_BY_THREAD || shared->what == NEVER_WAITED) {
@@ -531,7 +531,7 @@ static void break_of_ones_own_lock_is_told_like_any_other(void **state)
         if (by_loop) {
             live_reopen(live, live->server.url, NULL);
             assert_yes(loop_acquire(live->factory, &lock, "k", &options), &lock);
-            (void)loop_for(live->factory, 100);
+            loop_until_subscribed(live);
         } else {
             assert_yes(dlock_acquire(live->factory, &lock, "k", &options), &lock);
         }
@@ -560,7 +560,6 @@ static void every_counter_counts_what_it_says(void **state)
     struct live *live = live_of(state);
     dlock_factory *factory = live->factory;
     dlock_factory *other = open_factory(live->server.url, NULL);
-    dlock_options brief = {.expiry_ms = 100};
     dlock_lock lock = DLOCK_INIT;
     dlock_lock held = DLOCK_INIT;
     struct told told = {0};
@@ -592,7 +591,7 @@ static void every_counter_counts_what_it_says(void **state)
     assert_int_equal(stats_of(factory).released, 1);
     assert_int_equal(stats_of(factory).held, 0);
     assert_int_equal(stats_of(factory).commands, commands + 3);
-    assert_yes(dlock_acquire(factory, &lock, "k", &brief), &lock);
+    assert_yes(dlock_acquire(factory, &lock, "k", &once), &lock);
     server_do(&live->server, "DEL k");
     assert_no(dlock_extend(&lock, 0), &lock, DLOCK_LOST);
     assert_int_equal(stats_of(factory).lost, 1);
@@ -790,7 +789,7 @@ static int journal_count(int kind)
 /* A factory that notes its events, with both of its connections up, and nothing noted yet. */
 static void noted_factory(struct live *live, const char *url)
 {
-    dlock_options waits = {.wait_ms = 200};
+    dlock_options waits = {.wait_ms = SHORT_MS};
     dlock_lock lock = DLOCK_INIT;
     journal.secret = NULL;
     live_reopen(live, url, &noted);
@@ -805,7 +804,7 @@ static void what_happens_to_a_lock_is_an_event_each_time_once(void **state)
 {
     struct live *live = live_of(state);
     for (BOTH(way)) {
-        dlock_options waits = {.wait_ms = 150};
+        dlock_options waits = {.wait_ms = SHORT_MS};
         dlock_options tries = {.retry_count = 2, .retry_delay_ms = 10};
         dlock_lock lock = DLOCK_INIT;
         dlock_lock other = DLOCK_INIT;
@@ -858,6 +857,9 @@ struct later {
 static void *later_body(void *argument)
 {
     struct later *later = (struct later *)argument;
+    while (journal_count(DLOCK_EVENT_WAITING) == 0) {
+        pause_ms(1);
+    }
     pause_ms(200);
     later->answer = true;
     if (later->cancel) {
@@ -934,7 +936,7 @@ static void renewals_and_losses_are_events(void **state)
     for (int by_loop = 0; by_loop < 2; by_loop++) {
         FRESH(struct losses, losses);
         dlock_options options = {
-            .expiry_ms = 900, .auto_renew = true, .on_lost = count_loss, .user = &losses};
+            .expiry_ms = 3 * SHORT_MS, .auto_renew = true, .on_lost = count_loss, .user = &losses};
         FRESH(dlock_lock, lock);
         noted_factory(live, live->server.url);
         if (by_loop) {
@@ -949,13 +951,13 @@ static void renewals_and_losses_are_events(void **state)
         server_do(&live->server, "DEL k");
         if (by_loop) {
             (void)loop_until(live->factory, &losses.count, 1);
-            (void)loop_for(live->factory, 400);
+            (void)loop_for(live->factory, SHORT_MS + 100);
         } else {
             await(&losses.count, 1);
-            pause_ms(400);
+            pause_ms(SHORT_MS + 100);
         }
         struct record loss = journal_nth(3);
-        assert_true(loss.elapsed_ms >= 500);
+        assert_true(loss.elapsed_ms >= 2 * SHORT_MS - 100);
         assert_string_equal(loss.key, "k");
         assert_events("ACQUIRED RENEWED RENEWED LOST:LOST");
         (void)dlock_release(&lock);
@@ -999,7 +1001,7 @@ static void every_connection_that_came_up_goes_down_once(void **state)
     noted_factory(live, live->server.url);
     dlock_stats before = stats_of(live->factory);
     for (int i = 0; i < 10; i++) {
-        dlock_options waits = {.wait_ms = 20};
+        dlock_options waits = {.wait_ms = SHORT_MS};
         server_do(&live->server,
                   i % 2 == 0 ? "CLIENT KILL TYPE normal SKIPME yes" : "CLIENT KILL TYPE pubsub");
         pause_ms(20);
@@ -1060,7 +1062,8 @@ static void no_event_tells_a_secret(void **state)
 {
     struct live *live = live_of(state);
     char url[SERVER_URL_MAX + 32];
-    dlock_config config = {.on_event = note_event, .password = "sekret", .command_timeout_ms = 300};
+    dlock_config config = {
+        .on_event = note_event, .password = "sekret", .command_timeout_ms = SHORT_MS};
     dlock_lock lock = DLOCK_INIT;
     dlock_info info;
     dlock_error error;
@@ -1218,8 +1221,8 @@ static void callbacks_may_call_everything_but_close(void **state)
         FRESH(struct losses, losses);
         FRESH(struct told, told);
         dlock_options options = {
-            .expiry_ms = 900, .auto_renew = true, .on_lost = meddle_lost, .user = &losses};
-        dlock_options waits = {.wait_ms = 100};
+            .expiry_ms = 3 * SHORT_MS, .auto_renew = true, .on_lost = meddle_lost, .user = &losses};
+        dlock_options waits = {.wait_ms = SHORT_MS};
         FRESH(dlock_lock, lock);
         FRESH(dlock_lock, other);
         memset(&meddler, 0, sizeof meddler);
@@ -1523,5 +1526,5 @@ int main(void)
         LIVE(a_server_command_travels_on_the_factorys_connection),
         LIVE(a_server_command_that_is_not_allowed_leaves_no_text),
     };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 3);
+    return run_side_by_side(tests, sizeof tests / sizeof *tests, 4);
 }

@@ -16,6 +16,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/sysinfo.h>
 #include <sys/time.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -213,9 +214,16 @@ void pause_ms(int64_t span)
     }
 }
 
+int64_t stretched(int64_t limit)
+{
+    struct sysinfo machine = {0};
+    (void)sysinfo(&machine);
+    return limit * (1 + (int64_t)(machine.loads[0] >> SI_LOAD_SHIFT) / get_nprocs());
+}
+
 void await(const atomic_int *value, int expected)
 {
-    int64_t end = now_ms() + 20000;
+    int64_t end = now_ms() + stretched(20000);
     while (atomic_load(value) != expected) {
         if (now_ms() > end) {
             broken("still %d, not %d", atomic_load(value), expected);
@@ -260,14 +268,12 @@ int threads(void)
 
 void watchdog(unsigned seconds)
 {
-    double load = 0;
-    (void)getloadavg(&load, 1);
     tidy_prepare();
-    (void)alarm(seconds * (1 + (unsigned)(load / (double)sysconf(_SC_NPROCESSORS_ONLN))));
+    (void)alarm((unsigned)stretched(seconds));
 }
 
 /* Below those that the kernel gives to connections: else one that begins before the server listens
- * could have it. */
+ * could have it. Also below those of fleet.c, which are free while a member is down. */
 int free_port(void)
 {
     struct sockaddr_in address;
@@ -278,7 +284,7 @@ int free_port(void)
         uint16_t number = 0;
         int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         (void)getrandom(&number, sizeof number, 0);
-        number = (uint16_t)(10000 + number % 22000);
+        number = (uint16_t)(10000 + number % 10000);
         address.sin_port = htons(number);
         bool is_free = fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0;
         if (fd >= 0) {

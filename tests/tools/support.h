@@ -200,11 +200,17 @@ _Noreturn void child_fail(const char *condition, const char *file, int line);
 /* Zeroed memory that children share; lives as long as the program. */
 void *shared_memory(size_t size);
 
+/* The shortest lease, wait or timeout within which a test may expect replies from a real server. */
+enum { SHORT_MS = 600 };
+
+/* A time limit for much work, times the number of processes that now share each processor. */
+int64_t stretched(int64_t limit);
+
 int64_t now_ms(void);
 int64_t cpu_ms(void);                   /* processor time of this process */
 void pause_ms(int64_t span);
 
-/* Waits until another thread or process has set it so, twenty seconds at most. */
+/* Waits until another thread or process has set it so, for twenty stretched seconds at most. */
 void await(const atomic_int *value, int expected);
 
 /* The time since `start` is at least `low` and not much more than `high`. Two milliseconds are
@@ -227,8 +233,7 @@ int free_port(void);
 /* Has this machine an IPv6 loopback? */
 bool has_ipv6(void);
 
-/* The test program fails, with a text, if it runs for longer from now on. On a loaded machine the
- * time is multiplied by the number of processes that share each processor. */
+/* The test program fails, with a text, if it runs for longer from now on. The time is stretched. */
 void watchdog(unsigned seconds);
 
 /* Runs tests that mostly sleep, each in a process of its own and several at once, and shows what
@@ -500,7 +505,7 @@ static inline int loop_to(dlock_factory *factory, const atomic_int *count, int w
     return turns;
 }
 #define loop_until(factory, count, wanted) \
-    loop_to((factory), (count), (wanted), 20000, __FILE__, __LINE__)
+    loop_to((factory), (count), (wanted), stretched(20000), __FILE__, __LINE__)
 
 /* Turns for a while; how many. */
 static inline int loop_for(dlock_factory *factory, int64_t span)
@@ -522,6 +527,15 @@ static inline void loop_soon(dlock_factory *factory, struct server *server, cons
         (void)loop_for(factory, 2);
     }
     assert_int_equal(server_integer(server, question), answer);
+}
+
+/* Turns until the server has an inbox, and a little longer for its reply. */
+static inline void loop_until_subscribed(struct live *live)
+{
+    while (inboxes(&live->server) == 0) {
+        (void)loop_for(live->factory, 2);
+    }
+    (void)loop_for(live->factory, 50);
 }
 
 /* A start, and turns until it was answered, once and where it may be. */

@@ -879,7 +879,7 @@ static void ring(int number)
 static void a_signal_ends_a_wait_and_time_does(void **state)
 {
     struct pollfd one = {.fd = -1, .events = POLLIN};
-    struct itimerval soon = {.it_value = {0, 20000}};
+    struct itimerval soon = {.it_value = {0, 20000}, .it_interval = {0, 20000}};
     struct sigaction ringing;
     struct sigaction before;
     int64_t began = now_ms();
@@ -891,9 +891,9 @@ static void a_signal_ends_a_wait_and_time_does(void **state)
     assert_int_equal(sigaction(SIGALRM, &ringing, &before), 0);
     assert_int_equal(setitimer(ITIMER_REAL, &soon, NULL), 0);
     assert_int_equal(dlocki_wait_fds(NULL, &one, 1, 60000), -EINTR);
-    assert_int_equal(rang, 1);
+    watchdog(120); /* replaces the timer, which repeats in case it fired before the wait */
+    assert_true(rang >= 1);
     assert_int_equal(sigaction(SIGALRM, &before, NULL), 0);
-    watchdog(120); /* the same timer */
 }
 
 static void opening_and_closing_leaves_no_descriptor(void **state)
