@@ -254,6 +254,37 @@ static void the_name_in_a_certificate_has_a_limit(void **state)
     }
 }
 
+static void a_final_dot_is_left_out_of_the_name_check_and_of_sni(void **state)
+{
+    static const struct {
+        const char *url;
+        const char *name;
+        bool matches;
+    } cases[] = {
+        {"rediss://model.:6379", NULL, true},      {"rediss://other:6379", "model.", true},
+        {"rediss://other.:6379", NULL, false},     {"rediss://model:6379", ".", false},
+        {"rediss://model:6379", "model..", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct world *world = world_begin();
+        dlock_config config = secured_begin(world, TLS1_3_VERSION);
+        dlock_lock lock = DLOCK_INIT;
+        world->url = cases[i].url;
+        config.tls_server_name = cases[i].name;
+        dlock_factory *factory = world_open(world, &config);
+        if (cases[i].matches) {
+            works_again(factory, "k");
+            SSL *server = wire_at(factory->node.link.fd)->tls;
+            assert_string_equal(SSL_get_servername(server, TLSEXT_NAMETYPE_host_name), "model");
+        } else {
+            assert_no(dlock_acquire(factory, &lock, "k", &lease), &lock, DLOCK_REFUSED);
+            assert_non_null(strstr(dlock_why(&lock)->text, "another host"));
+        }
+        world_close_clean(world, factory);
+    }
+}
+
 /* What the server is, or wants, and what is to be changed. */
 static void each_reason_says_what_helps(void **state)
 {
@@ -267,6 +298,11 @@ static void each_reason_says_what_helps(void **state)
         {X509_V_ERR_CERT_HAS_EXPIRED, 0, "expired"},
         {X509_V_ERR_CERT_NOT_YET_VALID, 0, "clock"},
         {X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, 0, "tls_ca_file"},
+        {X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, 0, "unknown authority"},
+        {X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE, 0, "unknown authority"},
+        {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT, 0, "add the root"},
+        {X509_V_ERR_INVALID_PURPOSE, 0, "wrong purpose"},
+        {X509_V_ERR_EE_KEY_TOO_SMALL, 0, "fails verification"},
         {X509_V_OK, SSL_R_WRONG_VERSION_NUMBER, "redis://"},
         {X509_V_OK, SSL_R_PACKET_LENGTH_TOO_LONG, "redis://"},
         {X509_V_OK, SSL_R_UNEXPECTED_MESSAGE, "redis://"},
@@ -365,6 +401,24 @@ static void without_memory_nothing_is_opened(void **state)
     }
 }
 
+static int child_closes_and_frees_nothing(void *factory)
+{
+    int64_t before = blocks;
+    ((dlock_factory *)factory)->waits.writing = 1;
+    dlock_close((dlock_factory *)factory);
+    return blocks != before;
+}
+
+/* Another thread may have been replacing the certificates at the moment of the fork. */
+static void a_child_forked_during_a_call_leaves_the_certificates_alone(void **state)
+{
+    dlock_config config = secured_begin(world_begin(), TLS1_3_VERSION);
+    dlock_factory *factory = open_factory("rediss://localhost", &config);   /* never connects */
+    (void)state;
+    assert_int_equal(child_wait(child_start(child_closes_and_frees_nothing, factory)), 0);
+    dlock_close(factory);
+}
+
 /* on_wait: the connection stands, and is to be secured. */
 static int64_t grants;
 
@@ -405,8 +459,10 @@ int main(void)
         cmocka_unit_test(a_server_that_wants_a_certificate_is_heard),
         cmocka_unit_test(errors_of_the_program_are_its_own),
         cmocka_unit_test(the_name_in_a_certificate_has_a_limit),
+        cmocka_unit_test(a_final_dot_is_left_out_of_the_name_check_and_of_sni),
         cmocka_unit_test(each_reason_says_what_helps),
         cmocka_unit_test(a_closed_factory_leaves_nothing_with_openssl),
+        cmocka_unit_test(a_child_forked_during_a_call_leaves_the_certificates_alone),
         cmocka_unit_test(without_memory_nothing_is_opened),
         cmocka_unit_test(without_memory_no_connection_is_secured),
     };

@@ -2,7 +2,7 @@
 #define _GNU_SOURCE
 #define DLOCK_TLS
 #include "tests/tools/library.h"
-#include "tests/tools/certificates.h"
+#include "tests/live/peer.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -10,17 +10,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static const dlock_options lease = {.expiry_ms = 30000};
 static const dlock_options waits = {.expiry_ms = 30000, .wait_ms = 20000};
 
-/* Whom the tests trust, and whom not; who serves, and who asks. */
-static struct certificate authority;
+/* An authority that the tests do not trust; servers; clients. */
 static struct certificate stranger;
 static struct certificate server_good;
 static struct certificate server_other;
 static struct certificate server_expired;
 static struct certificate server_early;
 static struct certificate server_strange;
+static struct certificate server_for_clients;
+static struct certificate server_unreadable;
+static struct certificate server_dotted;
 static struct certificate client_good;
 static struct certificate client_strange;
 
@@ -34,52 +35,15 @@ static void certificates_make(void)
     assert_true(certificate_make(&server_expired, &authority, here, -9, -1));
     assert_true(certificate_make(&server_early, &authority, here, 1, 9));
     assert_true(certificate_make(&server_strange, &stranger, here, -9, 9));
+    assert_true(certificate_make(&server_for_clients, &authority, here, -9, 9));
+    assert_true(certificate_extend(server_for_clients.x509, NID_ext_key_usage, "clientAuth"));
+    assert_true(certificate_sign(&server_for_clients, &authority));
+    assert_true(certificate_make(&server_unreadable, &authority, here, -9, 9));
+    assert_true(certificate_extend(server_unreadable.x509, NID_netscape_comment, "critical,x"));
+    assert_true(certificate_sign(&server_unreadable, &authority));
+    assert_true(certificate_make(&server_dotted, &authority, "DNS:redis.example.", -9, 9));
     assert_true(certificate_make(&client_good, &authority, "DNS:client", -9, 9));
     assert_true(certificate_make(&client_strange, &stranger, "DNS:client", -9, 9));
-}
-
-/* A server that speaks TLS on a port, beside the socket by which the tests look at it. */
-struct peer {
-    struct live live;
-    int port;
-    char port_text[8];
-    char url[64];
-};
-
-/* `clients`: must they have a certificate? "yes" or "no". */
-static void peer_start(struct peer *peer, const struct certificate *its, const char *clients,
-                       const char *protocols)
-{
-    memset(peer, 0, sizeof *peer);
-    peer->port = free_port();
-    (void)snprintf(peer->port_text, sizeof peer->port_text, "%d", peer->port);
-    (void)snprintf(peer->url, sizeof peer->url, "rediss://localhost:%d", peer->port);
-    const char *const options[] = {"--tls-port",
-                                   peer->port_text,
-                                   "--tls-cert-file",
-                                   its->file,
-                                   "--tls-key-file",
-                                   its->key_file,
-                                   "--tls-ca-cert-file",
-                                   authority.file,
-                                   "--tls-auth-clients",
-                                   clients,
-                                   "--tls-protocols",
-                                   protocols,
-                                   NULL};
-    watchdog(60);
-    server_start(&peer->live.server, false, options);
-}
-
-static void peer_stop(struct peer *peer)
-{
-    server_stop(&peer->live.server);
-}
-
-static dlock_config trusting(void)
-{
-    dlock_config config = {.tls_ca_file = authority.file};
-    return config;
 }
 
 /* ------------------------------------------------------------------------------- locks over TLS */
@@ -132,6 +96,34 @@ static void a_lock_is_renewed(void **state)
     assert_held(&peer.live.server, &lock, "k");
     assert_yes(dlock_release(&lock), &lock);
     assert_int_equal(stats_of(factory).connects, 2);
+    dlock_close(factory);
+    peer_stop(&peer);
+}
+
+/* No other thread is in a call. The paused server makes the handshake wait for its reply, and no
+ * timeout wakes the renewer before the lease ends. */
+static void the_renewer_completes_a_handshake_by_itself(void **state)
+{
+    static const dlock_options renewed = {.expiry_ms = 4500, .auto_renew = true};
+    static dlock_lock lock;
+    struct peer peer;
+    dlock_config config = trusting();
+    (void)state;
+    config.connect_timeout_ms = 20000;
+    peer_start(&peer, &server_good, "no", "TLSv1.3");
+    dlock_factory *factory = open_factory(peer.url, &config);
+    assert_yes(dlock_acquire(factory, &lock, "k", &renewed), &lock);
+    inboxes_wait(&peer.live.server, 1);
+    server_do(&peer.live.server, "CLIENT KILL TYPE normal");
+    server_pause(&peer.live.server);
+    uint64_t before = stats_of(factory).renewed;
+    pause_ms(1700);
+    server_continue(&peer.live.server);
+    while (stats_of(factory).renewed == before && dlock_is_acquired(&lock)) {
+        pause_ms(5);
+    }
+    assert_true(stats_of(factory).renewed > before);
+    assert_yes(dlock_release(&lock), &lock);
     dlock_close(factory);
     peer_stop(&peer);
 }
@@ -206,9 +198,7 @@ static void check_refused(const char *url, const dlock_config *config, int code,
     dlock_options options = {.wait_ms = code == DLOCK_REFUSED ? 20000 : 0};
     int64_t began = now_ms();
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, code);
-    if (strstr(dlock_why(&lock)->text, text) == NULL) {
-        fail_msg("\"%s\" does not say \"%s\"", dlock_why(&lock)->text, text);
-    }
+    assert_says(dlock_why(&lock)->text, text);
     assert_true(now_ms() - began < 10000);
     dlock_close(factory);
 }
@@ -223,6 +213,8 @@ static void each_certificate_that_does_not_do_is_told_apart(void **state)
         {&server_expired, "has a certificate that has expired"},
         {&server_early, "has a certificate that is not valid yet"},
         {&server_strange, "has a certificate of an unknown authority"},
+        {&server_for_clients, "has a certificate with the wrong purpose"},
+        {&server_unreadable, "fails verification: unhandled critical extension."},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
@@ -313,15 +305,6 @@ static void url_say(char url[512], const char *option, const char *text)
                    text);
 }
 
-static bool locks(const char *url, const dlock_config *config)
-{
-    dlock_factory *factory = open_factory(url, config);
-    dlock_lock lock = DLOCK_INIT;
-    bool acquired = dlock_acquire(factory, &lock, "k", &lease);
-    dlock_close(factory);
-    return acquired;
-}
-
 /* Each word alone in either place; where both have it the config's counts. */
 static void what_the_url_does_not_say_the_config_may_and_it_comes_first(void **state)
 {
@@ -353,6 +336,17 @@ static void what_the_url_does_not_say_the_config_may_and_it_comes_first(void **s
         }
         assert_int_equal(locks(url, &config), config_is_right);
     }
+    peer_stop(&peer);
+}
+
+static void a_certificate_may_have_the_final_dot_too(void **state)
+{
+    struct peer peer;
+    dlock_config config = trusting();
+    (void)state;
+    peer_start(&peer, &server_dotted, "no", "TLSv1.3");
+    config.tls_server_name = "redis.example.";
+    assert_true(locks(peer.url, &config));
     peer_stop(&peer);
 }
 
@@ -579,6 +573,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lock_is_renewed),
+        cmocka_unit_test(the_renewer_completes_a_handshake_by_itself),
         cmocka_unit_test(locks_exclude_queue_and_are_handed_over),
         cmocka_unit_test(an_event_loop_drives_it),
         cmocka_unit_test(a_forked_child_leaves_the_connection_alone),
@@ -587,6 +582,7 @@ int main(void)
         cmocka_unit_test(a_server_that_wants_a_certificate_says_so),
         cmocka_unit_test(who_comes_without_tls_or_finds_none_is_told),
         cmocka_unit_test(what_the_url_does_not_say_the_config_may_and_it_comes_first),
+        cmocka_unit_test(a_certificate_may_have_the_final_dot_too),
         cmocka_unit_test(authorities_may_stand_in_a_directory),
         cmocka_unit_test(a_file_that_does_not_do_is_named_at_once),
         cmocka_unit_test(a_pass_phrase_is_not_asked_for),

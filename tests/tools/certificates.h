@@ -10,8 +10,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <openssl/ec.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 
 struct certificate {
@@ -46,6 +48,30 @@ static inline bool certificate_write(char path[48], X509 *x509, EVP_PKEY *key, c
     return written;
 }
 
+/* An RSA key of this size, or with 0 a key on P-256. */
+static inline EVP_PKEY *certificate_key(int rsa_bits)
+{
+    EVP_PKEY_CTX *maker = EVP_PKEY_CTX_new_id(rsa_bits > 0 ? EVP_PKEY_RSA : EVP_PKEY_EC, NULL);
+    EVP_PKEY *key = NULL;
+    if (maker != NULL && EVP_PKEY_keygen_init(maker) == 1 &&
+        (rsa_bits > 0 ? EVP_PKEY_CTX_set_rsa_keygen_bits(maker, rsa_bits)
+                      : EVP_PKEY_CTX_set_ec_paramgen_curve_nid(maker, NID_X9_62_prime256v1)) == 1) {
+        (void)EVP_PKEY_keygen(maker, &key);
+    }
+    EVP_PKEY_CTX_free(maker);
+    return key;
+}
+
+/* Signs a certificate and writes new files for it. Call it again after changing one. */
+static inline bool certificate_sign(struct certificate *made, const struct certificate *authority)
+{
+    return X509_set_issuer_name(made->x509, X509_get_subject_name(authority->x509)) == 1 &&
+           X509_set_pubkey(made->x509, made->key) == 1 &&
+           X509_sign(made->x509, authority->key, EVP_sha256()) > 0 &&
+           certificate_write(made->file, made->x509, NULL, NULL) &&
+           certificate_write(made->key_file, NULL, made->key, NULL);
+}
+
 /* One that an authority has signed, and is good for `names`, such as "DNS:localhost,IP:127.0.0.1";
  * or, where that is NULL, an authority of this name. It begins and ends so many days from now. */
 static inline bool certificate_make(struct certificate *made, const struct certificate *authority,
@@ -55,7 +81,7 @@ static inline bool certificate_make(struct certificate *made, const struct certi
     const unsigned char *title = (const unsigned char *)(authority == NULL ? names : "peer");
     X509 *x509 = X509_new();
     made->x509 = x509;
-    made->key = EVP_EC_gen("P-256");
+    made->key = certificate_key(0);
     authority = authority != NULL ? authority : made;
     return x509 != NULL && made->key != NULL && X509_set_version(x509, 2) == 1 &&
            ASN1_INTEGER_set(X509_get_serialNumber(x509), ++serial) == 1 &&
@@ -63,13 +89,9 @@ static inline bool certificate_make(struct certificate *made, const struct certi
            X509_gmtime_adj(X509_getm_notAfter(x509), ends * CERTIFICATE_DAY) != NULL &&
            X509_NAME_add_entry_by_txt(X509_get_subject_name(x509), "CN", MBSTRING_ASC, title, -1,
                                       -1, 0) == 1 &&
-           X509_set_issuer_name(x509, X509_get_subject_name(authority->x509)) == 1 &&
-           X509_set_pubkey(x509, made->key) == 1 &&
            (authority == made ? certificate_extend(x509, NID_basic_constraints, "critical,CA:TRUE")
                               : certificate_extend(x509, NID_subject_alt_name, names)) &&
-           X509_sign(x509, authority->key, EVP_sha256()) > 0 &&
-           certificate_write(made->file, x509, NULL, NULL) &&
-           certificate_write(made->key_file, NULL, made->key, NULL);
+           certificate_sign(made, authority);
 }
 
 #endif /* CERTIFICATES_H */
