@@ -79,6 +79,8 @@ bool signals_end(const struct signals *signals, struct signalfd_siginfo *signal)
             signal_take(getpid(), SIGTSTP);
         }
     }
+    while (waitpid(-1, NULL, WNOHANG) > 0) {
+    }
     return false;
 }
 

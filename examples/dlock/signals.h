@@ -28,7 +28,8 @@ int signal_that_stopped(pid_t child);
 /* Is it HUP, INT, QUIT or TERM, and was it not inherited as ignored? */
 bool signal_ends(int number);
 
-/* For use while no command runs: has such a signal arrived? Ctrl-Z stops dlock in this call. */
+/* For use while no command runs: has such a signal arrived? Ctrl-Z stops dlock in this call.
+ * Also reaps the orphans that dlock inherits as process 1. */
 bool signals_end(const struct signals *signals, struct signalfd_siginfo *signal);
 
 /* The exit status after that signal. Does not return after Ctrl-C: a shell continues its loop or

@@ -1,6 +1,6 @@
 #!/bin/sh
-# For the tests of the command dlock, which read it with ".": a server, and a command that leaves
-# marks while it runs. They have set $dlock.
+# Shared by the tests of the dlock command: a server, and a command that leaves marks while it
+# runs. A test sets $dlock and then reads this file with ".".
 # shellcheck disable=SC2016,SC2034,SC2154
 . tests/tools/checks.sh
 export dlock work
@@ -37,9 +37,8 @@ ends() {
 held() { [ "$(redis exists "$key")" = 1 ]; }
 free() { ! held; }
 
-# A command that leaves a mark every 50 ms for as long as it runs, and so does a child of it. Both
-# say when they are told to end; $1 is what they do then. For bash: where dash starts a program it
-# cannot be stopped for a moment, and what it starts can.
+# A command and its child, which each leave a mark every 50 ms. Both record a TERM, and then run $1.
+# Use bash: while dash starts a program, a stop signal can stop that program but not dash.
 cat >"$work/tick" <<'END'
 exec 9>"$work/alive"
 flock -s 9
@@ -71,7 +70,7 @@ next_is_alone() {
     timeout 20 "$dlock" "$key" sh -c 'date +%s%N >"$work/next"' && { silent || sleep 0.3; } &&
         [ "$(cat "$work/next")" -gt "$(last_tick)" ]
 }
-# The same as `run`, but beside what was started.
+# The same as `run`, while a program from `start` is still running.
 run_beside() {
     timeout 20 "$@" >"$out" 2>&1
     status=$?

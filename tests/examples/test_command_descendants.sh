@@ -12,8 +12,8 @@ dlock=$(realpath "${1:?usage: sh tests/examples/test_command_descendants.sh PROG
 cd "$(dirname "$0")/../.." || exit 1
 . tests/examples/command.sh
 
-# Each case has a directory, $TMPDIR. Its processes run until the file "go" is removed, so that a
-# failed case leaves none behind.
+# Each case has a directory, $TMPDIR. Its processes run only until the file "go" is removed, in
+# case dlock fails to end them.
 cat >"$work/worker" <<'END'
 case $1 in
     deaf | forks | hops) trap '' TERM ;;
@@ -59,7 +59,9 @@ family() {
         until_true 60 grep -q '^State:.T' "/proc/$(cat "$home/stopped.pid")/status" ;;
     esac
 }
-all_are_in() { [ "$(sort -u "$home/$1" 2>/dev/null | xargs)" = "$(echo "command $kinds" | xargs)" ]; }
+all_are_in() {
+    is "$(sort -u "$home/$1" 2>/dev/null | xargs)" "$(echo "command $kinds" | xargs)"
+}
 none_is_left() { flock -n "$home/alive" true; }
 
 # ------------------------------------------------------------------------ every descendant ends
@@ -137,6 +139,13 @@ as_process_one() {
     run 20 $1 --mount-proc sh -c 'sleep 0.1 & exec "$dlock" inherited \
         sh -c "while kill -0 $!; do sleep 0.01; done"'
     check 'process 1: reaps children that the command did not start' is "$status" 0
+    redis set busy other px 600000 >/dev/null
+    start $1 --mount-proc sh -c 'sleep 0.1 & exec "$dlock" busy true'
+    until_true 60 eval '[ "$(redis zcard "{busy}:queue")" = 1 ]'
+    check 'process 1: reaps while it waits for the lock' \
+        until_true 20 eval '[ -z "$(children "$(children "$running" | tr -cd 0-9)")" ]'
+    "$dlock" break busy
+    ends
     # The sanitizers cannot run without /proc, so it is there when dlock starts and when it exits.
     family orphan $1 --mount sh -c 'exec "$dlock" --lease 600 --grace 300 "$0" sh -c \
         "mount -t tmpfs none /proc; trap \"umount /proc\" TERM; $*"'

@@ -4,7 +4,7 @@
 #     sh tests/examples/test_command_doctor.sh build/debug/dlock
 #
 # Needs redis-server with TLS, redis-cli, openssl and a C compiler; uses only servers of its own.
-# shellcheck disable=SC2016 # many strings are for eval
+# shellcheck disable=SC2016,SC2034 # many strings are for eval
 set -u
 
 dlock=$(realpath "${1:?usage: sh tests/examples/test_command_doctor.sh PROGRAM}")

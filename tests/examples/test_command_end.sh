@@ -106,7 +106,7 @@ guard=$(guard)
 command=$(command)
 kill -s STOP -- "$running" "$guard" "-$command"
 timeout 20 "$dlock" "$key" true
-check 'asleep for too long: somebody else got it' is $? 0
+check 'asleep for too long: another client got it' is $? 0
 : >"$ticks"
 kill -s CONT -- "-$command" "$running" "$guard"
 ends

@@ -58,7 +58,7 @@ at_tick 'a short job' 0
 at_tick 'the next tick, a job that outlasts a renewal' 3 --lease 8 --grace 0
 at_tick 'the tick after that' 0
 
-# -------------------------------------------------------------------- -- when it is released at once
+# -------------------------------------------------------------------- when it is released at once
 
 key=once
 run 20 "$dlock" --keep 100 "$key" false

@@ -145,7 +145,7 @@ for case in 'the job is stopped for longer than the lease' \
     keys '\032'
     shows '^\[1\]+  *Stopped'
     [ $lease = 2 ] || "$dlock" break "$key"
-    check "$case: somebody else gets it, alone" next_is_alone
+    check "$case: another client gets it, alone" next_is_alone
     ticks_now=$(wc -l <"$ticks")
     keys 'fg\n'
     check "$case: says so" shows "^dlock: lost $key: "
