@@ -49,14 +49,12 @@ for default in $defaults; do
     echo "$comment" | grep -q "0 = $value\([^0-9]\|$\)"
     same "DLOCK_DEFAULT_$default is what the comment of $field says" $? 0
 done
-same 'every number that a zero stands for is a DLOCK_DEFAULT_' "$(
-    sed -n 's|^    [a-z].*/\*.*[ (]0 = \([0-9]\+\)[^0-9].*|\1|p' dlock.h | sort -u
-)" "$(
-    sed -n 's|^    [a-z].*/\*.*[ (]0 = \([0-9]\+\)[^0-9].*|\1|p' dlock.h | sort -u |
-        while read -r value; do
-            [ "$value" != 6379 ] || echo 6379 # Redis's port is not a default of dlock's
-            sed -n "s/^#define DLOCK_DEFAULT_[A-Z_]* $value$/$value/p" dlock.h
-        done | sort -u
+zeros=$(sed -n 's|^    [a-z].*/\*.*[ (]0 = \([0-9]\+\)[^0-9].*|\1|p' dlock.h | sort -u)
+same 'every number that a zero stands for is a DLOCK_DEFAULT_, or the default port' "$zeros" "$(
+    for value in $zeros; do
+        sed -n "s/^#define DLOCK_DEFAULT_[A-Z_]* $value$/$value/p
+            s/.* ? config->port : $value;$/$value/p" dlock.h
+    done | sort -u
 )"
 
 # Words only: the one is a comment, with other line ends.
@@ -175,7 +173,7 @@ int main(int argc, char **argv) { return argc != 2 || dlock_open(argv[1], NULL, 
 END
 compiles 'a program that opens its argument' "$work/opens.c"
 cp "$work/program" "$work/opens"
-for kind in taken:0 refused:1; do
+for kind in accepted:0 refused:1; do
     # shellcheck disable=SC2016 # backticks of Markdown
     sed -n "/^| ${kind%:*} |/,/^\$/s/^| \(\`[^|]*\) |.*/\1/p" $reference |
         grep -o '`[^`]*`' | tr -d '`' >"$work/strings"
