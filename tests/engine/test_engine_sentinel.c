@@ -630,6 +630,79 @@ static void a_sentinel_that_failed_an_earlier_call_is_asked_again(void **state)
     crowd_close(crowd);
 }
 
+static struct crowd *begin_with_epochs(bool allowed)
+{
+    struct crowd *crowd = begin();
+    for (int i = 0; i < SENTINELS; i++) {
+        model_switches(sentinel(i)->model)->no_epoch = !allowed;
+    }
+    return crowd;
+}
+
+/* Acquires a lock while all sentinels but the first reply late. It must be stored on host0. */
+static void ends_on_host0_despite_the_first_sentinel(struct crowd *crowd)
+{
+    struct world *world = crowd->world;
+    struct call *call;
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct fake_socket *socket = &world->sockets[i];
+        if (socket->open && socket_side(socket) == ON_SENTINEL &&
+            socket_model(world, socket) != sentinel(0)->model) {
+            struct fault *fault = world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_SEEK);
+            fault->socket = socket->number;
+            fault->delay_ms = 600;
+        }
+    }
+    call = crowd_take(crowd, 0, "k", &waits);
+    assert_string_equal(crowd->factories[0]->node.place.host, "host0");
+    crowd_release(call);
+    crowd_run(crowd, 2 * LATENCY);
+    crowd_close(crowd);
+}
+
+/* The first sentinel announces a failover and misses the next one, which leads back. The program
+ * follows the first failover, or is idle and reads all announcements at once. */
+static void the_witness_of_an_earlier_failover_is_outvoted(void **state)
+{
+    (void)state;
+    for (int way = 0; way < 4; way++) {
+        struct crowd *crowd = begin_with_epochs(way % 2 == 0);
+        works_again(crowd->factories[0], "j");
+        for (int i = 0; i < SENTINELS; i++) {
+            names(i, 1, 1);
+            model_publish(sentinel(i)->model, "+switch-master", "led host0 6379 host1 6379");
+        }
+        world_sleep(crowd->world, 500);
+        if (way < 2) {
+            works_again(crowd->factories[0], "j");
+        }
+        for (int i = 1; i < SENTINELS; i++) {
+            names(i, 0, 2);
+            model_publish(sentinel(i)->model, "+switch-master", "led host1 6379 host0 6379");
+        }
+        world_sleep(crowd->world, 500);
+        ends_on_host0_despite_the_first_sentinel(crowd);
+    }
+}
+
+/* The master refuses one connection. In the next search only the outvoted sentinel is quick. */
+static void an_outvoted_sentinel_does_not_win_the_next_search_by_speed(void **state)
+{
+    (void)state;
+    for (int epochs = 0; epochs < 2; epochs++) {
+        struct crowd *crowd = begin_with_epochs(epochs);
+        dlock_lock lock = DLOCK_INIT;
+        for (int i = 0; i < SENTINELS; i++) {
+            names(i, i == 0, i == 0 ? 1 : 2);
+        }
+        crowd->world->addresses[0].now_errno = ECONNREFUSED;
+        assert_no(dlock_acquire(crowd->factories[0], &lock, "k", &try_once), &lock,
+                  DLOCK_UNREACHABLE);
+        crowd->world->addresses[0].now_errno = 0;
+        ends_on_host0_despite_the_first_sentinel(crowd);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -657,6 +730,8 @@ int main(void)
         cmocka_unit_test(a_lease_that_a_failover_shortened_is_restored),
         cmocka_unit_test(the_master_is_sought_again_after_a_send_has_failed),
         cmocka_unit_test(a_sentinel_that_failed_an_earlier_call_is_asked_again),
+        cmocka_unit_test(the_witness_of_an_earlier_failover_is_outvoted),
+        cmocka_unit_test(an_outvoted_sentinel_does_not_win_the_next_search_by_speed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
