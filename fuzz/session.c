@@ -90,20 +90,23 @@ static void link_check(const dlocki_link *link)
     }
 }
 
-/* What a factory may have taken: itself, room for debts, and what is to be told. */
+static size_t length_of(const dlocki_list *list)
+{
+    size_t length = 0;
+    for (const dlocki_item *item = list->first; item != NULL; item = item->next) {
+        length++;
+    }
+    return length;
+}
+
+/* What a factory may have allocated: itself, further debts, and events for on_event. */
 static size_t memory_expected(const dlock_factory *factory)
 {
-    size_t sum = sizeof *factory;
-    if (factory->node.debts.table != factory->node.debts.own) {
-        sum += (size_t)factory->node.debts.room * sizeof *factory->node.debts.table;
-    }
-    for (const dlocki_news *news = factory->callbacks.news_first; news != NULL; news = news->next) {
-        sum += sizeof *news;
-    }
-    for (const dlocki_news *news = factory->callbacks.news_spare; news != NULL; news = news->next) {
-        sum += sizeof *news;
-    }
-    return sum;
+    size_t debts = length_of(&factory->node.debts.owed) + length_of(&factory->node.debts.spare);
+    size_t news = length_of(&factory->callbacks.news) + length_of(&factory->callbacks.news_spare);
+    FUZZ_CHECK(debts <= 8 * DLOCK_DEBT_MAX);
+    return sizeof *factory + (debts - DLOCK_DEBT_MAX) * sizeof(dlocki_debt) +
+           news * sizeof(dlocki_news);
 }
 
 /* Everything that always holds. `driven`: dlock_process has just returned. */
@@ -121,9 +124,7 @@ static void session_check(struct session *session, bool driven)
     }
     link_check(&factory->node.link);
     link_check(&factory->node.inbox);
-    FUZZ_CHECK(factory->node.debts.count >= 0 &&
-               factory->node.debts.count <= factory->node.debts.room);
-    FUZZ_CHECK(factory->node.debts.room <= 8 * DLOCK_DEBT_MAX);
+    FUZZ_CHECK((size_t)factory->node.debts.count == length_of(&factory->node.debts.owed));
     FUZZ_CHECK(session->memory.used == memory_expected(factory));
     FUZZ_CHECK(session->dones <= session->starts);
 }

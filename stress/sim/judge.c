@@ -150,7 +150,7 @@ static void judge_step(struct hand *hand, enum state state)
     struct world *world = hand->client->world;
     const dlock_options *options = &hand->options;
     int64_t expiry_us = options->expiry_ms * MS;
-    if (state == STATE_HELD && hand->state <= STATE_CONFIRMING) {
+    if (state == STATE_HELD && hand->state <= STATE_CONFIRM) {
         hand->known_at = world->now;
         hand->renews = options->auto_renew &&   /* and there is time for it */
                        lock_valid_until(hand) > world->now + expiry_us / 2;
@@ -216,7 +216,7 @@ void judge_client(struct client *client)
     for (int i = 0; i < client->hand_count; i++) {
         struct hand *hand = &client->hands[i];
         enum state state = lock_state(&hand->lock);
-        if (state == STATE_CONFIRMING && all_is_well(hand) && can_be_dated(hand) &&
+        if (state == STATE_CONFIRM && all_is_well(hand) && can_be_dated(hand) &&
             client->world->now - hand->began_at > QUICK_MS * MS) {
             find(client->world, "client %d.%d was given lock%d, and has to ask whether that is so",
                  client->number, hand->number, hand->key);

@@ -443,15 +443,12 @@ void kernel_bury(struct client *client)
 
 /* ------------------------------------------------------------------- what only the header knows */
 
-#define SAME(name, text) \
-    _Static_assert((int)STATE_##name == (int)DLOCKI_PHASE_##name, "a state is a phase: " text);
-STATES(SAME)
-#undef SAME
-
 enum state lock_state(const dlock_lock *lock)
 {
-    bool used = lock->_kernel != NULL;
-    return (enum state)dlocki_phase(lock, used ? lock->_kernel->now(lock->_context) : 0);
+#define STATE(name, text) [DLOCKI_PHASE_##name] = STATE_##name,
+    static const enum state states[DLOCKI_PHASES] = {STATES(STATE)};
+#undef STATE
+    return states[lock->_phase];
 }
 
 int64_t lock_valid_until(const struct hand *hand)
@@ -490,8 +487,9 @@ const char *factory_id(const dlock_factory *factory)
 
 bool factory_owes(const dlock_factory *factory, const char *owner)
 {
-    for (int i = factory->node.debts.first; i >= 0; i = factory->node.debts.table[i].next) {
-        if (strcmp(factory->node.debts.table[i].owner, owner) == 0) {
+    const dlocki_debt *debt;
+    DLOCKI_EACH_DEBT (debt, factory->node.debts.owed.first) {
+        if (strcmp(debt->owner, owner) == 0) {
             return true;
         }
     }

@@ -138,7 +138,7 @@ void judge_sleeper(struct world *world, struct hand *hand)
         return;
     }
     state = lock_state(&hand->lock);   /* its call may be over, and `done` still to come */
-    if (state >= STATE_ASKING && state <= STATE_CONFIRMING && !hand->client->hurries &&
+    if (state >= STATE_ASK && state <= STATE_CONFIRM && !hand->client->hurries &&
         !is_hindered(world, hand, hand->first_at)) {
         find(world, "client %d.%d sleeps beside lock%d, which has been free for %d s",
              hand->client->number, hand->number, hand->key, (int)(WAKES_US / SECOND));

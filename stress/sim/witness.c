@@ -189,7 +189,7 @@ static void judge_change(struct world *world, struct server *server, const struc
              server->number, holder[0] == 0 ? "is free" : "was given to somebody else",
              scene->first + OWNER_LENGTH - 4);
     }
-    if (before != NULL && before->doing == ASKING && !before->lock._burnt && !before->struck &&
+    if (before != NULL && before->doing == ASKING && !before->struck &&
         scene->place->granted_at >= world->strict_at) {
         find(world, "client %d.%d never noticed that it had been given lock%d",
              before->client->number, before->number, order->key);

@@ -108,24 +108,20 @@ enum {
 enum fault { FAULTS(FAULT) FAULT_COUNT };
 #undef FAULT
 
-/* Where a handle can be, as room 6 of dlock.h has it. */
+/* The phases of room 6 of dlock.h, as far as the clients here can reach them. */
 #define STATES(X) \
     X(UNUSED, "unused") \
-    X(ASKING, "asking") \
-    X(ASKING_AGAIN, "asking again") \
-    X(RESTING, "resting") \
-    X(IN_LINE, "in line") \
-    X(CONFIRMING, "confirming") \
+    X(ASK, "ask") \
+    X(REST, "rest") \
+    X(CONFIRM, "confirm") \
     X(HELD, "held") \
-    X(EXPIRED, "held, expired") \
     X(DEGRADED, "degraded") \
-    X(RENEWING, "renewing") \
-    X(EXTENDING, "extending") \
-    X(RELEASING, "releasing") \
-    X(RELEASING_AGAIN, "releasing again") \
+    X(RENEW, "renew") \
+    X(EXTEND, "extend") \
+    X(RELEASE, "release") \
     X(OWED, "owed") \
-    X(GIVEN_BACK, "given back") \
-    X(LOST, "lost")
+    X(LOST, "lost") \
+    X(RELEASED, "released")
 
 #define STATE(name, text) STATE_##name,
 enum state { STATES(STATE) STATE_COUNT };

@@ -253,8 +253,8 @@ static void an_end_in_the_middle_of_a_reply_is_asked_again(void **state)
         dlock_lock lock = DLOCK_INIT;
         world_fault(world, FAULT_CUT_REPLY, DLOCKI_COMMAND_ASK)->bytes = cut;
         world_fault(world, FAULT_CUT_REPLY, DLOCKI_COMMAND_EXTEND)->bytes = cut % 4;
-        world_fault(world, FAULT_CUT_REPLY, DLOCKI_COMMAND_RELEASE)->bytes = cut % 4;
         assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
+        world_fault(world, FAULT_CUT_REPLY, DLOCKI_COMMAND_RELEASE)->bytes = cut % 4;
         assert_yes(dlock_extend(&lock, 0), &lock);
         assert_yes(dlock_release(&lock), &lock);
         assert_int_equal(world_key_count(world), 0);

@@ -121,34 +121,6 @@ static void a_release_that_finds_the_table_full_enlarges_it_or_lapses(void **sta
     world_close_clean(world, factory);
 }
 
-/* What may have to be undone always has a place, of which there are two to begin with. */
-static void an_ask_is_not_sent_without_a_place_for_its_undo(void **state)
-{
-    struct world *world = world_begin();
-    dlock_factory *factory = world_open(world, NULL);
-    dlock_lock locks[4];
-    static const char *const keys[] = {"a", "b", "c", "d"};
-    (void)state;
-    memset(locks, 0, sizeof locks);
-    works_again(factory, "a");
-    factory->alloc = no_memory;
-    world->latency_ms = 50;
-    for (int i = 0; i < 3; i++) {
-        (void)call_acquire(factory, &locks[i], keys[i], &no_wait);
-    }
-    assert_false(call_finish(world, factory, &locks[2]));
-    assert_code(&locks[2], DLOCK_UNREACHABLE);
-    factory->alloc = NULL;
-    (void)call_acquire(factory, &locks[2], keys[2], &no_wait);
-    (void)call_acquire(factory, &locks[3], keys[3], &no_wait);
-    for (int i = 0; i < 4; i++) {
-        assert_true(call_finish(world, factory, &locks[i]));
-    }
-    assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), 5);
-    world->latency_ms = 0;
-    world_close_clean(world, factory);
-}
-
 /* An ask that was cut may stand on the server already: it has its place before a new one. */
 static void a_place_is_kept_for_what_may_have_been_obeyed(void **state)
 {
@@ -254,7 +226,7 @@ static void a_debt_lapses_with_its_lease(void **state)
     world_sleep(world, 12000); /* its answer was read only now, and its lease counts from there */
     assert_no(dlock_release(&lock), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(factory->node.debts.count, 1); /* its own, not the old one */
-    assert_memory_equal(factory->node.debts.table[factory->node.debts.first].key, "other", 5);
+    assert_memory_equal(((dlocki_debt *)factory->node.debts.owed.first)->key, "other", 5);
     world_close(world, factory);
 }
 
@@ -274,8 +246,9 @@ static void a_debt_lapses_after_a_reconnect_too(void **state)
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_PING), 0);
     world_sleep(world, 20000);
     assert_false(dlock_release(&lock));
-    for (int i = factory->node.debts.first; i >= 0; i = factory->node.debts.table[i].next) {
-        assert_memory_not_equal(factory->node.debts.table[i].key, "k", 2);
+    const dlocki_debt *debt;
+    DLOCKI_EACH_DEBT (debt, factory->node.debts.owed.first) {
+        assert_memory_not_equal(debt->key, "k", 2);
     }
     assert_int_equal(factory->node.debts.count, 1);
     world_close(world, factory);
@@ -319,7 +292,7 @@ static void a_debt_lapses_once_the_server_was_heard(void **state)
     world_sleep(world, 20000);
     assert_false(dlock_release(&lock));
     assert_int_equal(factory->node.debts.count, 1);
-    assert_memory_equal(factory->node.debts.table[factory->node.debts.first].key, "other", 5);
+    assert_memory_equal(((dlocki_debt *)factory->node.debts.owed.first)->key, "other", 5);
     world_close(world, factory);
 }
 
@@ -452,7 +425,7 @@ static void release_without_memory(dlock_lock *lock, bool answer, void *user)
     ((dlock_factory *)user)->alloc = no_memory;
     assert_no(dlock_release(held_at_close), held_at_close, DLOCK_CANCELLED);
     assert_false(dlock_is_acquired(held_at_close));
-    assert_int_equal(held_at_close->_state, DLOCKI_STATE_RELEASED);
+    assert_int_equal(held_at_close->_phase, DLOCKI_PHASE_RELEASED);
     assert_no(dlock_release(owed_at_close), owed_at_close, DLOCK_CANCELLED);
 }
 
@@ -469,7 +442,7 @@ static void a_release_while_closing_frees_the_handle_with_memory_or_without(void
     assert_yes(dlock_acquire(factory, &owed, "d", &no_wait), &owed);
     undo_later(world);
     assert_no(dlock_release(&owed), &owed, DLOCK_UNREACHABLE);
-    assert_int_equal(owed._state, DLOCKI_STATE_OWED);
+    assert_int_equal(owed._phase, DLOCKI_PHASE_OWED);
     owe(world, factory, "a", &no_wait);
     assert_int_equal(factory->node.debts.count, 2);
     world_hold(world, "w", 1000000);
@@ -491,7 +464,6 @@ int main(void)
         cmocka_unit_test(a_full_table_is_no_matter_when_the_server_is_back),
         cmocka_unit_test(a_full_table_does_not_keep_a_holder_from_releasing),
         cmocka_unit_test(a_release_that_finds_the_table_full_enlarges_it_or_lapses),
-        cmocka_unit_test(an_ask_is_not_sent_without_a_place_for_its_undo),
         cmocka_unit_test(a_place_is_kept_for_what_may_have_been_obeyed),
         cmocka_unit_test(every_ask_that_a_dead_server_took_is_undone),
         cmocka_unit_test(a_debt_that_was_told_later_travels_ahead_of_a_new_ask_on_its_key),

@@ -100,8 +100,9 @@ static void held_may_arrive_behind_the_grant(void **state)
             world_at(world, at, ghost_release);
             call = crowd_acquire(crowd, 0, "k", &waits);
             crowd_finish(crowd, call);
-            if (at > 15) { /* it stood in line, and is told */
-                assert_int_equal(call->told_at - WORLD_START, at + LATENCY);
+            if (at > 15) { /* it is in line, and has the lock when both have come */
+                assert_int_equal(call->told_at - WORLD_START,
+                                 dlocki_most(at + LATENCY, 6 * LATENCY + delays[i]));
             }
             ours_and_back(crowd, call);
             crowd_run(crowd, 400);
@@ -296,7 +297,7 @@ static void a_lease_begins_where_the_last_answer_says_less_one_per_cent(void **s
             ghost_hold(world, "k", ENDLESS);
             call = crowd_acquire(crowd, 0, "k", &modest);
             crowd_run(crowd, 8 * latency + spans[i]);
-            while (call->lock._asked) { /* it looks just now: that answer is what counts */
+            while (call->lock._unsure) { /* it looks just now: that answer is what counts */
                 crowd_run(crowd, 1);
             }
             ghost_release(world);
@@ -508,7 +509,7 @@ static void a_grant_that_is_not_confirmed_is_undone_and_asked_for_anew(void **st
     }
 }
 
-/* Then it finds another holder, and lines up for nobody. */
+/* The grant waits for the reply to the ask, so the caller never has it, and goes on waiting. */
 static void what_is_taken_away_before_an_ask_arrives_leaves_no_ticket(void **state)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -523,15 +524,12 @@ static void what_is_taken_away_before_an_ask_arrives_leaves_no_ticket(void **sta
     crowd_run(crowd, 1);
     ghost_run(world, DLOCKI_LUA_BREAK, "k", "", "");
     ghost_hold(world, "k", ENDLESS);
-    crowd_run(crowd, LATENCY - 1);
-    assert_int_equal(call->told, 1);
-    assert_yes(call->answer, &call->lock);
-    assert_non_null(world_ticket(world, "k", 1));
-    crowd_run(crowd, 2 * LATENCY);
-    assert_int_equal(call->lost, 1);
-    assert_null(world_ticket(world, "k", 1));
+    crowd_run(crowd, 4 * LATENCY);
+    assert_int_equal(call->told, 0);
+    assert_int_equal(world_ticket_count(world), 1);
     ghost_release(world);
-    dlock_forget(&call->lock);
+    crowd_finish(crowd, call);
+    ours_and_back(crowd, call);
     crowd_close(crowd);
 }
 

@@ -473,7 +473,7 @@ static void close_gives_back_what_is_held_and_marks_it_unused(void **state)
     world_close_clean(world, factory);
     for (int i = 0; i < 60; i++) {
         assert_false(dlock_is_acquired(&locks[i]));
-        assert_int_equal(locks[i]._state, DLOCKI_STATE_UNUSED);
+        assert_int_equal(locks[i]._phase, DLOCKI_PHASE_UNUSED);
         dlocki_scope_end(&locks[i]);
     }
 }
@@ -496,8 +496,8 @@ static void a_copy_of_a_lost_handle_may_acquire(void **state)
     assert_yes(dlock_acquire(factory, &copy, "other", &no_wait), &copy);
     assert_string_equal(world_holder(world, "other"), dlock_owner(&copy));
     assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
-    assert_ptr_equal(factory->handles.held.first, &copy);
-    assert_ptr_equal(factory->handles.held.last, &copy);
+    assert_ptr_equal(factory->handles.held.first, &copy._in_phase);
+    assert_ptr_equal(factory->handles.held.last, &copy._in_phase);
     assert_yes(dlock_release(&copy), &copy);
     assert_null(factory->handles.held.first);
     assert_null(factory->handles.over.first);
@@ -567,14 +567,14 @@ static void a_cancel_before_the_first_byte_ends_the_call(void **state)
     for (int fails = 0; fails < 2; fails++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
-        dlock_options filled = dlocki_options_filled(&no_wait);
+        dlocki_request request = {.factory = factory, .key = "k", .options = &no_wait};
         dlock_lock lock = DLOCK_INIT;
         (void)state;
-        assert_true(dlocki_acquire_take(factory, &lock, "k", &filled));
+        assert_true(dlocki_prepare(&lock, &request));
         lock._claim = DLOCKI_CLAIM_CANCELLED;
         world->no_random = fails != 0;   /* then it has ended by itself already */
         factory->pool_left = fails != 0 ? 0 : factory->pool_left;
-        call_begin(factory, &lock, DLOCKI_VERB_ACQUIRE);
+        call_begin(factory, &lock, DLOCKI_EVENT_ACQUIRE, 0);
         assert_true(call_is_over(&lock));
         assert_false(lock._answer);
         assert_code(&lock, fails != 0 ? DLOCK_UNREACHABLE : DLOCK_CANCELLED);
@@ -712,7 +712,7 @@ static void forget_returns_behind_a_callback_of_another_thread(void **state)
     dlock_process(factory);
     assert_int_equal(pthread_join(thread, NULL), 0);
     assert_true(forgotten);
-    assert_int_equal(lock._state, DLOCKI_STATE_UNUSED);
+    assert_int_equal(lock._phase, DLOCKI_PHASE_UNUSED);
     assert_null(factory->handles.over.first);
     world_close_clean(world, factory);
 }
@@ -758,7 +758,7 @@ static void a_child_that_was_forked_in_the_middle_of_something_only_closes(void 
     reader = factory->node.link.reader;
     world->pid = 4712;
     factory->waits.writing = 1;
-    factory->node.debts.table = NULL;   /* it was about to be another one */
+    factory->node.debts.owed.first = (dlocki_item *)8;   /* it was about to be another one */
     dlock_close(factory);
     assert_int_equal(world->sends, sends);
     assert_int_equal(world->open_sockets, 0);

@@ -32,11 +32,11 @@ static void who_is_let_past_the_line_leaves_no_place_in_it(void **state)
         crowd_run(crowd, 600);
         assert_string_equal(world_holder(world, "k"), call->lock._owner);
         assert_int_equal(call->told, 0);
+        assert_int_equal(world_ticket_count(world), 1);
         world_switches(world)->no_pubsub = false;
         world_cut_commands(world);
         crowd_finish(crowd, call);
         assert_yes(call->answer, &call->lock);
-        assert_int_equal(world_ticket_count(world), 1);
         crowd_release(call);
         crowd_run(crowd, 2 * LATENCY);
         assert_yes(call->answer, &call->lock);
@@ -105,6 +105,8 @@ static void what_a_stopped_server_obeys_late_is_given_back(void **state)
 
 /* ---------------------------------------------------------------- what comes in after its lease */
 
+static char late_owner[DLOCKI_OWNER_LENGTH + 1];
+
 /* What is asked now arrives in eight seconds, and keeps what is asked behind it as long. Only a
  * command that is older than the ask breaks the connection and lets that be repeated. */
 static void ask_late(struct world *world, dlock_factory *factory, dlock_lock *lock, const char *key,
@@ -117,11 +119,11 @@ static void ask_late(struct world *world, dlock_factory *factory, dlock_lock *lo
     world_sleep(world, 300);
     assert_true(call_acquire(factory, lock, key, options));
     world->latency_ms = 0;
+    memcpy(late_owner, lock->_owner, sizeof late_owner);
 }
 
-/* It was asked for twice, held, and lapsed; somebody else had it. The first ask comes in only then,
- * and takes it anew: under the old owner, but that is another lock, and ours has a fence below
- * theirs. */
+/* The lock was asked for twice, held, and has expired. The first ask arrives only then. Its owner
+ * is retired, so it cannot bring our lock back, and its undo follows it. */
 static void an_ask_that_comes_in_after_the_lease_revives_nothing(void **state)
 {
     static const dlock_options brief = {.expiry_ms = 3000};
@@ -136,7 +138,8 @@ static void an_ask_that_comes_in_after_the_lease_revives_nothing(void **state)
     assert_false(dlock_is_acquired(&lock));
     works_again(factory, "k");
     world_sleep(world, 4000);
-    assert_string_equal(world_holder(world, "k"), dlock_owner(&lock));
+    assert_string_not_equal(dlock_owner(&lock), late_owner);
+    assert_string_equal(world_holder(world, "k"), "");
     assert_no(dlock_extend(&lock, 0), &lock, DLOCK_LOST);
     works_again(factory, "k");
     world_close_clean(world, factory);
@@ -169,8 +172,7 @@ static void end(struct world *world, dlock_factory *factory, dlock_lock *listene
     world_close_clean(world, factory);
 }
 
-/* The same where somebody has it when that ask comes in: then it lines up. However the loss is
- * noticed, that place goes with it. */
+/* The same if the lock is held when that ask arrives: only the listener's ticket is left. */
 static void an_ask_that_comes_in_after_the_lease_leaves_no_place(void **state)
 {
     enum { RELEASES, EXTENDS, RENEWS, WAYS };
@@ -189,7 +191,7 @@ static void an_ask_that_comes_in_after_the_lease_leaves_no_place(void **state)
         world_sleep(world, 4000);
         ghost_hold(world, "k", 1000000);
         world_sleep(world, 4000);
-        assert_int_equal(world_ticket_count(world), 2);
+        assert_int_equal(world_ticket_count(world), 1);
         if (way == RENEWS) {
             world_sleep(world, 4000);
             (void)call_step(world, factory);
@@ -204,9 +206,8 @@ static void an_ask_that_comes_in_after_the_lease_leaves_no_place(void **state)
     }
 }
 
-/* Or a hand-off was told late, and has lapsed by then: who is asked whether it is ours says yes,
- * and means what the late ask has taken since. Only an answer to another ask has the fence of
- * that. */
+/* Or the message of a hand-off comes after its lease has ended, and after the late ask. The caller
+ * must not get the old fence. */
 static void an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence(void **state)
 {
     struct world *world = world_begin();
@@ -226,7 +227,7 @@ static void an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence(void
     world_sleep(world, 4000);
     works_again(others, "k");
     world_sleep(world, 4500);
-    assert_string_equal(world_holder(world, "k"), lock._owner);
+    assert_string_not_equal(lock._owner, late_owner);
     assert_true(call_finish(world, factory, &lock));
     assert_int_equal(dlock_fence(&lock), world_counter(world, "k"));
     assert_yes(dlock_release(&lock), &lock);

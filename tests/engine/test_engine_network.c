@@ -418,14 +418,14 @@ static void who_is_far_away_is_served_the_second_time(void **state)
     }
 }
 
-/* While the news of a moment was on its way he has looked, so that his old owner stands in line
- * again, and is given the lock just when he gives it up. Then it is his, and not the next one's. */
+/* The waiter asks while the message of a short lease is on its way. That queues its old owner
+ * again, which is handed the lock just as it is retired. The lock then goes to the new owner. */
 static void what_the_old_owner_is_given_comes_to_the_new_one(void **state)
 {
     enum { DELAY = 2700 };
     int twice = 0;
     (void)state;
-    for (int64_t at = DELAY - 5 * LATENCY; at < DELAY + 5 * LATENCY; at++) {
+    for (int64_t at = LATENCY + 1; at < 5 * LATENCY; at++) {
         struct crowd *crowd = begin(2);
         struct world *world = crowd->world;
         char owner[DLOCKI_OWNER_LENGTH + 1];
@@ -439,7 +439,7 @@ static void what_the_old_owner_is_given_comes_to_the_new_one(void **state)
         world_fault(world, FAULT_DELAY, A_MESSAGE)->delay_ms = DELAY;
         ghost_release(world);
         ghost_hold(world, "k", ENDLESS);
-        world_at(world, at, ghost_release);
+        world_at(world, call->lock._wake_at - world->now + at, ghost_release);
         finish(crowd, call);
         assert_int_equal(last->told, 0);
         has_it_whole(crowd, call);
@@ -481,7 +481,7 @@ static void who_is_given_it_while_he_asks_has_the_fence_of_what_he_has(void **st
         call = in_line(crowd, program, &waits);
         crowd_run(crowd, STOOD);
         send_late(crowd, call->lock._wake_at, late);
-        assert_true(call->lock._asked);
+        assert_true(call->lock._unsure);
         ghost_release(world);
         given = world->fence;
         finish(crowd, call);
@@ -514,14 +514,14 @@ static void what_is_lengthened_too_late_may_be_another_lease(void **state)
         world->latency_ms = OVERDUE + BRIEF + 300;
         (void)crowd_acquire(crowd, program, "j", &no_wait);
         crowd_run(crowd, 101);
-        assert_true(call->lock._asked);
+        assert_true(call->lock._unsure);
         world->latency_ms = LATENCY;
         crowd_run(crowd, OVERDUE);
-        assert_true(call->lock._strays && !call->lock._asked);
+        assert_true(!call->lock._unsure);
         ghost_release(world);
         given = world->fence;
-        send_late(crowd, world->now + 3 * LATENCY, late);
-        assert_true(call->lock._confirming);
+        send_late(crowd, world->now + LATENCY, late);
+        assert_true(call->lock._phase == DLOCKI_PHASE_CONFIRM);
         finish(crowd, call);
         has_it_but_for(crowd, call, late);
         anew += dlock_fence(&call->lock) != given;
@@ -543,7 +543,7 @@ static void taken_and_had_anew(struct crowd *crowd, struct call *call, int64_t d
     fault->delay_ms = delay_ms;
     fault->skip = !knows_nothing; /* else he is told in time that it was given to him */
     crowd_run(crowd, call->lock._wake_at + 1 - world->now);
-    assert_true(call->lock._asked);
+    assert_true(call->lock._unsure);
     ghost_release(world);
     ghost_run(world, DLOCKI_LUA_BREAK, "k", "", "");
     assert_string_equal(world_holder(world, "k"), "");
@@ -562,8 +562,8 @@ static void extend_slowly(struct call *call, int64_t delay_ms)
     assert_true(dlock_extend_start(&call->lock, 0, crowd_done, call));
 }
 
-/* Of the same owner, but of an earlier lease: he has the lock. The next time it is true. */
-static void old_news_of_an_operator_is_no_loss(void **state)
+/* The message does not say which lease it means. The lock is given up, and not left held. */
+static void late_news_of_a_break_ends_the_owners_next_lease(void **state)
 {
     enum { DELAY = 400, RENEWS = 1, EXTENDS = 2, KNOWS_NOTHING = 4, CASES = 8 };
     (void)state;
@@ -580,29 +580,14 @@ static void old_news_of_an_operator_is_no_loss(void **state)
         call = in_line(crowd, 0, &options);
         crowd_run(crowd, STOOD);
         taken_and_had_anew(crowd, call, DELAY, (way & KNOWS_NOTHING) != 0);
-        for (int again = 0; again < 2; again++) {
-            int64_t lease;
-            crowd_run(crowd, DELAY - 50);
-            lease = world_lease(world, "k");
-            if ((way & EXTENDS) != 0) {
-                extend_slowly(call, 100);
-            }
-            if (again != 0) {
-                crowd->meddled = true;
-                ghost_run(world, DLOCKI_LUA_BREAK, "k", "", "");
-            }
-            crowd_run(crowd, 200);
-            assert_int_equal(dlock_is_acquired(&call->lock), again == 0);
-            if (way == 0 && again == 0) { /* to look lengthens nothing */
-                assert_int_equal(world_lease(world, "k"), lease - 200);
-            }
-            if ((way & EXTENDS) != 0) {
-                assert_int_equal(call->told, 1);
-                assert_int_equal(call->answer, again == 0);
-            } else {
-                assert_int_equal(call->lost, again);
-            }
+        crowd_run(crowd, DELAY - 50);
+        if ((way & EXTENDS) != 0) {
+            extend_slowly(call, 100);
         }
+        crowd_run(crowd, 200);
+        assert_false(dlock_is_acquired(&call->lock));
+        assert_int_equal(call->lost, (way & EXTENDS) == 0);
+        assert_string_equal(world_holder(world, "k"), "");
         assert_int_equal(dlock_why(&call->lock)->code, DLOCK_LOST);
         ghost_release_key(world, "j");
         finish(crowd, other);
@@ -614,7 +599,7 @@ static void old_news_of_an_operator_is_no_loss(void **state)
 
 /* Its connection is given up, because an older question was unanswered; so it asks anew, has the
  * lock, and gives it back. Where the first question came in after all, it would take the lock for
- * nobody. Only a proxy can still do that. */
+ * nobody. Only a proxy can still deliver it, followed by its undo. */
 static void a_question_does_not_arrive_after_its_connection(void **state)
 {
     enum { UNDER_WAY = 8000 };
@@ -625,7 +610,6 @@ static void a_question_does_not_arrive_after_its_connection(void **state)
         struct crowd *crowd = begin(1);
         struct world *world = crowd->world;
         struct call *call;
-        char owner[DLOCKI_OWNER_LENGTH + 1];
         world->direct = way < 2;
         ghost_hold(world, "j", ENDLESS);
         crowd_release(crowd_take(crowd, 0, "k", &no_wait));
@@ -639,12 +623,12 @@ static void a_question_does_not_arrive_after_its_connection(void **state)
         finish(crowd, call);
         assert_in_range(world->now - WORLD_START, 2000, 2300);
         has_it_whole(crowd, call);
-        memcpy(owner, dlock_owner(&call->lock), sizeof owner);
         crowd_release(call);
         finish(crowd, call);
         assert_yes(call->answer, &call->lock);
         crowd_run(crowd, UNDER_WAY + 100);
-        assert_string_equal(world_holder(world, "k"), world->direct ? "" : owner);
+        assert_string_equal(world_holder(world, "k"), "");
+        assert_int_equal(world_counter(world, "k") == call->fence, world->direct);
         assert_int_equal(world->aborts, 1);
         world_delete(world, "j");
         world_delete(world, "k");
@@ -740,7 +724,7 @@ static void a_renewal_that_nobody_needs_does_not_cost_the_connection(void **stat
         struct call *call = crowd_take(crowd, 0, "k", &options);
         world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = delay;
         crowd_run(crowd, call->lock._wake_at + 1 - world->now);
-        assert_int_equal(call->lock._verb, DLOCKI_VERB_RENEW);
+        assert_int_equal(call->lock._phase, DLOCKI_PHASE_RENEW);
         crowd_release(call);
         finish(crowd, call);
         assert_yes(call->answer, &call->lock);
@@ -882,7 +866,7 @@ int main(void)
         cmocka_unit_test(what_the_old_owner_is_given_comes_to_the_new_one),
         cmocka_unit_test(who_is_given_it_while_he_asks_has_the_fence_of_what_he_has),
         cmocka_unit_test(what_is_lengthened_too_late_may_be_another_lease),
-        cmocka_unit_test(old_news_of_an_operator_is_no_loss),
+        cmocka_unit_test(late_news_of_a_break_ends_the_owners_next_lease),
         cmocka_unit_test(a_question_does_not_arrive_after_its_connection),
         cmocka_unit_test(what_gives_back_arrives_after_its_connection),
         cmocka_unit_test(slow_answers_do_not_cost_the_connection),

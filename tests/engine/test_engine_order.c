@@ -442,7 +442,6 @@ static void two_hundred_cancelled_at_once_leave_no_place(void **state)
         assert_int_equal(world_ticket_count(world), 1);
         for (int i = 0; i < 4; i++) {
             assert_int_equal(crowd->factories[i]->node.debts.count, 0);
-            assert_int_equal(crowd->factories[i]->node.debts.reserved, 0);
         }
         ghost_release(world);
         crowd_finish(crowd, rest);
@@ -475,39 +474,23 @@ static void a_place_in_line_is_owed_for_longer_than_a_lease(void **state)
     crowd_close(crowd);
 }
 
-/* Whoever could not be undone does not line up. */
-static void without_memory_nobody_lines_up_who_could_not_leave(void **state)
+/* A factory has room for DLOCK_DEBT_MAX debts. Further places in line stay until their turn. */
+static void without_memory_every_wait_still_ends(void **state)
 {
-    static const dlock_options shortly = {.expiry_ms = 10000, .wait_ms = 1000};
     struct crowd *crowd = crowd_begin(1, 2);
-    struct world *world = crowd->world;
-    int in_line = 0;
     (void)state;
-    ghost_hold(world, "k", 1000000);
+    ghost_hold(crowd->world, "k", 1000000);
     crowd->factories[0]->alloc = no_memory;
     for (int i = 0; i < DLOCK_DEBT_MAX + 10; i++) {
-        crowd_acquire(crowd, 0, "k", i < DLOCK_DEBT_MAX ? &waits : &shortly);
+        crowd_acquire(crowd, 0, "k", &waits);
     }
     crowd_run(crowd, 900);
-    assert_int_equal(world_ticket_count(world), DLOCK_DEBT_MAX);
-    crowd_run(crowd, 100);
-    assert_int_equal(crowd->told, 10);
-    for (int i = 0; i < crowd->call_count; i++) {
-        struct call *call = &crowd->calls[i];
-        if (call->told > 0) {
-            assert_no(call->answer, &call->lock, DLOCK_UNREACHABLE);
-            assert_int_equal(call->told_at - WORLD_START, 1000);
-        } else {
-            in_line++;
-            dlock_cancel(&call->lock);
-        }
-    }
-    assert_int_equal(in_line, DLOCK_DEBT_MAX);
+    dlock_stop(crowd->factories[0]);
     crowd_run(crowd, 20);
-    assert_int_equal(world_ticket_count(world), 0);
-    assert_int_equal(crowd->factories[0]->node.debts.count, 0);
-    crowd->factories[0]->alloc = NULL;
-    ghost_release(world);
+    assert_int_equal(crowd->told, DLOCK_DEBT_MAX + 10);
+    assert_int_equal(world_ticket_count(crowd->world), 10);
+    assert_int_equal(stats_of(crowd->factories[0]).debts, 0);
+    world_flush(crowd->world);
     crowd_close(crowd);
 }
 
@@ -527,7 +510,7 @@ int main(void)
         cmocka_unit_test(a_foreign_holder_is_polled_and_the_place_is_kept),
         cmocka_unit_test(two_hundred_cancelled_at_once_leave_no_place),
         cmocka_unit_test(a_place_in_line_is_owed_for_longer_than_a_lease),
-        cmocka_unit_test(without_memory_nobody_lines_up_who_could_not_leave),
+        cmocka_unit_test(without_memory_every_wait_still_ends),
     };
     watchdog(300);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -427,7 +427,7 @@ static void after_a_connection_that_served_the_next_one_is_made_at_once(void **s
         world_load_scripts(world);
         crowd_run(crowd, round * 700);
         all_wait(crowd, 40, round == 0 ? &no_wait : &waits);
-        crowd_run(crowd, 6 * LATENCY);
+        crowd_run(crowd, (round == 0 ? 8 : 6) * LATENCY);   /* cut asks are undone first */
         assert_int_equal(crowd->told, 42);
         assert_int_equal(world->connects, connects + 1);
         crowd_close(crowd);

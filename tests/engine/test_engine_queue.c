@@ -147,7 +147,6 @@ static void scene_end(struct crowd *crowd, const struct call *victim, const stru
     for (int i = 0; i < 2; i++) {
         assert_int_equal(crowd->factories[i]->node.debts.count, 0);
         assert_int_equal(crowd->factories[i]->node.listeners, 0);
-        assert_int_equal(crowd->factories[i]->node.debts.reserved, 0);
     }
     crowd_close(crowd);
 }

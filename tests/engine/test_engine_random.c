@@ -118,14 +118,14 @@ static void check_end(struct world *world, struct client *client, struct caller 
     must_be(code == DLOCK_OK || strstr(dlock_why(lock)->text, "dl1-") == NULL,
             "an owner in a text");
     lock->_claim = DLOCKI_CLAIM_FREE;
-    if (verb == DLOCKI_VERB_RELEASE) {
+    if (verb == DLOCKI_EVENT_RELEASE) {
         totals.releases += answer;
         if (code == DLOCK_REFUSED) {   /* not owed: trying again would not help, and it lapses */
             world_strike(world, caller->owner);
         }
         must_be(!answer || was_given_back(world, caller->owner),
                 "a release was true and had not given back");
-    } else if (verb == DLOCKI_VERB_ACQUIRE && answer && !dlock_is_degraded(lock)) {
+    } else if (verb == DLOCKI_EVENT_ACQUIRE && answer && !dlock_is_degraded(lock)) {
         totals.grants++;
         must_be(dlock_fence(lock) == 0 || dlock_fence(lock) > last_fences[caller->key],
                 "a fence did not grow");
@@ -150,9 +150,9 @@ static void step_all(struct world *world)
         }
         for (int j = 0; j < HANDLES; j++) {
             struct caller *caller = &client->callers[j];
-            if (caller->verb != DLOCKI_VERB_NONE && call_is_over(&caller->lock)) {
+            if (caller->verb != DLOCKI_EVENT_NONE && call_is_over(&caller->lock)) {
                 check_end(world, client, caller, caller->verb);
-                caller->verb = DLOCKI_VERB_NONE;
+                caller->verb = DLOCKI_EVENT_NONE;
             }
         }
     }
@@ -295,7 +295,7 @@ static void random_acquire(struct world *world, struct client *client, struct ca
     say(world, "client %d handle %d acquires %s for %lld: retry %d wait %lld",
         (int)(client - clients), (int)(caller - client->callers), key_names[caller->key],
         (long long)options.expiry_ms, options.retry_count, (long long)options.wait_ms);
-    caller->verb = DLOCKI_VERB_ACQUIRE;
+    caller->verb = DLOCKI_EVENT_ACQUIRE;
     must_be(call_acquire(client->factory, &caller->lock, key_names[caller->key], &options),
             "an acquire was an argument error");
 }
@@ -310,7 +310,7 @@ static void random_call(struct world *world)
     if (client->paused_until > world->now) {
         return;
     }
-    if (caller->verb != DLOCKI_VERB_NONE) {
+    if (caller->verb != DLOCKI_EVENT_NONE) {
         if (world_pick(world, 4) == 0) {
             say(world, "client %d handle %d cancels", (int)(client - clients),
                 (int)(caller - client->callers));
@@ -319,20 +319,20 @@ static void random_call(struct world *world)
         }
         return;
     }
-    if (lock->_state == DLOCKI_STATE_HELD && lock->_degraded) {
+    if (dlock_is_degraded(lock)) {
         must_be(dlock_release(lock), "a degraded release was false");
         return;
     }
     caller->began = world->now;
     caller->bound = (int64_t)factory->connect_timeout_ms + factory->command_timeout_ms;
-    if (lock->_state == DLOCKI_STATE_HELD && world_pick(world, 3) == 0) {
-        lock->_ask_expiry_ms = world_pick(world, 3) == 0 ? 30000 : 20 + world_pick(world, 600);
-        caller->verb = DLOCKI_VERB_EXTEND;
-        call_begin(client->factory, lock, DLOCKI_VERB_EXTEND);
-    } else if (lock->_state == DLOCKI_STATE_HELD ||
-               (lock->_state == DLOCKI_STATE_OWED && world_pick(world, 2) == 0)) {
-        caller->verb = DLOCKI_VERB_RELEASE;
-        call_begin(client->factory, lock, DLOCKI_VERB_RELEASE);
+    if (lock->_phase == DLOCKI_PHASE_HELD && world_pick(world, 3) == 0) {
+        int64_t lease_ms = world_pick(world, 3) == 0 ? 30000 : 20 + world_pick(world, 600);
+        caller->verb = DLOCKI_EVENT_EXTEND;
+        call_begin(client->factory, lock, DLOCKI_EVENT_EXTEND, lease_ms);
+    } else if (lock->_phase == DLOCKI_PHASE_HELD ||
+               (lock->_phase == DLOCKI_PHASE_OWED && world_pick(world, 2) == 0)) {
+        caller->verb = DLOCKI_EVENT_RELEASE;
+        call_begin(client->factory, lock, DLOCKI_EVENT_RELEASE, 0);
     } else {
         random_acquire(world, client, caller);
     }

@@ -485,9 +485,10 @@ static void a_release_that_is_not_begun_leaves_the_renewal_alone(void **state)
     (void)state;
     crowd_run(crowd, call->lock._wake_at + 1 - crowd->world->now);
     factory->alloc = no_memory;
-    factory->node.debts.reserved += factory->node.debts.room;
+    dlocki_item *spare = factory->node.debts.spare.first;
+    factory->node.debts.spare.first = NULL;
     assert_no(dlock_release_start(&call->lock, NULL, NULL), &call->lock, DLOCK_MEMORY);
-    factory->node.debts.reserved -= factory->node.debts.room;
+    factory->node.debts.spare.first = spare;
     factory->alloc = NULL;
     world_cut_commands(crowd->world);
     crowd_run(crowd, 2 * EXPIRY);

@@ -38,9 +38,10 @@ static void two_lost_replies_are_unreachable_and_undone_in_the_next_call(void **
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK)->times = 2;
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), 2);
-    assert_string_equal(world_nth(world, DLOCKI_COMMAND_ASK, 0)->owner,
-                        world_nth(world, DLOCKI_COMMAND_ASK, 1)->owner);
+    assert_string_not_equal(world_nth(world, DLOCKI_COMMAND_ASK, 0)->owner,
+                            world_nth(world, DLOCKI_COMMAND_ASK, 1)->owner);
     works_again(factory, "k");
+    assert_int_equal(world_nth(world, DLOCKI_COMMAND_RELEASE, 1)->result, 1);
     assert_int_equal(world_nth(world, DLOCKI_COMMAND_RELEASE, 0)->result, 1);
     assert_string_not_equal(world_nth(world, DLOCKI_COMMAND_ASK, 1)->owner,
                             world_nth(world, DLOCKI_COMMAND_ASK, 2)->owner);
@@ -73,7 +74,7 @@ static void no_fence_too_is_undone(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_lost_reply_is_asked_again_by_the_same_owner(void **state)
+static void after_a_lost_reply_a_new_owner_asks(void **state)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
@@ -85,11 +86,9 @@ static void a_lost_reply_is_asked_again_by_the_same_owner(void **state)
     assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), 2);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_PING), 1);
-    assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 0);
-    assert_string_equal(world_nth(world, DLOCKI_COMMAND_ASK, 0)->owner, dlock_owner(&lock));
-    /* The lease counts from the first send that may have been obeyed. */
-    assert_in_range(dlock_remaining_ms(&lock), full(10000) - (world->now - WORLD_START),
-                    full(10000) - (world->now - WORLD_START) + 3);
+    assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 1);
+    assert_string_not_equal(world_nth(world, DLOCKI_COMMAND_ASK, 0)->owner, dlock_owner(&lock));
+    assert_int_equal(dlock_remaining_ms(&lock), full(10000) - 2 * 20);
     assert_true(world->now - WORLD_START >= 80);
     assert_true(dlock_remaining_ms(&lock) <= world_lease(world, "k"));
     fence = dlock_fence(&lock);
@@ -150,7 +149,7 @@ static void the_next_attempt_draws_a_new_owner(void **state)
     world_close_clean(world, factory);
 }
 
-/* Held by somebody else by the time of the second ask: an honest BUSY, and nothing to undo. */
+/* The second ask finds another holder. Only the first ask has to be undone. */
 static void asked_again_and_held_by_another_is_busy(void **state)
 {
     struct world *world = world_begin();
@@ -162,7 +161,7 @@ static void asked_again_and_held_by_another_is_busy(void **state)
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_BUSY);
     world_sleep(world, 500);
     world_close_clean(world, factory);
-    assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 0);
+    assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 1);
 }
 
 /* A stopped server has our request. We close, ask again behind a PING, give up. When it goes on it
@@ -324,7 +323,7 @@ static bool cancelled_at(int n, enum fault_kind kind, int command, bool held)
     if (cancelled && world->waits >= n) {
         assert_code(&lock, DLOCK_CANCELLED);
         assert_false(dlock_is_acquired(&lock));
-        assert_int_equal(lock._verb, DLOCKI_VERB_NONE);
+        assert_int_equal(lock._call, DLOCKI_EVENT_NONE);
         assert_true(world->now - began <= 8000);
         world_sleep(world, held ? 600 : 0);
     } else if (!cancelled) {
@@ -726,6 +725,30 @@ static void many_keys_leave_nothing_behind(void **state)
     world_close_clean(world, factory);
 }
 
+/* This is how another process could go on with a lock. */
+static void an_ask_with_a_known_owner_finds_its_lock(void **state)
+{
+    struct world *world = world_begin();
+    dlock_factory *first = world_open(world, NULL);
+    dlock_factory *second = world_open(world, NULL);
+    dlocki_request request = {.factory = second, .key = "k", .options = &no_wait};
+    dlock_lock held = DLOCK_INIT;
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    assert_yes(dlock_acquire(first, &held, "k", &no_wait), &held);
+    world_sleep(world, 4000);
+    assert_true(dlocki_prepare(&lock, &request));
+    memcpy(lock._owner, dlock_owner(&held), sizeof lock._owner);
+    call_begin(second, &lock, DLOCKI_EVENT_ACQUIRE, 0);
+    assert_true(call_finish(world, second, &lock));
+    assert_int_equal(dlock_fence(&lock), dlock_fence(&held));
+    assert_int_equal(dlock_remaining_ms(&lock), full(6000));
+    dlock_forget(&held);
+    dlock_close(first);
+    assert_yes(dlock_release(&lock), &lock);
+    world_close_clean(world, second);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -733,7 +756,7 @@ int main(void)
         cmocka_unit_test(two_lost_replies_are_unreachable_and_undone_in_the_next_call),
         cmocka_unit_test(a_lost_reply_is_undone_by_close),
         cmocka_unit_test(no_fence_too_is_undone),
-        cmocka_unit_test(a_lost_reply_is_asked_again_by_the_same_owner),
+        cmocka_unit_test(after_a_lost_reply_a_new_owner_asks),
         cmocka_unit_test(a_request_that_was_not_executed_is_dated_by_what_the_server_says),
         cmocka_unit_test(after_a_cut_a_plain_set_becomes_a_question_that_can_tell),
         cmocka_unit_test(the_next_attempt_draws_a_new_owner),
@@ -760,6 +783,7 @@ int main(void)
         cmocka_unit_test(a_lease_without_end_bounds_no_pause),
         cmocka_unit_test(forever_waits_until_it_is_free),
         cmocka_unit_test(many_keys_leave_nothing_behind),
+        cmocka_unit_test(an_ask_with_a_known_owner_finds_its_lock),
     };
     watchdog(120);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -31,17 +31,17 @@ static void answers(dlock_factory *factory, dlock_lock *held, int verb)
     dlock_lock lock = DLOCK_INIT;
     dlock_error error;
     switch (verb) {
-    case DLOCKI_VERB_ACQUIRE:
+    case DLOCKI_EVENT_ACQUIRE:
         assert_yes(dlock_acquire(factory, &lock, "k", NULL), &lock);
         assert_yes(dlock_release(&lock), &lock);
         break;
-    case DLOCKI_VERB_EXTEND:
+    case DLOCKI_EVENT_EXTEND:
         assert_yes(dlock_extend(held, 0), held);
         break;
-    case DLOCKI_VERB_RELEASE:
+    case DLOCKI_EVENT_RELEASE:
         assert_yes(dlock_release(held), held);
         break;
-    case DLOCKI_VERB_INSPECT:
+    case DLOCKI_EVENT_INSPECT:
         assert_true(dlock_inspect(factory, "held", 0, NULL, &error));
         break;
     default:
@@ -52,8 +52,8 @@ static void answers(dlock_factory *factory, dlock_lock *held, int verb)
 
 static void a_connection_that_ended_unseen_fails_no_later_call(void **state)
 {
-    static const int verbs[] = {DLOCKI_VERB_ACQUIRE, DLOCKI_VERB_EXTEND, DLOCKI_VERB_RELEASE,
-                                DLOCKI_VERB_INSPECT, DLOCKI_VERB_BREAK};
+    static const int verbs[] = {DLOCKI_EVENT_ACQUIRE, DLOCKI_EVENT_EXTEND, DLOCKI_EVENT_RELEASE,
+                                DLOCKI_EVENT_INSPECT, DLOCKI_EVENT_BREAK};
     (void)state;
     for (size_t i = 0; i < 2 * (sizeof verbs / sizeof *verbs); i++) {
         struct world *world = world_begin();

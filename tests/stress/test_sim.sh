@@ -49,7 +49,7 @@ check '--seeds: status 0' is "$status" 0
 check '--seeds: as many lives' says '^200 lives, seeds 1 to 200, '
 check '--seeds: a verdict' says '^verdict: good'
 check '--seeds: all faults strike' says ' slow-callback [1-9]'
-check '--seeds: all states of the machine' says '16 of 16 states'
+check '--seeds: all states of the machine' says '12 of 12 states'
 check '--seeds: some with sentinels' says '^sentinels  50 more lives'
 all=$(digest "$out")
 run 300 "$sim" --seeds 200
@@ -135,11 +135,10 @@ finds() {
 
 finds drift 's/^    return expiry_ms \/ 100 + 2;/    return -expiry_ms \/ 10;/'
 finds undo 's/^#define DLOCKI_DO_UNDO 2u /#define DLOCKI_DO_UNDO 0u /'
-finds silence 's/^    return behind >= 0 ? .* : /    return /'
+finds silence 's/? DLOCKI_LOOK_MS + stagger :/? DLOCKI_NEVER :/'
 finds deafness 's/^\( *\)\(factory->inbox\.\|inbox->\)stale = true;/\1(void)0;/'
 finds untruth '/^static bool dlocki_answer_take/,/^}/{
-    s/bool claims = /&false \&\& /
-    s/^    if (lock->_loss != DLOCKI_LOSS_NONE)/    if (claims)/
+    s/^    if (/&false \&\& /
     }'
 finds first-vote '/^static void dlocki_votes_count/,/^}/{
     s/dlocki_votes_close_at(node, &best)/best.votes > 0 \&\& best.witness == 0 ? 0 : &/

@@ -1660,11 +1660,11 @@ static inline void *no_memory(size_t size, void *user)
 /* The engine step by step, so that calls overlap without threads: what dlocki_drive does, with the
  * wait cut out. */
 
-static inline void call_begin(dlock_factory *factory, dlock_lock *lock, int verb)
+static inline void call_begin(dlock_factory *factory, dlock_lock *lock, int call, int64_t lease_ms)
 {
     dlocki_books_lock(factory);
     factory->now = factory->kernel->now(factory->context);
-    dlocki_begin(factory, lock, verb);
+    dlocki_begin(factory, lock, call, lease_ms);
     dlocki_pump(factory);
     dlocki_books_unlock(factory);
 }
@@ -1672,12 +1672,12 @@ static inline void call_begin(dlock_factory *factory, dlock_lock *lock, int verb
 static inline bool call_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
                                 const dlock_options *options)
 {
-    dlock_options filled = dlocki_options_filled(options);
-    if (!dlocki_acquire_take(factory, lock, key, &filled)) {
+    dlocki_request request = {.starts = true, .factory = factory, .key = key, .options = options};
+    if (!dlocki_prepare(lock, &request)) {
         return false;
     }
     lock->_claim = DLOCKI_CLAIM_CANCELLABLE;
-    call_begin(factory, lock, DLOCKI_VERB_ACQUIRE);
+    call_begin(factory, lock, DLOCKI_EVENT_ACQUIRE, 0);
     return true;
 }
 
@@ -1704,7 +1704,7 @@ static inline int64_t call_step(struct world *world, dlock_factory *factory)
 
 static inline bool call_is_over(const dlock_lock *lock)
 {
-    return lock->_factory == NULL || lock->_list != &lock->_factory->handles.pending;
+    return lock->_factory == NULL || lock->_in_phase.list != &lock->_factory->handles.pending;
 }
 
 /* Until this call is over. */

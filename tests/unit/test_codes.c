@@ -218,26 +218,23 @@ static void a_text_about_a_server_names_it_and_fits(void **state)
     }
 }
 
-/* However a lock is lost while nobody asks, dlock_why says which way it was. */
 static void every_way_to_lose_a_lock_has_a_text_of_its_own(void **state)
 {
-    int loss;
+    static const dlocki_verdict denied = {.kind = DLOCKI_VERDICT_FLAGS};
+    static const dlocki_event ways[] = {{.kind = DLOCKI_EVENT_TIME, .now = 1},
+                                        {.kind = DLOCKI_EVENT_REPLIED, .verdict = &denied},
+                                        {.kind = DLOCKI_EVENT_BROKEN}};
+    dlock_error reasons[COUNT(ways)];
     (void)state;
-    assert_int_equal(COUNT(dlocki_loss_texts), DLOCKI_LOSS_BROKEN + 1);
-    for (loss = DLOCKI_LOSS_NONE; loss <= DLOCKI_LOSS_BROKEN; loss++) {
-        dlock_lock lock = DLOCK_INIT;
-        int other;
-        dlocki_say(&lock._why, DLOCK_BUSY, 0, "Something else.");
-        if (loss == DLOCKI_LOSS_NONE) {
-            assert_ptr_equal(dlock_why(&lock), &lock._why);
-            continue;
-        }
-        (void)dlocki_lose(&lock, loss);
-        assert_int_equal(dlock_why(&lock)->code, DLOCK_LOST);
-        assert_int_equal(dlock_why(&lock)->os_errno, 0);
-        check_sentence(dlock_why(&lock)->text);
-        for (other = DLOCKI_LOSS_NONE; other < loss; other++) {
-            assert_string_not_equal(dlock_why(&lock)->text, dlocki_loss_texts[other]);
+    for (size_t i = 0; i < COUNT(ways); i++) {
+        dlock_lock lock = {._phase = DLOCKI_PHASE_RENEW, ._valid_until = 1};
+        lock._phase = (int)(dlocki_machine(&lock, &ways[i]) >> 8);
+        reasons[i] = *dlock_why(&lock);
+        assert_int_equal(reasons[i].code, DLOCK_LOST);
+        assert_int_equal(reasons[i].os_errno, 0);
+        check_sentence(reasons[i].text);
+        for (size_t other = 0; other < i; other++) {
+            assert_string_not_equal(reasons[i].text, reasons[other].text);
         }
     }
 }
@@ -252,7 +249,7 @@ static void a_lost_lock_has_room_for_its_cause(void **state)
     for (i = 0; (says = cause(i)) != NULL; i++) {
         dlock_lock lock = DLOCK_INIT;
         dlocki_say_server(&factory->node, &lock._lost_why, DLOCK_UNREACHABLE, 7, says);
-        (void)dlocki_lose(&lock, DLOCKI_LOSS_EXPIRED);
+        lock._phase = (int)(dlocki_lose(&lock, &(dlocki_event){.kind = DLOCKI_EVENT_TIME}) >> 8);
         assert_code(&lock, DLOCK_LOST);
         check_sentence(dlock_why(&lock)->text);
         assert_non_null(strstr(dlock_why(&lock)->text, says));
@@ -274,13 +271,13 @@ static void a_failed_release_always_says_when_the_lock_lapses(void **state)
         dlock_error why;
         dlocki_event in;
         memset(&in, 0, sizeof in);
-        lock._state = DLOCKI_STATE_HELD;
-        lock._verb = DLOCKI_VERB_RELEASE;
-        lock._lapses_at = DLOCK_EXPIRY_MAX_MS;
+        lock._phase = DLOCKI_PHASE_RELEASE;
+        lock._expired_by = DLOCK_EXPIRY_MAX_MS;
         dlocki_say_server(&factory->node, &why, DLOCK_UNREACHABLE, 0, says);
         in.kind = DLOCKI_EVENT_UNCONNECTED;
         in.why = &why;
-        assert_int_equal(dlocki_machine(&lock, &in), DLOCKI_DO_UNDO | DLOCKI_DO_FINISH);
+        assert_int_equal(dlocki_machine(&lock, &in),
+                         DLOCKI_GO(OWED) | DLOCKI_DO_UNDO | DLOCKI_DO_FINISH);
         assert_false(lock._answer);
         check_sentence(lock._why.text);
         if (strstr(lock._why.text, "in 2592000000 ms at the latest.") == NULL) {
@@ -682,70 +679,29 @@ static void a_zero_in_the_config_is_the_default(void **state)
     dlock_close(factory);
 }
 
-static void a_zero_in_the_options_is_the_default(void **state)
-{
-    dlock_options options;
-    dlock_options filled = dlocki_options_filled(NULL);
-    (void)state;
-    memset(&options, 0, sizeof options);
-    assert_int_equal(filled.expiry_ms, DLOCK_DEFAULT_EXPIRY_MS);
-    assert_int_equal(filled.retry_count, 0);
-    assert_int_equal(filled.retry_delay_ms, 0);
-    assert_int_equal(filled.retry_jitter_ms, 0);
-    assert_int_equal(filled.wait_ms, 0);
-    assert_int_equal(filled.key_length, 0);
-    assert_false(filled.no_queue);
-    assert_false(filled.no_fence);
-    assert_false(filled.auto_renew);
-    assert_int_equal(filled.max_hold_ms, 0);
-    assert_false(filled.fail_open);
-    assert_null(filled.on_lost);
-    assert_null(filled.user);
-    filled = dlocki_options_filled(&options);
-    assert_int_equal(filled.expiry_ms, DLOCK_DEFAULT_EXPIRY_MS);
-    assert_int_equal(options.expiry_ms, 0);   /* the caller's own are left alone */
-    options.expiry_ms = 17;
-    options.no_fence = true;
-    filled = dlocki_options_filled(&options);
-    assert_int_equal(filled.expiry_ms, 17);
-    assert_true(filled.no_fence);
-    options.no_queue = true;
-    options.auto_renew = true;
-    options.max_hold_ms = INT64_MAX;
-    options.fail_open = true;
-    options.user = &options;
-    filled = dlocki_options_filled(&options);
-    assert_true(filled.no_queue && filled.auto_renew && filled.fail_open);
-    assert_true(filled.max_hold_ms == INT64_MAX);
-    assert_ptr_equal(filled.user, &options);
-}
-
 /* Without a delay the pause is 50 to 250 ms, both of them possible. */
 static void the_pause_without_a_delay_is_the_default(void **state)
 {
     dlock_lock lock = DLOCK_INIT;
-    unsigned char random[8];
     dlocki_event in;
     int64_t least = INT64_MAX;
     int64_t most = 0;
     uint32_t i;
     (void)state;
     memset(&in, 0, sizeof in);
-    memset(random, 0, sizeof random);
-    in.random = random;
     for (i = 0; i < 1000; i++) {
         int64_t pause;
-        memcpy(random, &i, sizeof i);
-        pause = dlocki_pause_ms(&lock, &in);
+        in.random[0] = i;
+        pause = dlocki_poll_ms(&lock, &in);
         least = pause < least ? pause : least;
         most = pause > most ? pause : most;
     }
     assert_int_equal(least, DLOCK_DEFAULT_RETRY_MIN_MS);
     assert_int_equal(most, DLOCK_DEFAULT_RETRY_MAX_MS);
-    memset(random, 0xff, sizeof random);
-    assert_in_range(dlocki_pause_ms(&lock, &in), 50, 250);
-    in.random = NULL;   /* the kernel gave none: still no busy loop */
-    assert_in_range(dlocki_pause_ms(&lock, &in), 50, 250);
+    in.random[0] = UINT32_MAX;
+    assert_in_range(dlocki_poll_ms(&lock, &in), 50, 250);
+    in.random[0] = 0;   /* the kernel gave none: still no busy loop */
+    assert_in_range(dlocki_poll_ms(&lock, &in), 50, 250);
 }
 
 int main(void)
@@ -777,7 +733,6 @@ int main(void)
         cmocka_unit_test(a_handle_whose_acquire_failed_holds_nothing),
         cmocka_unit_test(a_default_is_what_the_header_says),
         cmocka_unit_test(a_zero_in_the_config_is_the_default),
-        cmocka_unit_test(a_zero_in_the_options_is_the_default),
         cmocka_unit_test(the_pause_without_a_delay_is_the_default),
     };
     watchdog(120);

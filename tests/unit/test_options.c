@@ -408,7 +408,7 @@ static void turn(dlock_factory *factory)
     }
     ready = ready || factory->node.link.state == DLOCKI_LINK_CONNECTING;
     ready = ready || factory->node.inbox.state == DLOCKI_LINK_CONNECTING;
-    ready = ready || factory->callbacks.done_first != NULL || factory->callbacks.news_first != NULL;
+    ready = ready || factory->callbacks.done.first != NULL || factory->callbacks.news.first != NULL;
     ready = ready || factory->handles.lost.first != NULL;
     if (!ready) {
         assert_true(next < DLOCKI_NEVER);   /* nothing will ever come */

@@ -538,12 +538,7 @@ typedef char owner_text[DLOCKI_OWNER_LENGTH + 1];
 static void draw(dlock_factory *factory, owner_text to)
 {
     dlock_lock lock = DLOCK_INIT;
-    unsigned char random[8];
-    dlocki_event in;
-    memset(&in, 0, sizeof in);
-    in.factory = factory->id;
-    in.random = dlocki_take_random(factory, random) ? random : NULL;
-    if (!dlocki_draw_owner(&lock, &in)) {
+    if (!dlocki_owner_draw(factory, &lock)) {
         abort();
     }
     memcpy(to, lock._owner, sizeof lock._owner);
@@ -652,18 +647,13 @@ static void a_child_draws_nothing_from_its_parents_pool(void **state)
 
 static void an_owner_is_written_in_lower_case_hex(void **state)
 {
-    static const unsigned char random[8] = {0x00, 0x01, 0x7f, 0x80, 0x9a, 0xbc, 0xde, 0xff};
-    dlock_lock lock = DLOCK_INIT;
-    dlocki_event in;
+    static dlock_factory factory = {.id = "0123456789abcdef",
+                                    .pool_left = 8,
+                                    .pool = {0x00, 0x01, 0x7f, 0x80, 0x9a, 0xbc, 0xde, 0xff}};
+    owner_text owner;
     (void)state;
-    memset(&in, 0, sizeof in);
-    memset(lock._owner, 'x', sizeof lock._owner);
-    in.factory = "0123456789abcdef";
-    in.random = random;
-    assert_true(dlocki_draw_owner(&lock, &in));
-    assert_string_equal(lock._owner, "dl1-0123456789abcdef00017f809abcdeff");
-    in.random = NULL;
-    assert_false(dlocki_draw_owner(&lock, &in));
+    draw(&factory, owner);
+    assert_string_equal(owner, "dl1-0123456789abcdef00017f809abcdeff");
 }
 
 /* ------------------------------------------------------------------------------------ the clock */
