@@ -511,10 +511,10 @@ static dlock_factory *replaced;
 static void replace_on_wait(struct world *world)
 {
     int fd = replaced->node.link.fd;
-    dlocki_books_lock(replaced);
+    dlocki_factory_lock(replaced);
     dlocki_link_close(&replaced->node.link);
     dlocki_link_open(&replaced->node.link);
-    dlocki_books_unlock(replaced);
+    dlocki_factory_unlock(replaced);
     assert_int_equal(replaced->node.link.fd, fd);
     world_push(world, "+OK\r\n");
     world->on_wait = NULL;
@@ -531,10 +531,10 @@ static void what_the_kernel_says_of_a_replaced_connection_is_not_believed(void *
     receives = world->receives;
     world->on_wait = replace_on_wait;
     world->stepping = true;
-    dlocki_books_lock(factory);
+    dlocki_factory_lock(factory);
     factory->waits.lead.call = NULL;
     dlocki_wait(factory, &factory->waits.lead, factory->wake_fd, true, true);
-    dlocki_books_unlock(factory);
+    dlocki_factory_unlock(factory);
     world->stepping = false;
     assert_int_equal(world->ready, 1);
     assert_int_equal(factory->node.link.state, DLOCKI_LINK_CONNECTING);

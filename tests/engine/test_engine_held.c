@@ -682,14 +682,14 @@ static void is_forgotten_meanwhile(dlock_lock *lock, void *user)
     dlock_factory *factory = lock->_factory;
     int before = 0;
     int inside = 0;
-    dlocki_books_lock(factory);
+    dlocki_factory_lock(factory);
     before = factory->waits.inside;
-    dlocki_books_unlock(factory);
+    dlocki_factory_unlock(factory);
     assert_int_equal(pthread_create((pthread_t *)user, NULL, forget_it, lock), 0);
     while (inside <= before) {
-        dlocki_books_lock(factory);
+        dlocki_factory_lock(factory);
         inside = factory->waits.inside;
-        dlocki_books_unlock(factory);
+        dlocki_factory_unlock(factory);
         (void)usleep(100);
     }
     assert_false(__atomic_load_n(&forgotten, __ATOMIC_SEQ_CST));

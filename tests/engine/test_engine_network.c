@@ -442,7 +442,7 @@ static void what_the_old_owner_is_given_comes_to_the_new_one(void **state)
         world_at(world, call->lock._wake_at - world->now + at, ghost_release);
         finish(crowd, call);
         assert_int_equal(last->told, 0);
-        has_it_whole(crowd, call);
+        has_it_but_for(crowd, call, DELAY - BRIEF + 100);   /* its message follows the late one */
         twice += world_told(world, 'g', 1) != NULL &&
                  strcmp(owner, dlock_owner(&call->lock)) != 0 &&
                  memcmp(world_told(world, 'g', 1)->text + 2, owner, DLOCKI_OWNER_LENGTH) == 0;

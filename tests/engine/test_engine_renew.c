@@ -466,9 +466,9 @@ static void an_answer_that_nobody_has_read_yet_is_not_overdue(void **state)
     call = crowd_acquire(crowd, 0, "k", &renewed);
     crowd->stopped[0] = true;
     crowd_run(crowd, DLOCK_DEFAULT_COMMAND_TIMEOUT_MS + 100);
-    dlocki_books_lock(factory);
+    dlocki_factory_lock(factory);
     dlocki_wait(factory, &factory->waits.renewal, factory->wake_fd, false, false);
-    dlocki_books_unlock(factory);
+    dlocki_factory_unlock(factory);
     crowd->stopped[0] = false;
     crowd_finish(crowd, call);
     assert_yes(call->answer, &call->lock);

@@ -137,7 +137,7 @@ finds drift 's/^    return expiry_ms \/ 100 + 2;/    return -expiry_ms \/ 10;/'
 finds undo 's/^#define DLOCKI_DO_UNDO 2u /#define DLOCKI_DO_UNDO 0u /'
 finds silence 's/? DLOCKI_LOOK_MS + stagger :/? DLOCKI_NEVER :/'
 finds deafness 's/^\( *\)\(factory->inbox\.\|inbox->\)stale = true;/\1(void)0;/'
-finds untruth '/^static bool dlocki_answer_take/,/^}/{
+finds untruth '/^static bool dlocki_answer_collect/,/^}/{
     s/^    if (/&false \&\& /
     }'
 finds first-vote '/^static void dlocki_votes_count/,/^}/{

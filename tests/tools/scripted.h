@@ -1662,11 +1662,11 @@ static inline void *no_memory(size_t size, void *user)
 
 static inline void call_begin(dlock_factory *factory, dlock_lock *lock, int call, int64_t lease_ms)
 {
-    dlocki_books_lock(factory);
+    dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
     dlocki_begin(factory, lock, call, lease_ms);
     dlocki_pump(factory);
-    dlocki_books_unlock(factory);
+    dlocki_factory_unlock(factory);
 }
 
 static inline bool call_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
@@ -1688,14 +1688,14 @@ static inline int64_t call_step(struct world *world, dlock_factory *factory)
     bool again = true;
     world->stepping = true;
     while (again) {
-        dlocki_books_lock(factory);
+        dlocki_factory_lock(factory);
         factory->now = world->now;
         factory->waits.lead.call = NULL;
         dlocki_pump(factory);
         dlocki_wait(factory, &factory->waits.lead, factory->wake_fd, true, true);
         dlocki_pump(factory);
-        dlocki_tell(factory, &seen);
-        dlocki_books_unlock(factory);
+        dlocki_callbacks_run(factory, &seen);
+        dlocki_factory_unlock(factory);
         again = world->ready > 0 || world->wanted <= world->now;
     }
     world->stepping = false;

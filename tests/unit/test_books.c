@@ -491,7 +491,7 @@ static void randomness_is_used_once_and_wiped(void **state)
     pools = 0;
     for (int i = 0; i < 64 * 70; i++) {
         uint64_t value;
-        assert_true(dlocki_take_random(factory, (unsigned char *)&value));
+        assert_true(dlocki_random_draw(factory, (unsigned char *)&value));
         assert_true(value >= 1 && value <= 5000);
         assert_false(seen[value]);
         seen[value] = true;
@@ -516,14 +516,14 @@ static void without_randomness_nothing_is_drawn(void **state)
     factory->kernel = &kernel;
     no_random = true;
     while (factory->pool_left >= 8) {
-        assert_true(dlocki_take_random(factory, bytes));
+        assert_true(dlocki_random_draw(factory, bytes));
     }
     for (int i = 0; i < 3; i++) {
-        assert_false(dlocki_take_random(factory, bytes));
+        assert_false(dlocki_random_draw(factory, bytes));
         assert_true(factory->pool_left < 8);
     }
     no_random = false;
-    assert_true(dlocki_take_random(factory, bytes));
+    assert_true(dlocki_random_draw(factory, bytes));
     factory->kernel = kept;
 }
 
@@ -541,7 +541,7 @@ static void no_two_owners_are_alike(void **state)
         uint64_t value;
         size_t at;
         memset(&in, 0, sizeof in);
-        assert_true(dlocki_take_random(factory, random));
+        assert_true(dlocki_random_draw(factory, random));
         in.factory = factory->id;
         in.random = random;
         lock->_ticket = true;
@@ -908,16 +908,16 @@ static void sleepers_are_woken_once_and_when_the_mutex_is_free(void **state)
     dlock_factory *factory = (dlock_factory *)*state;
     dlocki_sleeper sleepers[SLEEPERS];
     put_to_sleep(factory, sleepers);
-    dlocki_books_lock(factory);
+    dlocki_factory_lock(factory);
     for (int i = 0; i < SLEEPERS; i++) {
         dlocki_settle(factory, &locks[i]);
     }
     assert_int_equal(rung, 0);
-    dlocki_books_unlock(factory);
+    dlocki_factory_unlock(factory);
     assert_int_equal(rung, SLEEPERS);
     assert_int_equal(rung_early, 0);
-    dlocki_books_lock(factory);
-    dlocki_books_unlock(factory);
+    dlocki_factory_lock(factory);
+    dlocki_factory_unlock(factory);
     assert_int_equal(rung, SLEEPERS);
     for (int i = 0; i < SLEEPERS; i++) {
         dlocki_semaphore_wait(&sleepers[i].semaphore);   /* each has heard his own */
@@ -941,14 +941,14 @@ static void who_waits_for_something_else_wakes_the_sleepers_first(void **state)
     dlocki_sleeper sleepers[SLEEPERS];
     pthread_t thread;
     put_to_sleep(factory, sleepers);
-    dlocki_books_lock(factory);
+    dlocki_factory_lock(factory);
     for (int i = 0; i < SLEEPERS; i++) {
         dlocki_settle(factory, &locks[i]);
     }
     assert_int_equal(pthread_create(&thread, NULL, end_wait, factory), 0);
-    dlocki_books_sleep(factory, &factory->waits.left);
+    dlocki_factory_sleep(factory, &factory->waits.left);
     int woken = rung;
-    dlocki_books_unlock(factory);
+    dlocki_factory_unlock(factory);
     assert_int_equal(pthread_join(thread, NULL), 0);
     assert_int_equal(woken, SLEEPERS);
     assert_int_equal(rung, SLEEPERS);
@@ -969,14 +969,14 @@ static void one_sleeper_at_a_time_is_woken_to_lead(void **state)
     for (int i = 0; i < SLEEPERS; i++) {
         dlocki_lead_pass(factory);
         dlocki_lead_pass(factory);   /* another one leaves before the heir has come */
-        assert_ptr_equal(factory->crew.heir, &locks[i]);
-        dlocki_books_lock(factory);
-        dlocki_books_unlock(factory);
+        assert_ptr_equal(factory->crew.next_leader, &locks[i]);
+        dlocki_factory_lock(factory);
+        dlocki_factory_unlock(factory);
         assert_int_equal(rung, i + 1);
-        factory->crew.heir = NULL;        /* he has come */
+        factory->crew.next_leader = NULL;        /* he has come */
     }
     dlocki_lead_pass(factory);
-    assert_null(factory->crew.heir);
+    assert_null(factory->crew.next_leader);
     for (int i = 0; i < SLEEPERS; i++) {
         dlocki_get_up(&factory->crew, &sleepers[i]);
     }
@@ -1000,7 +1000,7 @@ static void without_memory_nothing_is_told(void **state)
     assert_int_equal(refusals, 1);
     assert_null(factory->callbacks.news_first);
     dlocki_note_link(&factory->node.link, true, NULL);
-    dlocki_tell(factory, &seen);
+    dlocki_callbacks_run(factory, &seen);
     assert_int_equal(factory->stats.connects, 1);   /* it is counted all the same */
     assert_int_equal(factory->stats.missed, 2);
     factory->node.link.told_up = false;

@@ -480,7 +480,7 @@ static void without_randomness_nothing_is_asked_for(void **state)
     int i;
     (void)state;
     fake_system(&fails, &absent, &works);
-    for (i = 0; i < 64 && dlocki_take_random(factory, bytes); i++) {   /* what is left */
+    for (i = 0; i < 64 && dlocki_random_draw(factory, bytes); i++) {   /* what is left */
     }
     assert_in_range(i, 1, 63);
     memcpy(before, lock._owner, sizeof before);
@@ -508,12 +508,12 @@ static void the_pool_gives_each_byte_once(void **state)
     memset(seen, 0, sizeof seen);
     fake_system(&works, &absent, &fails);
     for (i = 0; i < 64 && factory->pool_left >= 8; i++) {
-        assert_true(dlocki_take_random(factory, bytes));
+        assert_true(dlocki_random_draw(factory, bytes));
     }
     assert_in_range(i, 1, 63);
     fake.next = 0;
     for (i = 0; i < 31; i++) {   /* 248 numbered bytes, no two alike */
-        assert_true(dlocki_take_random(factory, bytes));
+        assert_true(dlocki_random_draw(factory, bytes));
         for (at = 0; at < 8; at++) {
             seen[bytes[at]]++;
         }

@@ -471,7 +471,7 @@ static const bad bads[] = {
     {"redis+sentinel://a,b,c,d,e,f,g,h,i/name", "more than 8"},
     {"redis+sentinel://u:pw@a,u:pw@b/name", "two readings"},
     {"redis+sentinel://a/name?addr=b", "which server"},
-    {"redis+sentinel://a/name?sentinelPassword=%00", "for sentinels"},
+    {"redis+sentinel://a/name?sentinelPassword=%00", "sentinel_password"},
     {"redis+sentinel+cluster://a/name", "cluster"},
 
     /* Less than TLS with a check of the server. */
