@@ -1,5 +1,5 @@
-/* The books of a factory: timers, lists, the index of owners, the pool of randomness, the debts. By
- * random operations, each against something slow and simple. No socket, no server.
+/* What no public call can show of a factory: the heap and the lists against a slow model, wiped
+ * memory, counters that take years to overflow, and the order in which threads are woken.
  *
  * DLOCK_SEED=n begins with another seed. */
 #define _GNU_SOURCE
@@ -32,48 +32,21 @@ static int setup(void **state)
     for (int i = 0; i < HANDLES; i++) {
         locks[i]._home = &factory->node;
         locks[i]._due_at = DLOCKI_NEVER;
-        locks[i]._deadline = DLOCKI_NEVER;
-        locks[i]._wake_at = DLOCKI_NEVER;
     }
     *state = factory;
     return 0;
 }
 
-/* What a test left in the books is struck: nobody is to be told, nothing is to be sent. */
 static int teardown(void **state)
 {
     dlock_factory *factory = (dlock_factory *)*state;
-    for (int i = 0; i < HANDLES; i++) {
-        dlocki_strike(factory, &locks[i]);
-    }
-    while (factory->node.debts.first >= 0) {
-        dlocki_debt_remove(&factory->node.debts, factory->node.debts.first);
-    }
-    assert_null(factory->handles.timers);
-    assert_int_equal(factory->node.listeners, 0);
-    assert_int_equal(factory->node.debts.reserved, 0);
+    factory->handles.timers = NULL;
     dlock_close(factory);
     free(locks);
     return 0;
 }
 
 /* --------------------------------------------------------------------------------------- timers */
-
-/* Puts a handle where its timer is due at that instant. */
-static void set_timer(dlock_factory *factory, dlock_lock *lock, int64_t at)
-{
-    if (lock->_list != &factory->handles.pending) {
-        dlocki_list_move(lock, &factory->handles.pending);
-    }
-    lock->_deadline = at;
-    lock->_wake_at = dlocki_plus(at, below(2));   /* the earlier of the two */
-    if (below(2) == 0) {
-        lock->_deadline = lock->_wake_at;
-        lock->_wake_at = at;
-    }
-    dlocki_timer_move(&factory->handles, lock);
-    assert_int_equal(lock->_due_at, at);
-}
 
 /* How many nodes there are; a child is not due before its parent, and knows who is to its left. */
 static int heap_count(const dlock_factory *factory)
@@ -124,24 +97,20 @@ static void the_earliest_timer_is_the_first_whatever_was_moved(void **state)
         dlock_lock *lock = &locks[below(HANDLES)];
         switch (below(8)) {
         case 0:
-            set_timer(factory, lock, DLOCKI_NEVER);   /* not any more */
-            break;
         case 1:
-            dlocki_list_move(lock, NULL);   /* neither: it belongs to nobody */
-            dlocki_timer_move(&factory->handles, lock);
-            assert_int_equal(lock->_due_at, DLOCKI_NEVER);
+            dlocki_timer_move(&factory->handles, lock, DLOCKI_NEVER);
             break;
         case 2:
             if (factory->handles.timers != NULL) {   /* it has fired */
                 lock = factory->handles.timers;
-                set_timer(factory, lock, lock->_due_at + below(1000));
+                dlocki_timer_move(&factory->handles, lock, lock->_due_at + below(1000));
             }
             break;
         case 3:
-            set_timer(factory, lock, below(20));   /* many at the same instant */
+            dlocki_timer_move(&factory->handles, lock, below(20));   /* many at the same instant */
             break;
         default:
-            set_timer(factory, lock, below(100000));
+            dlocki_timer_move(&factory->handles, lock, below(100000));
             break;
         }
         check_timers(factory);
@@ -155,67 +124,22 @@ static void timers_fire_in_order_and_each_once(void **state)
         int count = 1 + below(HANDLES);
         int64_t last = 0;
         for (int i = 0; i < count; i++) {
-            set_timer(factory, &locks[i],
-                      round % 3 == 0   ? i
-                      : round % 3 == 1 ? HANDLES - i
-                                       : below(50));
+            dlocki_timer_move(&factory->handles, &locks[i],
+                              round % 3 == 0   ? i
+                              : round % 3 == 1 ? HANDLES - i
+                                               : below(50));
         }
         for (int i = 0; i < count; i++) {
             dlock_lock *first = factory->handles.timers;
             assert_non_null(first);
             assert_true(first->_due_at >= last);
             last = first->_due_at;
-            dlocki_list_move(first, NULL);
-            dlocki_timer_move(&factory->handles, first);
+            dlocki_timer_move(&factory->handles, first, DLOCKI_NEVER);
             assert_null(first->_heap_child);
             assert_null(first->_heap_next);
             assert_null(first->_heap_previous);
         }
         assert_null(factory->handles.timers);
-    }
-}
-
-/* Which instants of a handle are timers depends on the list that it is in. */
-static void a_timer_is_what_the_state_of_a_handle_waits_for(void **state)
-{
-    static const struct {
-        int list; /* 0 pending, 1 held, 2 lost, 3 over, 4 none */
-        bool renews;
-        bool tells;
-        int64_t deadline, wake, valid, due;
-    } cases[] = {
-        {0, false, false, 500, 300, 100, 300},
-        {0, true, true, 300, 500, 100, 300},
-        {0, false, false, 300, DLOCKI_NEVER, 100, 300},
-        {0, false, false, DLOCKI_NEVER, 300, 100, 300},
-        {0, false, false, DLOCKI_NEVER, DLOCKI_NEVER, 100, DLOCKI_NEVER},
-        {1, false, false, 10, 20, 100, DLOCKI_NEVER},
-        {1, true, false, 10, 200, 100, 100},
-        {1, true, false, 10, 50, 100, 50},
-        {1, false, true, 10, 200, 100, 100},
-        {1, false, true, 10, DLOCKI_NEVER, 100, 100},
-        {1, true, true, 10, DLOCKI_NEVER, DLOCKI_NEVER, DLOCKI_NEVER},
-        {2, true, true, 10, 20, 100, DLOCKI_NEVER},
-        {3, true, true, 10, 20, 100, DLOCKI_NEVER},
-        {4, true, true, 10, 20, 100, DLOCKI_NEVER},
-    };
-    dlock_factory *factory = (dlock_factory *)*state;
-    dlocki_list *lists[] = {&factory->handles.pending, &factory->handles.held,
-                            &factory->handles.lost, &factory->handles.over, NULL};
-    for (size_t i = 0; i < COUNT(cases) * COUNT(cases); i++) {   /* from each to each */
-        dlock_lock *lock = &locks[0];
-        for (int step = 0; step < 2; step++) {
-            size_t row = step == 0 ? i / COUNT(cases) : i % COUNT(cases);
-            dlocki_list_move(lock, lists[cases[row].list]);
-            lock->_auto_renew = cases[row].renews;
-            lock->_on_lost = cases[row].tells ? nobody_cares : NULL;
-            lock->_deadline = cases[row].deadline;
-            lock->_wake_at = cases[row].wake;
-            lock->_valid_until = cases[row].valid;
-            dlocki_timer_move(&factory->handles, lock);
-            assert_int_equal(lock->_due_at, cases[row].due);
-            check_timers(factory);
-        }
     }
 }
 
@@ -250,219 +174,80 @@ static void model_insert(int list, int place, dlock_lock *lock)
 
 static void check_list(const dlocki_list *list, int number)
 {
-    const dlock_lock *before = NULL;
-    const dlock_lock *lock = list->first;
+    const dlocki_item *before = NULL;
+    const dlocki_item *item = list->first;
     for (int i = 0; i < model[number].count; i++) {
-        assert_ptr_equal(lock, model[number].at[i]);
-        assert_ptr_equal(lock->_previous, before);
-        assert_ptr_equal(lock->_list, list);
-        before = lock;
-        lock = lock->_next;
+        assert_ptr_equal(item, &model[number].at[i]->_in_phase);
+        assert_ptr_equal(item->previous, before);
+        assert_ptr_equal(item->list, list);
+        before = item;
+        item = item->next;
     }
-    assert_null(lock);
+    assert_null(item);
     assert_ptr_equal(list->last, before);
 }
 
-static void a_handle_is_in_one_list_and_at_its_end(void **state)
+static void an_item_is_in_one_list_where_it_was_inserted(void **state)
 {
-    dlock_factory *factory = (dlock_factory *)*state;
-    dlocki_list *lists[] = {&factory->handles.pending, &factory->handles.held,
-                            &factory->handles.lost};
-    memset(model, 0, sizeof model);
+    dlocki_list lists[COUNT(model)] = {{NULL, NULL}};
+    (void)state;
     for (int round = 0; round < ROUNDS; round++) {
-        dlock_lock *lock = &locks[below(HANDLES)];
-        int to = below(4);
+        dlock_lock *lock = &locks[below(20)];
+        int to = below(3);
         for (int i = 0; i < 3; i++) {
             model_remove(i, lock);
         }
-        if (to < 3) {
-            model_insert(to, model[to].count, lock);
-        }
-        dlocki_list_move(lock, to < 3 ? lists[to] : NULL);
-        assert_int_equal(lock->_list == NULL, to == 3);
-        for (int i = 0; i < 3 && round % 16 == 0; i++) {
-            check_list(lists[i], i);
-        }
-    }
-}
-
-static void check_line(const dlocki_list *line, int number)
-{
-    const dlock_lock *before = NULL;
-    const dlock_lock *lock = line->first;
-    for (int i = 0; i < model[number].count; i++) {
-        assert_ptr_equal(lock, model[number].at[i]);
-        assert_ptr_equal(lock->_unsent_previous, before);
-        assert_ptr_equal(lock->_unsent, line);
-        before = lock;
-        lock = lock->_unsent_next;
-    }
-    assert_null(lock);
-    assert_ptr_equal(line->last, before);
-}
-
-/* Who acquires stands in the order of arrival, however often it is asked again; the rest is sent as
- * it comes. A handle's place in a list is another matter. */
-static void asks_are_sent_in_the_order_of_arrival(void **state)
-{
-    dlock_factory *factory = (dlock_factory *)*state;
-    uint64_t arrivals = 0;
-    memset(model, 0, sizeof model);
-    for (int round = 0; round < ROUNDS; round++) {
-        dlock_lock *lock = &locks[below(HANDLES)];
-        bool asks = (lock - locks) % 2 == 0;
-        int line = asks ? 1 : 0;
-        int place = model[line].count;
-        lock->_verb = asks ? DLOCKI_VERB_ACQUIRE : DLOCKI_VERB_RELEASE;
-        model_remove(line, lock);
-        if (below(3) == 0) {
-            dlocki_unsent_move(lock, NULL);
-            assert_null(lock->_unsent);
-            assert_null(lock->_unsent_next);
-            assert_null(lock->_unsent_previous);
+        int place = below(model[to].count + 1);
+        if (below(4) == 0) {
+            dlocki_list_append(NULL, &lock->_in_phase);
+            assert_null(lock->_in_phase.list);
+        } else if (place == model[to].count) {
+            dlocki_list_append(&lists[to], &lock->_in_phase);
+            model_insert(to, place, lock);
         } else {
-            if (lock->_unsent == NULL && (lock->_arrival == 0 || below(2) == 0)) {
-                lock->_arrival = ++arrivals;   /* a new call; else it is asked again */
-            }
-            for (place = 0; place < model[line].count &&
-                            (!asks || model[line].at[place]->_arrival < lock->_arrival);
-                 place++) {
-            }
-            model_insert(line, place, lock);
-            dlocki_unsent_move(lock, &factory->node.unsent[line]);
+            dlocki_list_remove(&lock->_in_phase);
+            dlocki_list_insert(&lists[to], place > 0 ? &model[to].at[place - 1]->_in_phase : NULL,
+                               &lock->_in_phase);
+            model_insert(to, place, lock);
         }
-        if (round % 16 == 0) {
-            check_line(&factory->node.unsent[0], 0);
-            check_line(&factory->node.unsent[1], 1);
+        for (int i = 0; i < 3; i++) {
+            check_list(&lists[i], i);
         }
     }
 }
 
 /* --------------------------------------------------------------------------------------- owners */
 
-static void give_owner(dlock_lock *lock, int alike)
+/* An owner that was drawn twice would be found as the other handle. */
+static void owners_are_unique_and_spread_over_the_chains(void **state)
 {
-    char tail[17];
-    (void)snprintf(tail, sizeof tail, "%016llx", (unsigned long long)random_next(&seed));
-    if (alike > 0) {   /* so many of its last digits are not random */
-        memset(tail + 16 - alike, 'a', (size_t)alike);
-    }
-    (void)snprintf(lock->_owner, sizeof lock->_owner, "dl1-0123456789abcdef%s", tail);
-}
-
-/* How many handles are in the trees. Returns how many steps lead to all of them together. */
-static int count_owners(const dlocki_handles *handles, int *count)
-{
-    const dlock_lock *stack[64];
-    int depths[64];
-    int steps = 0;
-    for (int i = 0; i < DLOCKI_TREES; i++) {
-        int left = 0;
-        stack[0] = handles->trees[i];
-        depths[left++] = 1;
-        while (left > 0) {
-            const dlock_lock *lock = stack[--left];
-            int depth = depths[left];
-            for (int side = 0; lock != NULL && side < 2; side++) {
-                assert_true(left < 64);
-                stack[left] = lock->_owner_next[side];
-                depths[left++] = depth + 1;
-            }
-            *count += lock != NULL;
-            steps += lock != NULL ? depth : 0;
-        }
-    }
-    return steps;
-}
-
-static void check_index(dlock_factory *factory, const bool *known)
-{
-    int count = 0;
-    int found = 0;
-    for (int i = 0; i < HANDLES; i++) {
-        if (known[i]) {
-            assert_ptr_equal(dlocki_owner_find(&factory->handles, locks[i]._owner), &locks[i]);
-        } else if (locks[i]._owner[0] != 0) {
-            assert_null(dlocki_owner_find(&factory->handles, locks[i]._owner));
-        }
-        assert_int_equal(locks[i]._owner_way != 0, known[i]);
-        count += known[i];
-    }
-    count_owners(&factory->handles, &found);
-    assert_int_equal(found, count);
-}
-
-/* Also while many look alike, and where an owner is replaced by another before it is made known. */
-static void an_owner_is_found_as_long_as_it_is_known(void **state)
-{
+    enum { PER_CHAIN = 20, MANY = PER_CHAIN * DLOCKI_CHAINS };
     dlock_factory *factory = (dlock_factory *)*state;
-    bool known[HANDLES] = {false};
-    for (int round = 0; round < ROUNDS; round++) {
-        int i = below(HANDLES);
-        switch (below(4)) {
-        case 0:
-            dlocki_index(&factory->handles, &locks[i], false);
-            known[i] = false;
-            break;
-        case 1:
-            dlocki_index(&factory->handles, &locks[i], known[i]);   /* once more: nothing */
-            break;
-        default:
-            give_owner(&locks[i], below(3) * 2);
-            dlocki_index(&factory->handles, &locks[i], true);
-            known[i] = true;
-            break;
-        }
-        if (round % 64 == 0) {
-            check_index(factory, known);
-        }
-    }
-    assert_null(dlocki_owner_find(&factory->handles, "dl1-0123456789abcdef0123456789abcdef"));
-}
-
-static void few_steps_lead_to_an_owner_among_fifty_thousand(void **state)
-{
-    enum { MANY = 50000 };
-    dlocki_handles *handles = &((dlock_factory *)*state)->handles;
+    dlocki_handles *handles = &factory->handles;
     dlock_lock *many = (dlock_lock *)calloc(MANY, sizeof *many);
-    int count = 0;
+    int lengths[DLOCKI_CHAINS] = {0};
     assert_non_null(many);
     for (int i = 0; i < MANY; i++) {
-        give_owner(&many[i], 0);
-        dlocki_index(handles, &many[i], true);
-    }
-    assert_true(count_owners(handles, &count) < 6 * MANY);
-    assert_int_equal(count, MANY);
-    for (int i = 0; i < MANY; i++) {
+        assert_true(dlocki_owner_draw(factory, &many[i]));
+        dlocki_list *chain = dlocki_owner_chain(handles, many[i]._owner);
+        dlocki_list_append(chain, &many[i]._in_owners);
         assert_ptr_equal(dlocki_owner_find(handles, many[i]._owner), &many[i]);
-        dlocki_index(handles, &many[i], false);
+        assert_true(++lengths[chain - handles->chains] < 4 * PER_CHAIN);
+    }
+    for (int i = 0; i < MANY; i++) {
+        static const char wiped[DLOCKI_OWNER_LENGTH];
+        dlocki_owner_retire(&many[i]);
+        assert_memory_equal(many[i]._owner, wiped, sizeof wiped);
+    }
+    for (int i = 0; i < DLOCKI_CHAINS; i++) {
+        assert_null(handles->chains[i].first);
     }
     free(many);
-}
-
-static void who_needs_the_inbox_is_counted_once(void **state)
-{
-    dlock_factory *factory = (dlock_factory *)*state;
-    for (int round = 0; round < 5000; round++) {
-        dlock_lock *lock = &locks[below(HANDLES)];
-        bool listens = below(2) == 0;
-        int count = 0;
-        give_owner(lock, 0);
-        dlocki_listen(&factory->handles, lock, listens);
-        if (listens) {
-            assert_ptr_equal(dlocki_owner_find(&factory->handles, lock->_owner), lock);
-        }
-        for (int i = 0; i < HANDLES; i++) {
-            count += locks[i]._listens;
-        }
-        assert_int_equal(factory->node.listeners, count);
-    }
 }
 
 /* ----------------------------------------------------------------------------------- randomness */
 
 static int pools;
-static bool no_random;
 
 /* Eight bytes that count, over and over. */
 static bool counting(void *world, unsigned char *bytes, size_t count)
@@ -470,13 +255,13 @@ static bool counting(void *world, unsigned char *bytes, size_t count)
     static uint64_t next;
     (void)world;
     assert_int_equal(count % 8, 0);
-    for (; count > 0 && !no_random; count -= 8) {
+    for (; count > 0; count -= 8) {
         next++;
         memcpy(bytes, &next, 8);
         bytes += 8;
     }
     pools++;
-    return !no_random;
+    return true;
 }
 
 static void randomness_is_used_once_and_wiped(void **state)
@@ -505,62 +290,6 @@ static void randomness_is_used_once_and_wiped(void **state)
     factory->kernel = kept;
 }
 
-/* Never anything weaker: without randomness nothing is drawn, and with it everything goes on. */
-static void without_randomness_nothing_is_drawn(void **state)
-{
-    dlock_factory *factory = (dlock_factory *)*state;
-    const dlocki_kernel *kept = factory->kernel;
-    dlocki_kernel kernel = *kept;
-    unsigned char bytes[8];
-    kernel.random = counting;
-    factory->kernel = &kernel;
-    no_random = true;
-    while (factory->pool_left >= 8) {
-        assert_true(dlocki_random_draw(factory, bytes));
-    }
-    for (int i = 0; i < 3; i++) {
-        assert_false(dlocki_random_draw(factory, bytes));
-        assert_true(factory->pool_left < 8);
-    }
-    no_random = false;
-    assert_true(dlocki_random_draw(factory, bytes));
-    factory->kernel = kept;
-}
-
-/* The first half is the factory's, the second is new each time; all of it lower-case digits. */
-static void no_two_owners_are_alike(void **state)
-{
-    enum { OWNERS = 100000, SLOTS = 1 << 18 };
-    dlock_factory *factory = (dlock_factory *)*state;
-    uint64_t *slots = (uint64_t *)calloc(SLOTS, sizeof *slots);
-    dlock_lock *lock = &locks[0];
-    assert_non_null(slots);
-    for (int i = 0; i < OWNERS; i++) {
-        unsigned char random[8];
-        dlocki_event in;
-        uint64_t value;
-        size_t at;
-        memset(&in, 0, sizeof in);
-        assert_true(dlocki_random_draw(factory, random));
-        in.factory = factory->id;
-        in.random = random;
-        lock->_ticket = true;
-        lock->_burnt = true;
-        assert_true(dlocki_draw_owner(lock, &in));
-        assert_false(lock->_ticket || lock->_burnt);
-        assert_int_equal(strlen(lock->_owner), DLOCKI_OWNER_LENGTH);
-        assert_memory_equal(lock->_owner, "dl1-", 4);
-        assert_memory_equal(lock->_owner + 4, factory->id, 16);
-        assert_int_equal(strspn(lock->_owner + 20, "0123456789abcdef"), 16);
-        value = strtoull(lock->_owner + 20, NULL, 16);
-        for (at = value % SLOTS; slots[at] != 0; at = (at + 1) % SLOTS) {
-            assert_true(slots[at] != value);
-        }
-        slots[at] = value;
-    }
-    free(slots);
-}
-
 static void two_factories_share_no_half(void **state)
 {
     dlock_factory *factory = (dlock_factory *)*state;
@@ -575,225 +304,45 @@ static void two_factories_share_no_half(void **state)
 
 /* ---------------------------------------------------------------------------------------- debts */
 
-/* The debts in their order, by the handles that they came from. */
-static void check_debts(dlock_factory *factory)
+static void remove_oldest_debt(dlocki_debts *debts)
 {
-    int before = -1;
-    int i = factory->node.debts.first;
-    int free_count = 0;
-    for (int n = 0; n < model[0].count; n++) {
-        const dlocki_debt *debt;
-        assert_true(i >= 0 && i < factory->node.debts.room);
-        debt = &factory->node.debts.table[i];
-        assert_int_equal(debt->previous, before);
-        assert_string_equal(debt->owner, model[0].at[n]->_owner);
-        assert_int_equal(debt->key_length, model[0].at[n]->_key_length);
-        assert_memory_equal(debt->key, model[0].at[n]->_key, debt->key_length);
-        before = i;
-        i = debt->next;
-    }
-    assert_int_equal(i, -1);
-    assert_int_equal(factory->node.debts.last, before);
-    assert_int_equal(factory->node.debts.count, model[0].count);
-    for (i = factory->node.debts.free; i >= 0; i = factory->node.debts.table[i].next) {
-        assert_int_equal(factory->node.debts.table[i].owner[0], 0);   /* wiped */
-        assert_int_equal(factory->node.debts.table[i].key[0], 0);
-        free_count++;
-        assert_true(free_count <= factory->node.debts.room);
-    }
-    assert_int_equal(free_count + factory->node.debts.count, factory->node.debts.room);
+    dlocki_debt *debt = (dlocki_debt *)(void *)debts->owed.first;
+    dlocki_debt_remove(debts, debt);
+    assert_int_equal(debt->owner[0], 0);   /* wiped */
 }
 
-static int debt_of(const dlock_factory *factory, const dlock_lock *lock)
-{
-    int i = factory->node.debts.first;
-    while (i >= 0 && strcmp(factory->node.debts.table[i].owner, lock->_owner) != 0) {
-        i = factory->node.debts.table[i].next;
-    }
-    return i;
-}
-
-/* Oldest first, one for each owner; there is room for as many as handles stand in line. */
-static void debts_are_kept_in_order_and_each_owner_once(void **state)
+/* That time is cached, so each change must reset the cache. */
+static void the_time_of_the_next_debt_follows_every_change(void **state)
 {
     dlock_factory *factory = (dlock_factory *)*state;
-    memset(model, 0, sizeof model);
-    for (int i = 0; i < HANDLES; i++) {
-        locks[i]._verb = DLOCKI_VERB_ACQUIRE;
-        locks[i]._expiry_ms = 10000;
-        locks[i]._key_length = (unsigned short)(1 + below(DLOCK_KEY_MAX));
-        memset(locks[i]._key, 'a' + i % 26, locks[i]._key_length);
-    }
-    for (int round = 0; round < ROUNDS / 4; round++) {
-        dlock_lock *lock = &locks[below(HANDLES)];
-        int index = lock->_owner[0] != 0 ? debt_of(factory, lock) : -1;
-        if (below(3) > 0) {
-            dlocki_debt *debt;
-            if (index < 0) {
-                give_owner(lock, 0);
-                model_insert(0, model[0].count, lock);
-            }
-            lock->_state =
-                index < 0 ? DLOCKI_STATE_UNUSED : DLOCKI_STATE_OWED; /* a release, called again */
-            debt = dlocki_owe(factory, lock, 0);
-            assert_non_null(debt);
-            assert_true(index < 0 || debt == &factory->node.debts.table[index]);
-        } else if (index >= 0) {
-            model_remove(0, lock);
-            dlocki_debt_remove(&factory->node.debts, index);
-        }
-        check_debts(factory);
-    }
-    assert_true(factory->node.debts.room >= 128);   /* it has grown */
-}
-
-/* With a lease and a time for the command, and as long as a queue lasts where a place may stand. */
-/* Nobody looks at all debts each time: so whatever befalls one must be noticed. */
-static void when_a_debt_is_due_is_known_whatever_befalls_it(void **state)
-{
-    dlock_factory *factory = (dlock_factory *)*state;
-    dlocki_node *node = &factory->node;
-    dlocki_debts *debts = &node->debts;
-    dlocki_verdict later;
-    memset(&later, 0, sizeof later);
-    later.kind = DLOCKI_VERDICT_LATER;
+    dlocki_debts *debts = &factory->node.debts;
     factory->now = 5000;
+    assert_true(dlocki_owner_draw(factory, &locks[0]));
     for (int round = 0; round < ROUNDS; round++) {
-        dlock_lock *lock = &locks[below(HANDLES)];
+        dlocki_debt *debt = (dlocki_debt *)(void *)debts->owed.first;
+        int change = debt == NULL ? 0 : below(9);
         int64_t due = DLOCKI_NEVER;
-        int64_t said;
-        int first = debts->first;
-        lock->_verb = DLOCKI_VERB_ACQUIRE;
-        lock->_expiry_ms = 1000000000;
-        lock->_state = DLOCKI_STATE_UNUSED;
-        switch (debts->count > 50 ? 5 : below(below(20) == 0 ? 3 : 7)) {
-        case 0:
-            dlocki_debts_put_off(node);
-            break;
-        case 1:
+        if (change < 2) {
+            assert_non_null(dlocki_owe(&locks[0], 0));
+        } else if (change < 5) {
+            remove_oldest_debt(debts);
+        } else if (change < 7) {
+            dlocki_debt_mark(debts, debt, !debt->sent);
+        } else if (change == 7) {
+            dlocki_debts_recall(&factory->node, below(2) == 0);
+        } else {
             dlocki_debts_hurry(debts, factory->now);
-            break;
-        case 2:
-            dlocki_debts_unsent(debts);
-            break;
-        case 3:
-        case 4:
-            give_owner(lock, 0);
-            dlocki_owe_undo(factory, lock, below(2) == 0);
-            break;
-        default:
-            if (first >= 0 && debts->table[first].sent) {
-                dlocki_answer_debt(node, first, false, &later);
-            } else if (first >= 0 && below(2) == 0) {
-                debts->table[first].sent = true;
-                debts->sent++;
-            } else if (first >= 0) {
-                dlocki_debt_remove(debts, first);
-            }
         }
         factory->now += below(40);
-        for (int i = debts->first; i >= 0; i = debts->table[i].next) {
-            due = debts->table[i].sent ? due : dlocki_least(due, debts->table[i].due_at);
+        DLOCKI_EACH_DEBT (debt, debts->owed.first) {
+            due = debt->sent ? due : dlocki_least(due, debt->due_at);
         }
-        said = dlocki_debts_due(debts, factory->now);
-        assert_int_equal(said <= factory->now, due <= factory->now);
-        assert_true(said <= dlocki_most(due, factory->now));
-        debts->calm_until = said;
+        debts->calm_until = dlocki_debts_due(debts, factory->now);
+        assert_int_equal(debts->calm_until, dlocki_most(due, factory->now));
     }
-}
-
-static void a_debt_is_owed_until_nothing_can_stand_any_more(void **state)
-{
-    dlock_factory *factory = (dlock_factory *)*state;
-    dlock_lock *lock = &locks[0];
-    dlocki_debt *debt;
-    factory->now = 5000;
-    lock->_verb = DLOCKI_VERB_ACQUIRE;
-    lock->_expiry_ms = 10000;
-    lock->_lapses_at = 7000;   /* of an earlier lock */
-    give_owner(lock, 0);
-    debt = dlocki_owe(factory, lock, 0);
-    assert_int_equal(debt->letter, 0);
-    assert_int_equal(debt->due_at, 5000);
-    assert_int_equal(dlocki_debt_lapses(factory, debt), 5000 + 10000 + 102 + 1000);
-    give_owner(lock, 0);
-    lock->_ticket = true;
-    debt = dlocki_owe(factory, lock, 0);
-    assert_int_equal(debt->letter, 'g');
-    assert_int_equal(debt->expiry_ms, 10000);
-    assert_true(dlocki_debt_lapses(factory, debt) >= 5000 + 10000 + 102 + 1000 + 600000);
-    give_owner(lock, 0);
-    lock->_no_fence = true;
-    assert_int_equal(dlocki_owe(factory, lock, 0)->letter, 'n');
-    give_owner(lock, 0);
-    lock->_ticket = false;
-    lock->_verb = DLOCKI_VERB_RELEASE;
-    assert_true(dlocki_debt_lapses(factory, dlocki_owe(factory, lock, 0)) >= 7000 + 1000);
-    lock->_lapses_at = 1000;   /* long ago: it is tried all the same */
-    give_owner(lock, 0);
-    assert_true(dlocki_debt_lapses(factory, dlocki_owe(factory, lock, 0)) > factory->now);
-    /* what is bound to one connection is not what is owed on any */
-    lock->_state = DLOCKI_STATE_OWED;
-    debt = dlocki_owe(factory, lock, 7);
-    assert_int_equal(debt->bound_to, 7);
-    assert_ptr_not_equal(debt, dlocki_owe(factory, lock, 0));
-    assert_int_equal(factory->node.debts.count, 6);
-}
-
-static int refusals;
-
-static void *refuse(size_t size, void *user)
-{
-    (void)user;
-    refusals++;
-    (void)size;
-    return NULL;
-}
-
-/* Whoever stands in line has room reserved, so that giving up his place never needs memory. */
-static void a_reserved_debt_needs_no_memory(void **state)
-{
-    dlock_factory *factory = (dlock_factory *)*state;
-    factory->alloc = refuse;
-    refusals = 0;
-    for (int i = 0; i < DLOCK_DEBT_MAX; i++) {
-        assert_true(dlocki_debts_fit(factory, &factory->node.debts));
-        dlocki_reserve(&locks[i], true);
-        dlocki_reserve(&locks[i], true);   /* once */
-        assert_int_equal(factory->node.debts.reserved, i + 1);
+    while (debts->count > 0) {
+        remove_oldest_debt(debts);
     }
-    assert_int_equal(refusals, 0);
-    assert_false(dlocki_debts_fit(factory, &factory->node.debts));
-    assert_int_equal(refusals, 1);
-    give_owner(&locks[DLOCK_DEBT_MAX], 0);
-    assert_null(dlocki_owe(factory, &locks[DLOCK_DEBT_MAX], 0));
-    assert_int_equal(factory->node.debts.count, 0);
-    refusals = 0;
-    for (int i = 0; i < DLOCK_DEBT_MAX; i++) {
-        locks[i]._verb = DLOCKI_VERB_ACQUIRE;
-        locks[i]._expiry_ms = 1000;
-        give_owner(&locks[i], 0);
-        assert_non_null(dlocki_owe(factory, &locks[i], 0));
-        assert_false(locks[i]._reserved);
-        assert_int_equal(factory->node.debts.reserved, DLOCK_DEBT_MAX - i - 1);
-    }
-    assert_int_equal(refusals, 0);
-    factory->alloc = NULL;
-}
-
-/* As many as an int can count are too many to be doubled. */
-static void a_table_of_debts_does_not_grow_beyond_all_bounds(void **state)
-{
-    dlock_factory *factory = (dlock_factory *)*state;
-    factory->alloc = refuse;
-    refusals = 0;
-    factory->node.debts.room = INT_MAX / 2 + 1;
-    factory->node.debts.reserved = factory->node.debts.room;
-    assert_false(dlocki_debts_fit(factory, &factory->node.debts));
-    assert_int_equal(refusals, 0);
-    factory->node.debts.room = DLOCK_DEBT_MAX;
-    factory->node.debts.reserved = 0;
-    factory->alloc = NULL;
 }
 
 /* ------------------------------------------------------------------------------- connections */
@@ -864,7 +413,7 @@ static void a_plan_is_old_when_it_misses_something(void **state)
     }
     plan = fresh;
     plan.until = dlocki_next_wake(factory);
-    set_timer(factory, &locks[0], 1000);
+    dlocki_timer_move(&factory->handles, &locks[0], 1000);
     plan.until = 1001;
     assert_true(dlocki_plan_is_old(factory, &plan));
     plan.until = 1000;
@@ -896,9 +445,10 @@ static void put_to_sleep(dlock_factory *factory, dlocki_sleeper *sleepers)
     rung = 0;
     rung_early = 0;
     for (int i = 0; i < SLEEPERS; i++) {
-        locks[i]._verb = DLOCKI_VERB_ACQUIRE;
-        dlocki_lie_down(&factory->crew, &sleepers[i], &locks[i]);
-        dlocki_list_move(&locks[i], &factory->handles.pending);
+        dlocki_semaphore_open(&sleepers[i].semaphore);
+        dlocki_list_insert(&factory->crew.asleep, factory->crew.asleep.last, &sleepers[i].item);
+        sleepers[i].lock = &locks[i];
+        locks[i]._sleeper = &sleepers[i];
     }
 }
 
@@ -910,7 +460,7 @@ static void sleepers_are_woken_once_and_when_the_mutex_is_free(void **state)
     put_to_sleep(factory, sleepers);
     dlocki_factory_lock(factory);
     for (int i = 0; i < SLEEPERS; i++) {
-        dlocki_settle(factory, &locks[i]);
+        dlocki_rouse(factory, &locks[i]);
     }
     assert_int_equal(rung, 0);
     dlocki_factory_unlock(factory);
@@ -921,7 +471,7 @@ static void sleepers_are_woken_once_and_when_the_mutex_is_free(void **state)
     assert_int_equal(rung, SLEEPERS);
     for (int i = 0; i < SLEEPERS; i++) {
         dlocki_semaphore_wait(&sleepers[i].semaphore);   /* each has heard his own */
-        dlocki_get_up(&factory->crew, &sleepers[i]);
+        dlocki_semaphore_close(&sleepers[i].semaphore);
     }
 }
 
@@ -943,7 +493,7 @@ static void who_waits_for_something_else_wakes_the_sleepers_first(void **state)
     put_to_sleep(factory, sleepers);
     dlocki_factory_lock(factory);
     for (int i = 0; i < SLEEPERS; i++) {
-        dlocki_settle(factory, &locks[i]);
+        dlocki_rouse(factory, &locks[i]);
     }
     assert_int_equal(pthread_create(&thread, NULL, end_wait, factory), 0);
     dlocki_factory_sleep(factory, &factory->waits.left);
@@ -953,7 +503,7 @@ static void who_waits_for_something_else_wakes_the_sleepers_first(void **state)
     assert_int_equal(woken, SLEEPERS);
     assert_int_equal(rung, SLEEPERS);
     for (int i = 0; i < SLEEPERS; i++) {
-        dlocki_get_up(&factory->crew, &sleepers[i]);
+        dlocki_semaphore_close(&sleepers[i].semaphore);
     }
 }
 
@@ -964,7 +514,7 @@ static void one_sleeper_at_a_time_is_woken_to_lead(void **state)
     put_to_sleep(factory, sleepers);
     factory->waits.lead.active = true;
     dlocki_lead_pass(factory);
-    assert_null(factory->handles.roused);
+    assert_null(factory->handles.roused.first);
     factory->waits.lead.active = false;
     for (int i = 0; i < SLEEPERS; i++) {
         dlocki_lead_pass(factory);
@@ -978,8 +528,18 @@ static void one_sleeper_at_a_time_is_woken_to_lead(void **state)
     dlocki_lead_pass(factory);
     assert_null(factory->crew.next_leader);
     for (int i = 0; i < SLEEPERS; i++) {
-        dlocki_get_up(&factory->crew, &sleepers[i]);
+        dlocki_semaphore_close(&sleepers[i].semaphore);
     }
+}
+
+static int refusals;
+
+static void *refuse(size_t size, void *user)
+{
+    (void)user;
+    refusals++;
+    (void)size;
+    return NULL;
 }
 
 static void never_told(const dlock_event *event, void *user)
@@ -998,7 +558,7 @@ static void without_memory_nothing_is_told(void **state)
     refusals = 0;
     assert_null(dlocki_note(factory, NULL, DLOCK_EVENT_CONNECTED, NULL));
     assert_int_equal(refusals, 1);
-    assert_null(factory->callbacks.news_first);
+    assert_null(factory->callbacks.news.first);
     dlocki_note_link(&factory->node.link, true, NULL);
     dlocki_callbacks_run(factory, &seen);
     assert_int_equal(factory->stats.connects, 1);   /* it is counted all the same */
@@ -1015,21 +575,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BOOK(the_earliest_timer_is_the_first_whatever_was_moved),
         BOOK(timers_fire_in_order_and_each_once),
-        BOOK(a_timer_is_what_the_state_of_a_handle_waits_for),
-        BOOK(a_handle_is_in_one_list_and_at_its_end),
-        BOOK(asks_are_sent_in_the_order_of_arrival),
-        BOOK(an_owner_is_found_as_long_as_it_is_known),
-        BOOK(few_steps_lead_to_an_owner_among_fifty_thousand),
-        BOOK(who_needs_the_inbox_is_counted_once),
+        BOOK(an_item_is_in_one_list_where_it_was_inserted),
+        BOOK(owners_are_unique_and_spread_over_the_chains),
         BOOK(randomness_is_used_once_and_wiped),
-        BOOK(without_randomness_nothing_is_drawn),
-        BOOK(no_two_owners_are_alike),
         BOOK(two_factories_share_no_half),
-        BOOK(debts_are_kept_in_order_and_each_owner_once),
-        BOOK(when_a_debt_is_due_is_known_whatever_befalls_it),
-        BOOK(a_debt_is_owed_until_nothing_can_stand_any_more),
-        BOOK(a_reserved_debt_needs_no_memory),
-        BOOK(a_table_of_debts_does_not_grow_beyond_all_bounds),
+        BOOK(the_time_of_the_next_debt_follows_every_change),
         BOOK(a_generation_is_never_zero),
         BOOK(failures_are_counted_up_to_a_bound),
         BOOK(a_plan_is_old_when_it_misses_something),

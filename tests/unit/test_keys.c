@@ -162,10 +162,12 @@ static dlocki_out out;
 static void helper_of(const char *key, size_t length, const char *which, name *helper)
 {
     const dlocki_command command = {.key = key, .key_length = length};
+    const dlocki_helpers *names = dlocki_helpers_of(key, length);
     size_t from = 0;
     out.from = 0;
     out.to = 0;
-    dlocki_put_helpers(&out, &command);
+    dlocki_put_helper(&out, &command, names->head, names->queue);
+    dlocki_put_helper(&out, &command, names->head, names->fence);
     assert_int_equal(out.from, 0);
     for (int i = 0; i < 2; i++) {
         char frame[16];
