@@ -111,7 +111,7 @@ static void a_release_that_finds_the_table_full_enlarges_it_or_lapses(void **sta
     owe(world, factory, "b", &no_wait);
     factory->alloc = no_memory;
     assert_no(dlock_release(&lock), &lock, DLOCK_UNREACHABLE);
-    assert_non_null(strstr(dlock_why(&lock)->text, "lapses by itself in "));
+    assert_non_null(strstr(dlock_why(&lock)->text, "expires in "));
     assert_int_equal(factory->node.debts.count, 2);
     factory->alloc = NULL;
     assert_no(dlock_release(&lock), &lock, DLOCK_UNREACHABLE);

@@ -781,7 +781,7 @@ static void a_lease_that_ended_unnoticed_is_the_reason(void **state)
     assert_code(&lock, DLOCK_OK);
     world_sleep(world, 1);
     assert_code(&lock, DLOCK_LOST);
-    assert_non_null(strstr(dlock_why(&lock)->text, "lease ended"));
+    assert_non_null(strstr(dlock_why(&lock)->text, "lease expired"));
     world_close_clean(world, factory);
 }
 

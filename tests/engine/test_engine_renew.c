@@ -830,15 +830,15 @@ static const struct {
 } causes[] = {
     {password_changes, NULL, "password"},
     {server_dies, NULL, "refuses connections"},
-    {server_stops, NULL, "did not answer in time"},
+    {server_stops, NULL, "did not reply in time"},
     {NULL, "-READONLY You can't write against a read only replica.\r\n", "replica"},
     {NULL, "-OOM command not allowed when used memory > 'maxmemory'.\r\n", "out of memory"},
     {NULL, "-LOADING Redis is loading the dataset in memory\r\n", "loading"},
     {NULL, "-MISCONF Redis is configured to save RDB snapshots\r\n", "cannot save"},
     {NULL, "-BUSY Redis is busy running a script\r\n", "busy"},
     {NULL, "-NOPERM this user has no permissions to run the 'evalsha' command\r\n", "denies"},
-    {NULL, "-ERR " SEKRET " is what nobody knows\r\n", "does not know"},
-    {NULL, "$6\r\n" SEKRET "\r\n", "no answer to what was asked"},
+    {NULL, "-ERR " SEKRET " is what nobody knows\r\n", "unknown error"},
+    {NULL, "$6\r\n" SEKRET "\r\n", "invalid or unexpected reply"},
     {NULL, NULL, "closed the connection"},
 };
 
@@ -869,7 +869,7 @@ static void a_lost_lock_says_why_it_was_not_renewed(void **state)
             if (strstr(dlock_why(&call->lock)->text, causes[i].says) == NULL) {
                 fail_msg("\"%s\" is not in: %s", causes[i].says, dlock_why(&call->lock)->text);
             }
-            assert_non_null(strstr(dlock_why(&call->lock)->text, "lease ended"));
+            assert_non_null(strstr(dlock_why(&call->lock)->text, "lease expired"));
             assert_null(strstr(dlock_why(&call->lock)->text, SEKRET));
             assert_int_equal(witness.told[DLOCK_EVENT_LOST], 1);
             assert_int_equal(witness.code[DLOCK_EVENT_LOST], DLOCK_LOST);
@@ -947,7 +947,7 @@ static void whatever_ends_a_connection_is_said(void **state)
         {world_cut_inbox, "closed the connection", 2},
         {server_dies, "refuses connections", 3},
         {password_changes, "password", 3},
-        {server_stops, "did not answer in time", 1},
+        {server_stops, "did not reply in time", 1},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cuts); i++) {

@@ -47,7 +47,7 @@ static void a_lock_and_its_extension_count_if_enough_replicas_know(void **state)
             crowd_release(call);
         } else {
             assert_code(&call->lock, DLOCK_UNREACHABLE);
-            assert_non_null(strstr(dlock_why(&call->lock)->text, "of 2 answered"));
+            assert_non_null(strstr(dlock_why(&call->lock)->text, "of 2 replied"));
         }
         end(crowd);
     }

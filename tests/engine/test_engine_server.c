@@ -625,7 +625,7 @@ static void a_handshake_that_is_refused_twice_is_refused_for_the_first_reason(vo
     world->needs_password = true;
     factory = world_open(world, &wrong);
     assert_no(dlock_acquire(factory, &lock, "k", &thrice), &lock, DLOCK_REFUSED);
-    assert_non_null(strstr(dlock_why(&lock)->text, "does not take this"));
+    assert_non_null(strstr(dlock_why(&lock)->text, "rejects this"));
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_SELECT), 1);
     world_close_clean(world, factory);
 }

@@ -184,7 +184,7 @@ wait "$first"
 check 'leader, SIGTERM: status 0' is $? 0
 redis del leader >/dev/null
 check 'leader: steps down when the lock is gone' until_true 20 says 'we do not lead any more'
-check 'leader: says why' says 'leader: The lock was not ours any more'
+check 'leader: says why' says 'leader: The lock was no longer held'
 end INT
 check 'leader, SIGINT: status 0' is "$status" 0
 run 20 "$build/leader"
@@ -232,7 +232,7 @@ redis del backup >/dev/null
 until_true 60 has_ended || kill "$running"
 finish
 check 'job, the lock is lost: status 75' is "$status" 75
-check 'job, the lock is lost: says so' says 'job: The lock was not ours any more'
+check 'job, the lock is lost: says so' says 'job: The lock was no longer held'
 check 'job, the lock is lost: the command ends, and what it started' until_true 20 no_process
 run 20 "$build/job" unix:///nowhere/at/all.sock backup 3 true
 check 'job, no server: status 69' is "$status" 69

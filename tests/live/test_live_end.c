@@ -278,7 +278,7 @@ static void what_was_hardly_meant_is_named(void **state)
     assert_yes(dlock_acquire(live->factory, &lock, "k", &seconds), &lock);
     pause_ms(630);
     assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
-    assert_non_null(strstr(dlock_why(&lock)->text, "its lease of 600 ms had ended."));
+    assert_non_null(strstr(dlock_why(&lock)->text, "its lease of 600 ms had expired."));
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
     dlock_options delay = {.retry_delay_ms = 100};
     assert_no(dlock_acquire(live->factory, &other, "k", &delay), &other, DLOCK_BUSY);

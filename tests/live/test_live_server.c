@@ -295,7 +295,7 @@ static void a_user_that_may_not_see_the_holder_is_refused_and_not_told_of_a_loss
     assert_true(dlock_is_acquired(&lock));
     assert_held(&live->server, &lock, "k");
     assert_no(dlock_release(&lock), &lock, DLOCK_REFUSED);
-    assert_non_null(strstr(dlock_why(&lock)->text, "lapses by itself"));
+    assert_non_null(strstr(dlock_why(&lock)->text, "expires in"));
     assert_int_equal(server_integer(&live->server, "EXISTS k"), 1);
     live_end(live);
 }

@@ -102,7 +102,7 @@ key='a hash'
 take_as_redisson="redis.call('DEL', KEYS[1])
     redis.call('HINCRBY', KEYS[1], 'b5ff1c5e:1', 1)
     return redis.call('PEXPIRE', KEYS[1], 60000)"
-refused() { is "$status" 77 && says 'holds other data where this lock'; }
+refused() { is "$status" 77 && says 'holds other data in this lock'; }
 redis eval "$take_as_redisson" 1 "$key" >/dev/null
 run 20 "$dlock" "$key" true
 check 'a hash: refused at once, though told to wait' refused

@@ -1637,14 +1637,14 @@ static inline void hold(dlock_factory *factory, dlock_lock *lock)
     assert_yes(dlock_acquire(factory, lock, "k", &ten_seconds), lock);
 }
 
-/* "... lapses by itself in N ms ...": the number. */
+/* "... expires in N ms ...": the number. */
 static inline int64_t promised_lapse(const dlock_lock *lock)
 {
-    const char *at = strstr(dlock_why(lock)->text, "lapses by itself in ");
+    const char *at = strstr(dlock_why(lock)->text, "expires in ");
     const char *end;
     int64_t span;
     assert_non_null(at);
-    span = strtoll(at + 20, (char **)(uintptr_t)&end, 10);
+    span = strtoll(at + strlen("expires in "), (char **)(uintptr_t)&end, 10);
     assert_memory_equal(end, " ms", 3);
     return span;
 }

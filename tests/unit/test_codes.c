@@ -258,7 +258,7 @@ static void a_lost_lock_has_room_for_its_cause(void **state)
     dlock_close(factory);
 }
 
-/* "It lapses by itself in N ms at the latest" is all that a caller has after a release that
+/* "It expires in N ms at the latest" is all that a caller has after a release that
  * nobody answered: it may not be what is cut off. */
 static void a_failed_release_always_says_when_the_lock_lapses(void **state)
 {
