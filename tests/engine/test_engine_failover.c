@@ -1,0 +1,63 @@
+/* What becomes of held locks when a sentinel names another master. Both have the same data. */
+#include "tests/engine/scene.h"
+
+static struct model_master master;
+
+static struct call *hold_and_fail_over(const dlock_options *options, int64_t after_ms)
+{
+    struct world *world = crowd_begin(0, LATENCY)->world;
+    struct model *sentinel = model_open(world->lua, server_deliver, world);
+    world->url = "redis+sentinel://watcher/main";
+    world->address_count = 3;
+    world->addresses[0].name = "old";
+    world->addresses[1].name = "new";
+    world->addresses[2] =
+        (struct fake_address){.name = "watcher", .sentinel = true, .model = sentinel};
+    master = (struct model_master){"main", "old", 6379, 0};
+    model_switches(sentinel)->master = &master;
+    crowd_join(&the_crowd, &fake_kernel, NULL);
+    struct call *call = crowd_take(&the_crowd, 0, "k", options);
+    run(after_ms);
+    master = (struct model_master){"main", "new", 6379, 1};
+    model_publish(sentinel, "+switch-master", "main old 6379 new 6379");
+    run(SETTLE);
+    return call;
+}
+
+static void after_max_hold_ms_a_lock_is_checked_and_not_lengthened(void **state)
+{
+    static const dlock_options options = {
+        .expiry_ms = LEASE, .auto_renew = true, .max_hold_ms = 1000};
+    struct call *call = hold_and_fail_over(&options, 5000);
+    (void)state;
+    assert_int_equal(seen_count(EXTEND), 1);
+    assert_in_range(dlock_remaining_ms(&call->lock), VALID - 5000 - 2 * SETTLE, VALID - 5000);
+    run(5000);
+    assert_int_equal(call->lost, 1);
+    scene_end();
+}
+
+static void a_refusal_after_a_failover_leaves_the_rightful_holder_alone(void **state)
+{
+    static const dlock_options once = {.expiry_ms = LEASE};
+    struct call *holder = hold_and_fail_over(&once, SETTLE);
+    struct call *second = start(&once);
+    dlock_stats stats;
+    (void)state;
+    run(1000);
+    assert_no(second->answer, &second->lock, DLOCK_BUSY);
+    assert_int_equal(seen_count(DLOCKI_COMMAND_INSPECT), 1);
+    assert_int_equal(seen_count(RELEASE), 0);
+    dlock_stats_get(holder->factory, &stats);
+    assert_int_equal(stats.debts, 0);
+    scene_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(after_max_hold_ms_a_lock_is_checked_and_not_lengthened),
+        cmocka_unit_test(a_refusal_after_a_failover_leaves_the_rightful_holder_alone),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,229 @@
+/* When a waiter asks again, how often, and what it reports in the end. */
+#include "tests/engine/scene.h"
+
+/* The time from the next reply to the ask after it. */
+static int64_t next_pause(void)
+{
+    int64_t from = seen_next(ASK)->at;
+    return seen_next(ASK)->at - from - TRIP;
+}
+
+static void the_pause_follows_the_options_the_place_and_the_holder(void **state)
+{
+    static const struct {
+        dlock_options options;
+        int ahead;
+        bool foreign;
+        int64_t least, most;
+    } cases[] = {
+        {{.wait_ms = AGES}, 0, false, 2500, 2500},
+        {{.wait_ms = AGES}, 2, false, 2540, 2540},
+        {{.wait_ms = AGES, .expiry_ms = 700}, 2, false, 740, 740},
+        {{.wait_ms = AGES, .retry_jitter_ms = 1000}, 0, false, 2500, 2500},
+        {{.wait_ms = AGES, .retry_delay_ms = 300}, 0, false, 300, 300},
+        {{.wait_ms = AGES, .retry_delay_ms = 300, .retry_jitter_ms = 50}, 0, false, 300, 350},
+        {{.wait_ms = AGES, .retry_delay_ms = 30000}, 2, false, 2540, 2540},
+        {{.wait_ms = AGES, .no_queue = true}, 0, false, 50, 250},
+        {{.retry_count = 1000}, 0, false, 50, 250},
+        {{.retry_count = DLOCK_FOREVER}, 0, false, 2500, 2500},
+        {{.wait_ms = AGES}, 0, true, 50, 250},
+        {{.wait_ms = AGES}, 10, true, 250, 450},
+        {{.wait_ms = AGES, .retry_delay_ms = 300}, 2, true, 300, 300},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct world *world = crowd_begin(1, LATENCY)->world;
+        int64_t spread = cases[i].most - cases[i].least;
+        int64_t least = INT64_MAX;
+        int64_t most = 0;
+        (cases[i].foreign ? world_hold : ghost_hold)(world, "k", AGES);
+        for (int n = 1; n <= cases[i].ahead; n++) {
+            ghost_line_up(world, "k", n, n);
+        }
+        start(&cases[i].options);
+        for (int n = 0; n < (spread > 0 ? 30 : 2); n++) {
+            int64_t pause = next_pause();
+            least = dlocki_least(least, pause);
+            most = dlocki_most(most, pause);
+        }
+        assert_in_range(least, cases[i].least, cases[i].least + spread / 3);
+        assert_in_range(most, cases[i].most - spread / 3, cases[i].most);
+        ghost_hold(world, "k", AGES);
+        scene_end();
+    }
+}
+
+static void waiters_ask_one_after_the_other_when_the_lease_ends(void **state)
+{
+    (void)state;
+    for (int ahead = 0; ahead < 3; ahead++) {
+        struct world *world = crowd_begin(1, LATENCY)->world;
+        ghost_hold(world, "k", 700);
+        for (int n = 1; n <= ahead; n++) {
+            ghost_line_up(world, "k", n, n);
+        }
+        start(&(dlock_options){.wait_ms = AGES});
+        assert_int_equal(seen_next(ASK)->at - WORLD_START, 701 + TRIP + 20 * ahead);
+        scene_end();
+    }
+}
+
+static void a_wait_is_bounded_by_attempts_by_time_or_by_both(void **state)
+{
+    static const struct {
+        int32_t count;
+        int64_t wait_ms;
+        int attempts;
+        int code;   /* OK: it still waits after a second */
+    } cases[] = {
+        {0, 0, 1, DLOCK_BUSY},
+        {1, 0, 2, DLOCK_BUSY},
+        {3, 0, 4, DLOCK_BUSY},
+        {0, 350, 4, DLOCK_TIMEOUT},
+        {3, 250, 3, DLOCK_TIMEOUT},
+        {3, 350, 4, DLOCK_BUSY},
+        {3, DLOCK_FOREVER, 4, DLOCK_BUSY},
+        {DLOCK_FOREVER, 350, 4, DLOCK_TIMEOUT},
+        {DLOCK_FOREVER, 0, 10, DLOCK_OK},
+        {0, DLOCK_FOREVER, 10, DLOCK_OK},
+        {INT32_MAX, INT64_MAX, 10, DLOCK_OK},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        for (int queues = 0; queues < 2; queues++) {
+            const dlock_options options = {.retry_count = cases[i].count,
+                                           .wait_ms = cases[i].wait_ms,
+                                           .retry_delay_ms = 100,
+                                           .no_queue = !queues};
+            struct call *call = scene_waiter(&options);
+            int tickets = queues && cases[i].attempts > 1;   /* the ask for it is no attempt */
+            assert_int_equal(world_ticket_count(&the_world), tickets);
+            run(1000 - SETTLE);
+            assert_int_equal(seen_count(ASK), cases[i].attempts + tickets);
+            assert_int_equal(call->told, cases[i].code != DLOCK_OK);
+            if (call->told) {
+                assert_no(call->answer, &call->lock, cases[i].code);
+            }
+            scene_end();
+        }
+    }
+}
+
+static void the_last_reply_decides_between_busy_and_unreachable(void **state)
+{
+    static const char *const errors[] = {SAYS_LATER, SAYS_UNKNOWN};
+    (void)state;
+    for (int way = 0; way < 8; way++) {
+        bool fails_last = way & 1;
+        bool timed = way & 2;
+        const dlock_options options = {.retry_count = !timed,
+                                       .wait_ms = timed ? 150 : 0,
+                                       .retry_delay_ms = 100,
+                                       .no_queue = true};
+        ghost_hold(crowd_begin(1, LATENCY)->world, "k", AGES);
+        world_answer(&the_world, ASK, errors[way / 4])->skip = fails_last;
+        struct call *call = start(&options);
+        crowd_finish(&the_crowd, call);
+        assert_no(call->answer, &call->lock,
+                  fails_last ? DLOCK_UNREACHABLE
+                  : timed    ? DLOCK_TIMEOUT
+                             : DLOCK_BUSY);
+        scene_end();
+    }
+}
+
+static void a_wait_that_ends_in_a_long_silence_is_unreachable(void **state)
+{
+    (void)state;
+    for (int silence = 100; silence <= 400; silence += 300) {
+        struct call *call = scene_waiter(&(dlock_options){.wait_ms = 2500 + silence});
+        reply_late(ASK, 500);
+        run(3100);
+        assert_no(call->answer, &call->lock, silence < 250 ? DLOCK_TIMEOUT : DLOCK_UNREACHABLE);
+        scene_end();
+    }
+}
+
+static void a_coarse_clock_does_not_shorten_a_wait(void **state)
+{
+    dlocki_kernel coarse = fake_kernel;
+    (void)state;
+    coarse.grain_ms = 4;
+    crowd_join(crowd_begin(0, LATENCY), &coarse, NULL);
+    ghost_hold(&the_world, "k", AGES);
+    struct call *call = start(&(dlock_options){.wait_ms = 100});
+    crowd_finish(&the_crowd, call);
+    assert_int_equal(call->told_at, WORLD_START + 104);
+    scene_end();
+}
+
+static void one_attempt_removes_dead_waiters_for_eight_rounds(void **state)
+{
+    (void)state;
+    for (int rounds = 7; rounds <= 8; rounds++) {
+        world_answer(crowd_begin(1, LATENCY)->world, ASK, "*1\r\n:2\r\n")->times = rounds;
+        struct call *call = start(&(dlock_options){.expiry_ms = LEASE});
+        crowd_finish(&the_crowd, call);
+        assert_code(&call->lock, rounds < 8 ? DLOCK_OK : DLOCK_UNREACHABLE);
+        assert_int_equal(seen_count(ASK), 8);
+        scene_end();
+    }
+}
+
+static void a_waiter_without_an_inbox_polls_ever_more_slowly(void **state)
+{
+    int64_t most = 0;
+    (void)state;
+    scene_waiter(&(dlock_options){.wait_ms = AGES});
+    world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
+    world_cut_inbox(&the_world);
+    assert_in_range(seen_next(ASK)->at - WORLD_START - SETTLE, 50, 250 + TRIP);
+    for (int i = 0; i < 20; i++) {
+        most = dlocki_most(most, next_pause());
+    }
+    assert_in_range(most, 750, 1000);
+    scene_end();
+}
+
+static void a_waiter_that_fails_open_leaves_the_line(void **state)
+{
+    struct call *call = scene_waiter(&(dlock_options){.wait_ms = 3000, .fail_open = true});
+    (void)state;
+    world_answer(&the_world, ASK, SAYS_LATER)->times = 0;
+    run(3000);
+    assert_true(dlock_is_degraded(&call->lock));
+    assert_int_equal(world_ticket_count(&the_world), 0);
+    scene_end();
+}
+
+static void a_subscription_during_an_ask_leads_to_another_ask_at_once(void **state)
+{
+    (void)state;
+    ghost_hold(crowd_begin(1, LATENCY)->world, "k", AGES);
+    reply_late(DLOCKI_COMMAND_SUBSCRIBE, 100);
+    start(&(dlock_options){.wait_ms = AGES, .retry_delay_ms = 2000});
+    run(100);
+    assert_int_equal(world_ticket_count(&the_world), 1);
+    reply_late(ASK, 500);
+    int64_t asked_at = seen_next(ASK)->at;
+    world_cut_inbox(&the_world);
+    assert_int_equal(seen_next(ASK)->at, asked_at + 500 + TRIP);
+    scene_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_pause_follows_the_options_the_place_and_the_holder),
+        cmocka_unit_test(waiters_ask_one_after_the_other_when_the_lease_ends),
+        cmocka_unit_test(a_wait_is_bounded_by_attempts_by_time_or_by_both),
+        cmocka_unit_test(the_last_reply_decides_between_busy_and_unreachable),
+        cmocka_unit_test(a_wait_that_ends_in_a_long_silence_is_unreachable),
+        cmocka_unit_test(a_coarse_clock_does_not_shorten_a_wait),
+        cmocka_unit_test(one_attempt_removes_dead_waiters_for_eight_rounds),
+        cmocka_unit_test(a_waiter_without_an_inbox_polls_ever_more_slowly),
+        cmocka_unit_test(a_waiter_that_fails_open_leaves_the_line),
+        cmocka_unit_test(a_subscription_during_an_ask_leads_to_another_ask_at_once),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
