@@ -330,7 +330,9 @@ static void helpers_check(const char *key, size_t length)
     const char *parts[2];
     size_t counts[2];
     FUZZ_CHECK(out != NULL);
-    dlocki_put_helpers(out, &command);
+    const dlocki_helpers *names = dlocki_helpers_of(key, length);
+    dlocki_put_helper(out, &command, names->head, names->queue);
+    dlocki_put_helper(out, &command, names->head, names->fence);
     first = fuzz_parse((const char *)out->bytes, out->to, &word);
     FUZZ_CHECK(first > 0 && word.type == '$' && word.lengths[0] > length);
     FUZZ_CHECK(fuzz_parse((const char *)out->bytes + first, out->to - (size_t)first, &word) ==

@@ -70,12 +70,47 @@ static void a_name_with_only_replicas_is_tried_once_and_reported(void **state)
     }
 }
 
+/* These replicas have none of the master's data. A read gets no error from them. */
+static void a_replica_is_not_believed_that_the_lock_is_free(void **state)
+{
+    struct crowd *crowd = begin(2, 1);
+    struct call *call;
+    (void)state;
+    ghost_hold(crowd->world, "j", 1000);
+    assert_true(dlock_inspect(crowd->factories[0], "j", 0, NULL, NULL));
+    call = crowd_take(crowd, 0, "k", &one_attempt);
+    crowd->world->addresses[1].now_errno = ECONNREFUSED;
+    world_cut_commands(crowd->world);
+    crowd_run(crowd, 1000);
+    assert_no(dlock_extend(&call->lock, 0), &call->lock, DLOCK_UNREACHABLE);
+    crowd->world->addresses[1].now_errno = 0;
+    crowd_run(crowd, 1000);
+    assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+    crowd_close(crowd);
+}
+
+/* The user lacks the right, or a proxy closes the connection. */
+static void the_master_is_found_without_info(void **state)
+{
+    (void)state;
+    for (int proxy = 0; proxy < 2; proxy++) {
+        struct crowd *crowd = begin(2, !proxy);
+        struct fault *fault = world_answer(crowd->world, DLOCKI_COMMAND_ROLE, "-NOPERM no\r\n");
+        fault->kind = proxy ? FAULT_CLOSE_BEFORE : fault->kind;
+        fault->times = 0;
+        crowd_take(crowd, 0, "k", &one_attempt);
+        crowd_close(crowd);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_attempt_finds_the_master_at_any_address),
         cmocka_unit_test(one_attempt_finds_the_master_after_each_failover),
         cmocka_unit_test(a_name_with_only_replicas_is_tried_once_and_reported),
+        cmocka_unit_test(a_replica_is_not_believed_that_the_lock_is_free),
+        cmocka_unit_test(the_master_is_found_without_info),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -785,6 +785,30 @@ static void a_lease_that_ended_unnoticed_is_the_reason(void **state)
     world_close_clean(world, factory);
 }
 
+static void release_in_on_lost(dlock_lock *lock, void *user)
+{
+    *(int *)user += !dlock_release(lock);
+}
+
+/* dlock_close runs an on_lost that is left over. The release must not wait for that to return. */
+static void on_lost_may_release_while_the_factory_closes(void **state)
+{
+    int released = 0;
+    const dlock_options watched = {
+        .expiry_ms = 100, .on_lost = release_in_on_lost, .user = &released};
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    assert_yes(dlock_acquire(factory, &lock, "k", &watched), &lock);
+    world_sleep(world, 200);
+    dlocki_factory_lock(factory);
+    dlocki_look(factory);   /* as the renewer thread does, which runs no callbacks */
+    dlocki_factory_unlock(factory);
+    world_close_clean(world, factory);
+    assert_int_equal(released, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -819,6 +843,7 @@ int main(void)
         cmocka_unit_test(a_child_that_was_forked_in_the_middle_of_something_only_closes),
         cmocka_unit_test(forget_returns_behind_a_callback_of_another_thread),
         cmocka_unit_test(a_lease_that_ended_unnoticed_is_the_reason),
+        cmocka_unit_test(on_lost_may_release_while_the_factory_closes),
     };
     watchdog(120);
     return cmocka_run_group_tests(tests, NULL, NULL);
