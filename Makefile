@@ -323,20 +323,22 @@ OWN := $(patsubst %.c,build/lint/%.o,$(filter %.c,$(OTHERS)))
 OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter %.cc,$(OTHERS)))
 # Less: OpenSSL's macros make these casts and calls.
 LINT_TLS := -DDLOCK_TLS -Wno-cast-qual -Wno-used-but-marked-unused
-STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*:%-tls=%) -O2 -I. \
+STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*:%-tls=%) -I. \
     -MMD -MP $(HIREDIS_CFLAGS) -c -o $@ $<
 
 $(LINT) $(OWN) $(OWNXX): Makefile | deps $(sort $(dir $(OWN) $(OWNXX)))
 build/lint/%:
 	@mkdir -p $@
 $(OWN): build/lint/%.o: %.c
-	$(Q)gcc -std=gnu11 $(OUR_FLAGS) -Werror -O1 $(HIREDIS_CFLAGS) $(EXAMPLE_CFLAGS) -c -o $@ $<
+	$(Q)gcc -std=gnu11 $(OUR_FLAGS) -Werror $(if $(filter test_%,$(@F)),-O0,-O1) \
+	    $(HIREDIS_CFLAGS) $(EXAMPLE_CFLAGS) -c -o $@ $<
 $(OWNXX): build/lint/%.o: %.cc
 	$(Q)g++ -std=gnu++17 $(OUR_FLAGS) -Werror -O1 $(HIREDIS_CFLAGS) -c -o $@ $<
+# Some warnings of gcc come from its optimizer; those of clang do not.
 build/lint/gcc-%.o: tests/building/compile/calls.c
-	$(Q)gcc $(GCC_WARNINGS) -Wstrict-prototypes $(STRICT)
+	$(Q)gcc -O2 $(GCC_WARNINGS) -Wstrict-prototypes $(STRICT)
 build/lint/g++-%.o: tests/building/compile/calls.cc
-	$(Q)g++ $(GCC_WARNINGS) $(STRICT)
+	$(Q)g++ -O2 $(GCC_WARNINGS) $(STRICT)
 build/lint/clang-%.o: tests/building/compile/calls.c
 	$(Q)clang $(CLANG_WARNINGS) $(STRICT)
 build/lint/clang++-%.o: tests/building/compile/calls.cc

@@ -1,22 +1,22 @@
 #!/bin/sh
-# Do the tests notice? Applies one small defect at a time to a copy of dlock.h, and runs the suites
-# against it until one is red.
+# Checks that the tests catch bugs. Plants one small bug (a mutant) at a time in a copy of dlock.h,
+# and runs suites against the copy until a test fails.
 #
 #     mutants.sh [option...]
-#         --room ROOM     only the mutants of this room
-#         --only NAME     only this mutant; both options take several, separated by commas
-#         --suites LIST   only these suites, separated by commas
-#         --all           run every suite on every mutant, not only until the first red one
-#         --jobs N        so many at a time; by default one more than there are processors
-#         --keep          leave the work directory there, and say where it is
-#         --list          the mutants, by room
-#         --check         only check the list: texts, names and suites
-#         --help          this text
+#         --room LIST     only the mutants in these rooms (sections) of dlock.h
+#         --only LIST     only these mutants
+#         --suites LIST   only these suites; all lists are comma-separated
+#         --all           run every suite on every mutant, even after one has caught it
+#         --jobs N        number of mutants at a time (default: processors + 1)
+#         --keep          keep the work directory, and print its name
+#         --list          list the mutants, by room
+#         --check         only check the list: its texts, names and suites
+#         --help          show this text
 #
-# The mutants are in mutants.txt, which says how they are written. A mutant is caught if a suite is
-# red that is green on the header as it is, or does not end in time. One whose text is not found
-# exactly once in the header, or that does not compile, is a fault of the list. The last line is
-# "N passed, N failed"; a mutant that was caught has passed.
+# mutants.txt lists the mutants and explains their format. A mutant is caught if a suite that passes
+# on the unchanged header fails or hangs. It is an error if a mutant's text is not in the header
+# exactly once, or if the mutant does not compile. The last line is "N passed, N failed", where a
+# caught mutant has passed.
 
 here=$(CDPATH='' cd "$(dirname "$0")/../.." && pwd) || exit 1
 list=$here/tests/tools/mutants.txt
@@ -122,7 +122,7 @@ function finish() {
     name = ""
 }
 function is_in(word, words) { return words == "" || index("," words ",", "," word ",") }
-FILENAME != list { header = header $0 "\n"; next }
+BEGIN { RS = "\001"; getline header <file; RS = "\n" }
 /^#/ || /^[ \t]*$/ { next }
 /^[^ \t+-]/ {
     finish()
@@ -149,7 +149,7 @@ END { finish(); exit bad }'
 
 # read_list MODE NAMES ROOMS
 read_list() {
-    awk -v mode="$1" -v only="$2" -v rooms="$3" -v list="$list" "$reader" "$header" "$list"
+    awk -v mode="$1" -v only="$2" -v rooms="$3" -v file="$header" "$reader" "$list"
 }
 
 if [ "$show" ]; then
@@ -258,8 +258,8 @@ build() (
     stress/sim/*)
         link out/simulator stress/sim/*.c stress/program.c &&
             case $2 in
-            sim) script sim 'exec out/simulator --seeds 1000' ;;
-            *) script "$2" 'exec out/simulator --seeds 1000 --sentinels' ;;
+            sim) script sim 'exec out/simulator --first --seeds 1000' ;;
+            *) script "$2" 'exec out/simulator --first --seeds 1000 --sentinels' ;;
             esac
         ;;
     *) link "out/$2" "$file" ;;
@@ -311,7 +311,7 @@ is_green() {
         mv "$claim/new" "$claim/limit"
     fi
     while [ ! -f "$claim/limit" ]; do
-        sleep 0.2
+        sleep 0.5
     done
     limit=$(cat "$claim/limit")
     [ "$limit" != red ]
