@@ -379,6 +379,7 @@ int fleet_connect(struct client *client, int address)
     if (number >= 0 && host < HOSTS) {
         struct socket *socket = &world->sockets[number];
         socket->host = host;
+        client->dialled_epoch = host == fleet->master ? fleet->epoch : client->dialled_epoch;
         socket->model.machine = follows ? MODEL_REPLICA : MODEL_SERVER;
     }
     return number;

@@ -10,7 +10,7 @@ enum {
     UNREAD_US = 15000,     /* a client that sends has read what arrived this long ago      */
     TOLD_US = 100000,      /* an announcement reaches a subscriber within this time        */
     COUNTED_US = 150000,   /* a client may wait this long for more votes                   */
-    BELIEVED_US = 4000000, /* one announcement outweighs the other sentinels for this time */
+    BELIEVED_US = 4400000, /* one announcement outweighs the other sentinels for this time */
     SETTLED_US = 2500000   /* after a fault, a client has reconnected within this time     */
 };
 
@@ -34,6 +34,7 @@ void news_read(struct world *world, struct socket *socket, size_t count)
         news.read_at = world->now;
         socket->vote.read_at = 0;   /* after an announcement the sentinel is asked again */
         *(news.replaced >= 0 ? &socket->announcement : &socket->vote) = news;
+        socket->asked_again = socket->asked_again && news.replaced >= 0;
         if (news.replaced >= 0) {
             world->clients[socket->client].announcements[socket->server - SENTINEL] = news;
         }
@@ -69,16 +70,18 @@ static int64_t misled_until(const struct client *client)
     return until;
 }
 
+/* While a sentinel is asked again, its last vote binds only a client that has followed it. */
 int64_t knows_master_since(const struct client *client)
 {
     const struct world *world = client->world;
     int64_t first = NEVER;
     int64_t last = misled_until(client);
+    bool followed = client->dialled_epoch == world->fleet.epoch;
     int votes = 0;
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
         if (informer(client, socket) != NULL && socket->vote.read_at > 0 &&
-            socket->vote.epoch == world->fleet.epoch) {
+            socket->vote.epoch == world->fleet.epoch && (followed || !socket->asked_again)) {
             first = least(first, socket->vote.read_at + COUNTED_US);
             last = most(last, socket->vote.read_at + COUNTED_US);
             votes++;
@@ -115,7 +118,7 @@ static int64_t announced_at(const struct client *client, const struct socket *so
     if (sentinel == NULL || sentinel->learned_at == 0 || is_contradicted(client, socket)) {
         return NEVER;
     }
-    if (tells_of_the_failover(&world->fleet, read)) {
+    if (tells_of_the_failover(&world->fleet, read) && read->read_at >= sentinel->learned_at) {
         return world->now - read->read_at < BELIEVED_US - COUNTED_US ? read->read_at : NEVER;
     }
     for (int i = 0; i < socket->news_count; i++) {

@@ -74,12 +74,20 @@ void judge_believers(struct world *world, const struct server *server, int lock)
     }
 }
 
+void judge_strike_hand(struct hand *hand)
+{
+    hand->struck = true;
+    hand->forgotten = false;
+}
+
 void judge_strike(struct world *world, struct server *server)
 {
     for (int i = 0; i < world->client_count; i++) {
         for (int j = 0; j < world->clients[i].hand_count; j++) {
             struct hand *hand = &world->clients[i].hands[j];
-            hand->struck = hand->struck || hand->server == server->number;
+            if (hand->server == server->number) {
+                judge_strike_hand(hand);
+            }
         }
     }
 }

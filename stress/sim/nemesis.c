@@ -284,7 +284,7 @@ static void delete_key(struct world *world, struct server *server)
     } else {
         (void)snprintf(key, sizeof key, "lock%d", lock);
         if (hand != NULL) {
-            hand->struck = true;
+            judge_strike_hand(hand);
         }
     }
     tell(world, "server %d: DEL %s", server->number, key);

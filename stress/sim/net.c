@@ -114,6 +114,9 @@ long net_send(struct world *world, struct socket *socket, const void *bytes, siz
 {
     judge_sender(world, socket);
     socket->used = socket->used || count > 0;
+    if (socket->server >= SENTINEL && count > strlen(PING)) {
+        socket->asked_again = true;
+    }
     if (world->now >= socket->ends_at) {
         bool late = socket->reset || socket->told;
         socket->told = true;   /* the kernel takes one before it notices */

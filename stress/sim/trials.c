@@ -5,6 +5,11 @@
 
 #include <string.h>
 
+static const char question[] =
+    "*3\r\n$8\r\nSENTINEL\r\n$6\r\nMASTER\r\n$3\r\nled\r\n"
+    "*3\r\n$8\r\nSENTINEL\r\n$23\r\nGET-MASTER-ADDR-BY-NAME\r\n$3\r\nled\r\n"
+    "*3\r\n$9\r\nSUBSCRIBE\r\n$14\r\n+switch-master\r\n$15\r\n+promoted-slave\r\n";
+
 /* To a host of the fleet; the sentinels are numbered after the hosts. */
 static struct socket *dial(struct world *world, int host)
 {
@@ -40,7 +45,7 @@ static bool closes_a_connection(struct world *world, bool used, int64_t age_us)
     struct socket *socket = dial(world, 0);
     world->strict_at = 0;
     if (used) {
-        converse(world, socket, "*1\r\n$4\r\nPING\r\n");
+        converse(world, socket, PING);
     }
     world->now += age_us;
     judge_giver_up(world, socket);
@@ -86,42 +91,94 @@ static bool is_moved_to_a_replica(struct world *world, bool excuse)
     return could_renew(world, world->now);
 }
 
-/* Every sentinel announces a failover, and the client then sends to the host that it knew. */
-static bool ignores_a_failover(struct world *world, bool discredited, bool fails_back)
+/* All sentinels learn of a failover, and the old master stays writable. */
+static void announce_a_failover(struct world *world)
 {
-    struct socket *commands = dial(world, 0);
-    struct socket *sockets[SENTINELS];
-    for (int i = 0; i < SENTINELS; i++) {
-        sockets[i] = dial(world, HOSTS + i);
-        world->fleet.sentinels[i].master.name = discredited ? NULL : "led";
-        converse(world, sockets[i],
-                 "*3\r\n$8\r\nSENTINEL\r\n$23\r\nGET-MASTER-ADDR-BY-NAME\r\n$3\r\nled\r\n"
-                 "*3\r\n$9\r\nSUBSCRIBE\r\n$14\r\n+switch-master\r\n$15\r\n+promoted-slave\r\n");
-    }
     fail_over(world);
     world->fleet.old_until = NEVER;
     world->now += 2 * SECOND;
     fleet_run(world);
-    for (int i = 0; i < SENTINELS; i++) {
-        converse(world, sockets[i], "*1\r\n$4\r\nPING\r\n");
-    }
-    if (fails_back) {
-        world->fleet.old = world->fleet.master;
-        world->fleet.master = 0;
-    }
-    judge_sender(world, commands);
-    judge_client(&world->clients[0]);
+}
+
+/* Returns the client's connection to the old master. */
+static struct socket *read_an_announcement(struct world *world)
+{
+    struct socket *commands = dial(world, 0);
+    struct socket *sentinel = dial(world, HOSTS);
+    converse(world, sentinel, question);
+    announce_a_failover(world);
+    converse(world, sentinel, PING);
+    return commands;
+}
+
+static bool sends(struct world *world, struct socket *socket)
+{
+    judge_sender(world, socket);
+    judge_follower(&world->clients[0]);
     return world->broken;
 }
 
 static bool ignores_a_sentinel(struct world *world, bool excuse)
 {
-    return ignores_a_failover(world, excuse, false);
+    if (excuse) {
+        world->fleet.sentinels[0].master.name = NULL;
+    }
+    return sends(world, read_an_announcement(world));
 }
 
 static bool stays_with_its_host(struct world *world, bool excuse)
 {
-    return ignores_a_failover(world, false, excuse);
+    struct socket *commands = read_an_announcement(world);
+    if (excuse) {
+        world->fleet.old = world->fleet.master;
+        world->fleet.master = 0;
+    }
+    return sends(world, commands);
+}
+
+static bool ignores_an_announcement(struct world *world, bool excuse)
+{
+    struct socket *commands = read_an_announcement(world);
+    world->now += SECOND;
+    if (excuse) {
+        world->fleet.sentinels[0].learned_at = world->now;
+    }
+    return sends(world, commands);
+}
+
+static bool ignores_a_vote(struct world *world, bool excuse)
+{
+    struct socket *commands = dial(world, 0);
+    struct socket *sentinel = dial(world, HOSTS);
+    announce_a_failover(world);
+    converse(world, sentinel, question);
+    if (excuse) {
+        (void)net_send(world, sentinel, question, strlen(question));
+    }
+    world->now += SECOND;
+    return sends(world, commands);
+}
+
+static bool believes_an_outvoted_sentinel(struct world *world, bool excuse)
+{
+    announce_a_failover(world);
+    world->fleet.sentinels[0].master.epoch--;
+    world->now += SECOND;
+    for (int i = 1; i < SENTINELS && excuse; i++) {
+        hinder(world, 0, SENTINEL + i, world->now);
+    }
+    return sends(world, dial(world, 0));
+}
+
+static bool misses_a_loss(struct world *world, bool excuse)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    hand->doing = HOLDING;
+    fail_over(world);
+    if (excuse) {
+        judge_strike(world, &world->servers[0]);
+    }
+    return hand->forgotten;
 }
 
 static const struct {
@@ -135,6 +192,10 @@ static const struct {
     {is_moved_to_a_replica, "a new connection leads to a replica"},
     {ignores_a_sentinel, "the announcement follows a reply without a master"},
     {stays_with_its_host, "the old master's host is the master again"},
+    {ignores_an_announcement, "the sentinel took its announcement back"},
+    {ignores_a_vote, "it has asked that sentinel again, and has no reply"},
+    {believes_an_outvoted_sentinel, "it can reach only the outvoted sentinel"},
+    {misses_a_loss, "another fault than the failover may have ended its lock"},
 };
 
 bool trials_run(struct world *world, FILE *out)
@@ -146,6 +207,7 @@ bool trials_run(struct world *world, FILE *out)
             life_begin(world, 1, true);
             world->now = 10 * SECOND;
             world->clients[0].replicas = 0;
+            world->clients[0].no_epoch = false;
             right = trials[i].is_blamed(world, excuse) != excuse && right;
             life_end(world);
         }

@@ -151,7 +151,7 @@ void judge_before(struct world *world, struct server *server, const struct order
     holder_of(world, server, order->key, scene->holder);
     hand = order->command == COMMAND_BREAK ? hand_of(world, scene->holder) : NULL;
     if (hand != NULL) {
-        hand->struck = true;
+        judge_strike_hand(hand);
         hand->ousted = true;
     }
 }
@@ -210,8 +210,8 @@ static void judge_change(struct world *world, struct server *server, const struc
 static void judge_forgetting(struct hand *hand)
 {
     if (hand != NULL && hand->client->replicas < HOSTS - 1) {
+        hand->forgotten = hand->forgotten || !hand->struck;
         hand->struck = true;
-        hand->forgotten = true;
     }
 }
 

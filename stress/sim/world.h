@@ -38,6 +38,7 @@
 #include <stdio.h>
 
 #define NEVER INT64_MAX
+#define PING "*1\r\n$4\r\nPING\r\n"
 #define MS INT64_C(1000)
 #define SECOND INT64_C(1000000)
 
@@ -201,6 +202,7 @@ struct socket {
     struct news vote;                             /* the last ones that the client has read    */
     struct news announcement;
     int epoch;                                    /* its sentinel's at the last SENTINEL MASTER */
+    bool asked_again;                             /* since that vote                           */
     int news_count;
     struct news news[NEWS];                       /* that it has not read yet                  */
     struct model_client model;
@@ -317,6 +319,7 @@ struct client {
     int replicas;                                 /* so many have to know of its locks         */
     bool no_epoch;                                /* its user may not run SENTINEL MASTER      */
     struct news announcements[SENTINELS];         /* the last that it has read from each       */
+    int dialled_epoch;                            /* in which it last connected to the master  */
     int64_t clogged_until[MACHINES];
     int64_t strays_until[SERVERS];                /* who subscribes; 0: never                  */
     int64_t hindered_until[MACHINES];             /* what it asks                              */
@@ -693,6 +696,9 @@ bool all_is_well(const struct hand *hand);
 
 /* What the server had acknowledged may be gone, or end early. */
 void judge_strike(struct world *world, struct server *server);
+
+/* The same for one lock. No sentinel announces such a fault, even right after a failover. */
+void judge_strike_hand(struct hand *hand);
 
 /* A replica has taken over: what it did not know is forgotten, unless all had to know it. */
 void judge_switch(struct world *world, struct server *server);
