@@ -703,6 +703,22 @@ static void an_outvoted_sentinel_does_not_win_the_next_search_by_speed(void **st
     }
 }
 
+/* One sentinel announces the last failover late and falls silent. Another reports the next one. */
+static void a_silent_witness_does_not_keep_us_on_a_lower_epoch(void **state)
+{
+    struct crowd *crowd = begin();
+    (void)state;
+    works_again(crowd->factories[0], "j");
+    world_fault(crowd->world, FAULT_DEAF, DLOCKI_COMMAND_SEEK);
+    model_publish(sentinel(0)->model, "+switch-master", "led host1 6379 host0 6379");
+    crowd_run(crowd, 200);
+    names(1, 1, 1);
+    model_publish(sentinel(1)->model, "+switch-master", "led host9 6379 host1 6379");
+    crowd_run(crowd, 10 * LATENCY);
+    assert_string_equal(crowd->factories[0]->node.place.host, "host1");
+    crowd_close(crowd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -732,6 +748,7 @@ int main(void)
         cmocka_unit_test(a_sentinel_that_failed_an_earlier_call_is_asked_again),
         cmocka_unit_test(the_witness_of_an_earlier_failover_is_outvoted),
         cmocka_unit_test(an_outvoted_sentinel_does_not_win_the_next_search_by_speed),
+        cmocka_unit_test(a_silent_witness_does_not_keep_us_on_a_lower_epoch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
