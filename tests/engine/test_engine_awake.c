@@ -864,7 +864,6 @@ static struct edge {
     int told;
     int acquired; /* as on_event heard */
     int wrong;
-    int64_t began;
 } edge;
 
 static int wire_connect(void *world, const dlocki_address *address)
@@ -897,7 +896,6 @@ static void wire_send(struct wire *wire, struct stream *down)
 static size_t wires_serve(struct world *world)
 {
     size_t bytes = 0;
-    world->now = WORLD_START + now_ms() - edge.began;
     for (int i = 0; i < WIRES; i++) {
         char in[16384];
         ssize_t got = wires[i].fd != 0 ? recv(wires[i].fd, in, sizeof in, 0) : 0;
@@ -939,6 +937,12 @@ static bool edge_rises(int wait_ms)
     return ready > 0;
 }
 
+/* The descriptors are real, but the clock stands still: a timer fires at once, or never. */
+static void edge_timer_set(void *world, int timer, int64_t at)
+{
+    dlocki_linux.timer_set(world, timer, at <= fake_now(world) ? 0 : DLOCKI_NEVER);
+}
+
 static void key_of(int i, char key[16])
 {
     (void)snprintf(key, 16, "k%d", i);
@@ -954,9 +958,10 @@ static dlock_factory *edge_begin(struct world *world, bool events)
     memset(&edge, 0, sizeof edge);
     memset(wires, 0, sizeof wires);
     memset(many, 0, sizeof many);
-    edge.began = now_ms();
     kernel = dlocki_linux;
     kernel.connect = wire_connect;
+    kernel.now = fake_now;
+    kernel.timer_set = edge_timer_set;
     factory = dlocki_open_in(&kernel, world, "unix:///model", &config, NULL);
     edge.fd = epoll_create1(EPOLL_CLOEXEC);
     assert_true(factory != NULL && edge.fd >= 0);
@@ -997,6 +1002,7 @@ static void busy_loop(bool events)
     dlock_factory *factory = edge_begin(world, events);
     size_t bytes = 0;
     int turns = 0;
+    world->now += 10;   /* a grant in the instant of a refusal would have to be confirmed */
     for (int i = 0; i < MANY; i++) {
         char key[16];
         key_of(i, key);
