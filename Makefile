@@ -54,13 +54,16 @@ help:  ## list the targets
 CONFIGURATIONS := debug release asan tsan hiredis fuzz coverage
 OUR_FLAGS := -I. -Wall -Wextra -MMD -MP
 # Each test program compiles the whole header, which takes longer than most of them run: four times
-# as long with -O1. Only programs that compute for long are optimized.
+# as long with -O1. Only code that computes for long is optimized.
 debug_FLAGS := -O0 -g
 release_FLAGS := -O2 -g
 SANITIZERS := -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 asan_FLAGS := -O0 -g $(SANITIZERS)
 tsan_FLAGS := -O0 -g -fsanitize=thread
 fuzz_FLAGS := -O1 -g $(SANITIZERS) -fsanitize=fuzzer-no-link
+%/model.o: debug_FLAGS += -O2
+%/model.o: hiredis_FLAGS += -O2
+%/model.o %_random.o %/ops.o build/asan/stress/sim/%.o: asan_FLAGS += -O1
 # No count is lost where threads meet, nor (%c in LLVM's manual) in a child that is killed.
 coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic \
     -Xclang -mllvm -Xclang -runtime-counter-relocation
@@ -320,6 +323,7 @@ LINT := $(foreach c,gcc clang,$(foreach std,c99 c11 c17,build/lint/$(c)-$(std).o
 LINT += $(LINT:%.o=%-tls.o)
 OTHERS := $(filter-out fuzz/% tests/building/%,$(SOURCES))
 OWN := $(patsubst %.c,build/lint/%.o,$(filter %.c,$(OTHERS)))
+OWN_SUITES := $(patsubst %.c,build/lint/%.o,$(wildcard tests/*/test_*.c))
 OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter %.cc,$(OTHERS)))
 # Less: OpenSSL's macros make these casts and calls.
 LINT_TLS := -DDLOCK_TLS -Wno-cast-qual -Wno-used-but-marked-unused
@@ -329,9 +333,12 @@ STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*
 $(LINT) $(OWN) $(OWNXX): Makefile | deps $(sort $(dir $(OWN) $(OWNXX)))
 build/lint/%:
 	@mkdir -p $@
-$(OWN): build/lint/%.o: %.c
-	$(Q)gcc -std=gnu11 $(OUR_FLAGS) -Werror $(if $(filter test_%,$(@F)),-O0,-O1) \
-	    $(HIREDIS_CFLAGS) $(EXAMPLE_CFLAGS) -c -o $@ $<
+$(filter-out $(OWN_SUITES),$(OWN)): build/lint/%.o: %.c
+	$(Q)gcc -std=gnu11 $(OUR_FLAGS) -Werror -O1 $(HIREDIS_CFLAGS) $(EXAMPLE_CFLAGS) -c -o $@ $<
+# To generate code for each suite would optimize the same header fifty times.
+$(OWN_SUITES): build/lint/%.o: %.c
+	$(Q)for compiler in gcc clang; do $$compiler -std=gnu11 $(OUR_FLAGS) -Werror -fsyntax-only \
+	    $(HIREDIS_CFLAGS) -MF $(@:.o=.d) -MT $@ $< || exit 1; done; touch $@
 $(OWNXX): build/lint/%.o: %.cc
 	$(Q)g++ -std=gnu++17 $(OUR_FLAGS) -Werror -O1 $(HIREDIS_CFLAGS) -c -o $@ $<
 # Some warnings of gcc come from its optimizer; those of clang do not.

@@ -425,7 +425,7 @@ place "$work/base" <"$header"
 (
     cd "$work/base" || exit 1
     for part in support model fleet; do
-        compile -c -o "$work/$part.o" "tests/tools/$part.c" || exit 1
+        compile -O2 -c -o "$work/$part.o" "tests/tools/$part.c" || exit 1
     done
 ) || exit 1
 
