@@ -188,7 +188,7 @@ SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 200' $(call WHOLE,as
 # Tests in which a process has several threads.
 THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
 # Those that show what another hiredis, or another server, does otherwise.
-PARSING := $(filter-out test_machine_random,$(call TESTS_IN,unit engine)) test_live_acquire \
+PARSING := $(call TESTS_IN,unit engine) test_live_acquire \
     test_live_queue
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
 

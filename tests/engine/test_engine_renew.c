@@ -136,7 +136,7 @@ static void many_leases_are_renewed_together(void **state)
         assert_true(dlock_remaining_ms(&crowd->calls[i].lock) > LONG / 2);
     }
     crowd->call_count = CALLS;
-    crowd->factories[0]->command_timeout_ms = 5000;
+    crowd->factories[0]->reply_timeout_ms = 5000;
     end(crowd);
 }
 
@@ -158,7 +158,7 @@ static void a_script_that_is_gone_is_brought_before_the_others_ask_for_it(void *
     crowd_run(crowd, 12000);
     assert_int_equal(crowd->factories[0]->stats.renewed, CALLS);
     assert_in_range(renewals(world), CALLS, CALLS + DLOCKI_FLIGHT_MAX);
-    crowd->factories[0]->command_timeout_ms = 5000;
+    crowd->factories[0]->reply_timeout_ms = 5000;
     end(crowd);
 }
 

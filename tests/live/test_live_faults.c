@@ -24,11 +24,11 @@ static void reopen(struct live *live, const char *url, int32_t command_timeout_m
 static void acquire_times_out(struct live *live, dlock_lock *lock, const char *key,
                               const dlock_options *options)
 {
-    int32_t usual = live->factory->command_timeout_ms;
+    int64_t usual = live->factory->reply_timeout_ms;
     server_pause(&live->server);
-    live->factory->command_timeout_ms = 20;
+    live->factory->reply_timeout_ms = 20;
     assert_no(dlock_acquire(live->factory, lock, key, options), lock, DLOCK_UNREACHABLE);
-    live->factory->command_timeout_ms = usual;
+    live->factory->reply_timeout_ms = usual;
     server_continue(&live->server);
 }
 
