@@ -1,8 +1,9 @@
-/* What becomes of held locks when a sentinel names another master. Both have the same data. */
+/* Another server becomes the master: a sentinel names it, or it is another address of a name. */
 #include "tests/engine/scene.h"
 
 static struct model_master master;
 
+/* Both masters have the same data. */
 static struct call *hold_and_fail_over(const dlock_options *options, int64_t after_ms)
 {
     struct world *world = crowd_begin(0, LATENCY)->world;
@@ -53,11 +54,36 @@ static void a_refusal_after_a_failover_leaves_the_rightful_holder_alone(void **s
     scene_end();
 }
 
+/* The replica has the script, so nothing but INFO shows what it is. */
+static void make_replica(struct fake_address *address)
+{
+    address->model = model_open(the_world.lua, server_deliver, &the_world);
+    model_switches(address->model)->read_only = true;
+    model_load_script(address->model, DLOCKI_LUA_INSPECT, strlen(DLOCKI_LUA_INSPECT));
+}
+
+static void replicas_are_recognised_again_after_a_connection_ended_on_info(void **state)
+{
+    struct world *world = crowd_begin(1, LATENCY)->world;
+    dlock_factory *factory = the_crowd.factories[0];
+    (void)state;
+    world->address_count = 3;
+    make_replica(&world->addresses[0]);
+    world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_ROLE);
+    crowd_take(&the_crowd, 0, "k", &(dlock_options){.wait_ms = AGES});
+    world_cut_commands(world);
+    run(1000);
+    make_replica(&world->addresses[1]);
+    assert_true(dlock_inspect(factory, "k", 0, NULL, NULL));
+    scene_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(after_max_hold_ms_a_lock_is_checked_and_not_lengthened),
         cmocka_unit_test(a_refusal_after_a_failover_leaves_the_rightful_holder_alone),
+        cmocka_unit_test(replicas_are_recognised_again_after_a_connection_ended_on_info),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

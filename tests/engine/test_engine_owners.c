@@ -285,6 +285,22 @@ static void a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed(void **sta
     }
 }
 
+/* Without an inbox the new owner gets no ticket, so the undo could hand it nothing. */
+static void without_an_inbox_the_old_owner_is_undone_first(void **state)
+{
+    struct call *call = scene_waiter(&waits);
+    (void)state;
+    world_fault(&the_world, FAULT_DEAF, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
+    world_cut_inbox(&the_world);
+    world_fault(&the_world, FAULT_CLOSE_AFTER, ASK);
+    world_delete(&the_world, "k");
+    seen_next(ASK);
+    seen_next(ASK);
+    run(LATENCY);
+    assert_yes(call->answer, &call->lock);
+    scene_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -303,6 +319,7 @@ int main(void)
         cmocka_unit_test(the_release_removes_a_ticket_that_the_last_ask_did_not_name),
         cmocka_unit_test(a_lock_that_the_server_denies_is_undone_only_if_it_had_a_ticket),
         cmocka_unit_test(a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed),
+        cmocka_unit_test(without_an_inbox_the_old_owner_is_undone_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
