@@ -1,6 +1,6 @@
 /* Waiting in line on one real server: who is served when, how a wait ends, what it costs, and what
- * others do to the line. Processes that die and connections that break have a program of their own:
- * test_live_queue_faults.c. */
+ * others do to the line. Processes that die and connections that break are tested in tests/engine,
+ * the simulator and `make stress`. */
 #define _GNU_SOURCE
 #include "tests/tools/library.h"
 
@@ -1214,6 +1214,175 @@ static void who_polls_a_free_key_serves_the_first_in_line(void **state)
     live_end(live);
 }
 
+/* ---------------------------------------------------- a server that is loading, full or forbids */
+
+/* SUBSCRIBE succeeds while scripts still get LOADING. */
+static void a_server_that_loads_its_data_ends_no_wait_and_costs_no_place(void **state)
+{
+    static const char *const slowly[] = {"--key-load-delay", "400",
+                                         "--loading-process-events-interval-bytes", "1024", NULL};
+    struct live *live = live_of(state);
+    dlock_factory *factory = open_factory(live->server.url, NULL);
+    dlock_lock held = DLOCK_INIT;
+    static struct guest guests[2];
+    char text[64];
+    assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
+    guest_arrives(&live->server, "k", guests, 0, factory, &patient);
+    guest_arrives(&live->server, "k", guests, 1, factory, &patient);
+    server_do(&live->server, "EVAL %s 0",
+              "for i = 1, 3000 do redis.call('set', 'filler:' .. i, string.rep('x', 64)) end");
+    server_restart(&live->server, true, slowly);
+    server_text(&live->server, text, sizeof text, "GET x");
+    assert_memory_equal(text, "LOADING", 7);
+    int64_t end = now_ms() + 20000;
+    while (begins_with(text, "LOADING") && now_ms() < end) {
+        guests_for(guests, 2, 20);
+        assert_int_equal(guests_told(guests, 2), 0);
+        server_text(&live->server, text, sizeof text, "GET x");
+    }
+    while (inboxes(&live->server) != 1 && now_ms() < end) {
+        guests_for(guests, 2, 20);
+    }
+    assert_int_equal(line_length(&live->server, "k"), 2);
+    assert_yes(dlock_release(&held), &held);
+    guests_served_in_order(live, guests, 2, "k");
+    dlock_close(factory);
+    live_end(live);
+}
+
+/* A full server hands over to who stands in line already; who comes now cannot line up. */
+static void a_full_server_hands_over_and_lets_nobody_line_up(void **state)
+{
+    struct live *live = live_of(state);
+    dlock_factory *factory = open_factory(live->server.url, NULL);
+    dlock_options brief = {.wait_ms = 400, .fail_open = true};
+    dlock_lock held = DLOCK_INIT;
+    dlock_lock lock = DLOCK_INIT;
+    static struct guest guests[2];
+    assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
+    guest_arrives(&live->server, "k", guests, 0, factory, &patient);
+    server_do(&live->server, "CONFIG SET maxmemory 1");
+    assert_yes(dlock_release(&held), &held);
+    int64_t start = now_ms();
+    assert_true(guests_until(guests, 1, 1, 15000));
+    assert_took(start, 0, 300);
+    assert_held(&live->server, &guests[0].lock, "k");
+    start = now_ms();
+    assert_no(dlock_acquire(factory, &lock, "k", &brief), &lock, DLOCK_TIMEOUT);   /* it is held */
+    assert_took(start, 400, 450);
+    assert_int_equal(line_length(&live->server, "k"), 0);
+    assert_true(guest_start(&guests[1], factory, "k", &patient));
+    guests_for(guests, 2, 200);
+    assert_int_equal(guests[1].told, 0);
+    server_do(&live->server, "CONFIG SET maxmemory 0");
+    assert_true(guests_line_up(&live->server, "k", guests, 2, 1));
+    guest_leaves(live, &guests[0], "k");
+    assert_true(guests_until(guests, 2, 2, 15000));
+    guest_leaves(live, &guests[1], "k");
+    line_is_over(&live->server, "k");
+    dlock_close(factory);
+    live_end(live);
+}
+
+/* Rubbish at the end of the line, with a score that no place can follow. */
+static void rubbish_at_the_end_of_the_line_keeps_nobody_from_lining_up(void **state)
+{
+    static const char *const scores[] = {"9007199254740991", "1e300", "inf"};
+    struct live *live = live_of(state);
+    for (size_t i = 0; i < sizeof scores / sizeof *scores; i++) {
+        dlock_lock held = DLOCK_INIT;
+        static struct guest guests[2];
+        server_do(&live->server, "DEL {k}:queue");
+        assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
+        server_do(&live->server, "ZADD {k}:queue %s rubbish", scores[i]);
+        assert_true(guest_start(&guests[0], live->factory, "k", &patient));
+        assert_true(guests_line_up(&live->server, "k", guests, 1, 2));
+        assert_true(guest_start(&guests[1], live->factory, "k", &patient));
+        assert_true(guests_line_up(&live->server, "k", guests, 2, 3));
+        assert_yes(dlock_release(&held), &held);
+        assert_true(guests_until(guests, 2, 1, 15000));
+        guests_served_in_order(live, guests, 2, "k");
+    }
+    assert_int_equal(stats_of(live->factory).disconnects, 0);
+    live_end(live);
+}
+
+static dlock_factory *factory_of_bob(struct live *live, const char *rights,
+                                     const dlock_config *config)
+{
+    char rule[128];
+    char url[SERVER_URL_MAX + 32];
+    (void)snprintf(rule, sizeof rule, "ACL SETUSER bob reset on >pw ~* &* %s", rights);
+    server_do(&live->server, rule);
+    (void)snprintf(url, sizeof url, "unix://bob:pw@%s", live->server.socket);
+    return open_factory(url, config);
+}
+
+static void count_mute(const dlock_event *event, void *user)
+{
+    if (event->kind == DLOCK_EVENT_MUTE) {
+        (*(int *)user)++;
+    }
+}
+
+static void who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_ask(void **state)
+{
+    static const char *const rights[] = {"+@all -publish", "+@all -pubsub", "+@all resetchannels"};
+    struct live *live = live_of(state);
+    dlock_options brief = {.expiry_ms = 1500};
+    static struct guest guest[1];
+    for (size_t i = 0; i < sizeof rights / sizeof *rights; i++) {
+        int mute = 0;
+        dlock_config config = {.on_event = count_mute, .user = &mute};
+        dlock_factory *bob = factory_of_bob(live, rights[i], &config);
+        dlock_lock lock = DLOCK_INIT;
+        assert_yes(dlock_acquire(bob, &lock, "k", &brief), &lock);
+        guest_arrives(&live->server, "k", guest, 0, live->factory, &patient);
+        int64_t start = now_ms();
+        assert_yes(dlock_release(&lock), &lock);
+        assert_gone(&live->server, "k");
+        assert_int_equal(mute, 1);
+        assert_int_equal(line_length(&live->server, "k"), 1);
+        assert_true(guests_until(guest, 1, 1, 15000));
+        assert_took(start, 0, 2500);
+        guest_leaves(live, guest, "k");
+        line_is_over(&live->server, "k");
+        dlock_close(bob);
+    }
+    live_end(live);
+}
+
+static void who_may_not_subscribe_is_refused_without_a_ticket_and_may_poll(void **state)
+{
+    static const char *const rights[] = {"+@all -subscribe", "+@all resetchannels"};
+    struct live *live = live_of(state);
+    dlock_options polls = {.wait_ms = 20000, .retry_delay_ms = 20, .no_queue = true};
+    for (size_t i = 0; i < sizeof rights / sizeof *rights; i++) {
+        dlock_factory *bob = factory_of_bob(live, rights[i], NULL);
+        dlock_lock held = DLOCK_INIT;
+        dlock_lock lock = DLOCK_INIT;
+        static struct guest guest[1];
+        assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
+        int64_t start = now_ms();
+        assert_no(dlock_acquire(bob, &lock, "k", &patient), &lock, DLOCK_REFUSED);
+        assert_took(start, 0, 500);
+        assert_int_equal(line_length(&live->server, "k"), 0);
+        assert_no(dlock_acquire(bob, &lock, "k", &minute), &lock, DLOCK_BUSY);
+        assert_true(guest_start(guest, bob, "k", &polls));
+        guests_for(guest, 1, 100);
+        assert_int_equal(guest[0].told, 0);
+        assert_yes(dlock_release(&held), &held);
+        assert_true(guests_until(guest, 1, 1, 15000));
+        guest_leaves(live, guest, "k");
+        /* Nobody holds it, so that nobody needs to wait. */
+        assert_yes(dlock_acquire(bob, &lock, "k", &patient), &lock);
+        assert_yes(dlock_release(&lock), &lock);
+        line_is_over(&live->server, "k");
+        dlock_close(bob);
+    }
+    live_end(live);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -1252,6 +1421,11 @@ int main(void)
         LIVE(a_foreign_program_that_takes_the_key_costs_nobody_his_place),
         LIVE(who_polls_does_not_overtake_who_waits),
         LIVE(who_polls_a_free_key_serves_the_first_in_line),
+        LIVE(a_server_that_loads_its_data_ends_no_wait_and_costs_no_place),
+        LIVE(a_full_server_hands_over_and_lets_nobody_line_up),
+        LIVE(rubbish_at_the_end_of_the_line_keeps_nobody_from_lining_up),
+        LIVE(who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_ask),
+        LIVE(who_may_not_subscribe_is_refused_without_a_ticket_and_may_poll),
     };
     return run_side_by_side(tests, COUNT(tests), 4);
 }
