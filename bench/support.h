@@ -39,6 +39,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "tests/tools/servers.h"
+
 /* ----------------------------------------------------------------------- heap allocations */
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__) || !defined(__GLIBC__)
@@ -278,47 +280,21 @@ inline std::string compiler()
 
 /* -------------------------------------------------------------------------- private server */
 
-/* A loopback port that nobody listens on just now; 0 = none. */
-inline int free_port()
+/* The words as a list that ends with NULL. It points into them. */
+inline std::vector<const char *> pointers(const std::vector<std::string> &words)
 {
-    sockaddr_in address = {};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t length = sizeof address;
-    sockaddr *generic = reinterpret_cast<sockaddr *>(&address);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool found =
-        fd >= 0 && bind(fd, generic, length) == 0 && getsockname(fd, generic, &length) == 0;
-    if (fd >= 0) {
-        close(fd);
+    std::vector<const char *> list;
+    for (const std::string &word : words) {
+        list.push_back(word.c_str());
     }
-    return found ? ntohs(address.sin_port) : 0;
-}
-
-/* A path as it stands in a URL. */
-inline std::string percent_coded(const std::string &path)
-{
-    std::string coded;
-    for (char letter : path) {
-        unsigned char byte = static_cast<unsigned char>(letter);
-        char text[4] = {letter, 0, 0, 0};
-        if (!isalnum(byte) && strchr("/-._~", byte) == nullptr) {
-            snprintf(text, sizeof text, "%%%02X", byte);
-        }
-        coded += text;
-    }
-    return coded;
+    list.push_back(nullptr);
+    return list;
 }
 
 /* This process becomes that command. Returns if it cannot: errno says why. */
 inline void execute(const std::vector<std::string> &words)
 {
-    std::vector<char *> arguments;
-    for (const std::string &word : words) {
-        arguments.push_back(const_cast<char *>(word.c_str()));
-    }
-    arguments.push_back(nullptr);
-    execvp(arguments[0], arguments.data());
+    execvp(words[0].c_str(), const_cast<char *const *>(pointers(words).data()));
 }
 
 /* $DLOCK_TEST_SERVER, or redis-server, without persistence, in a temporary directory, on a unix
@@ -335,37 +311,37 @@ public:
     bool start(bool tcp, const std::vector<std::string> &under = {},
                const std::vector<std::string> &options = {})
     {
-        const char *place = getenv("TMPDIR");
-        std::string pattern = place != nullptr && *place != '\0' ? place : P_tmpdir;
-        pattern += "/dlock-bench-XXXXXX";
-        if (mkdtemp(&pattern[0]) == nullptr) {
-            error_ = "no temporary directory " + pattern + ": " + strerror(errno);
+        char path[TEMPDIR_MAX];
+        char url[4 * TEMPDIR_MAX];
+        if (!tempdir_make("dlock-bench", path)) {
+            error_ = std::string("no temporary directory in ") + tempdir_parent() + ": " +
+                     strerror(errno);
             return false;
         }
-        directory_ = pattern;
+        directory_ = path;
         socket_ = directory_ + "/socket";
-        port_ = tcp ? free_port() : 0;
-        url_ =
-            tcp ? "redis://127.0.0.1:" + std::to_string(port_) : "unix://" + percent_coded(socket_);
-        pid_t parent = getpid();
-        pid_ = fork();
-        if (pid_ == 0) {
-            run(parent, under, options);
+        socket_url(socket_.c_str(), url);
+        port_ = tcp ? port_find() : 0;
+        url_ = tcp ? "redis://127.0.0.1:" + std::to_string(port_) : url;
+        std::vector<std::string> words = options;
+        words.insert(words.begin(),
+                     {"--port", std::to_string(port_), "--bind", "127.0.0.1", "--unixsocket",
+                      socket_, "--dir", directory_, "--save", "", "--appendonly", "no"});
+        pid_ = redis_start(path, pointers(under).data(), pointers(words).data());
+        if (redis_wait(&pid_, socket_.c_str(), &interrupted)) {
+            return true;
         }
-        return pid_ > 0 && wait_until_it_answers();
+        redis_show_log(path);
+        error_ = pid_ == 0 ? "the private server did not start (Debian: apt install redis-server)"
+                           : "the private server does not answer";
+        return false;
     }
 
     void stop()
     {
-        if (pid_ > 0) {
-            kill(pid_, SIGKILL); /* it holds nothing that anybody wants */
-            waitpid(pid_, nullptr, 0);
-            pid_ = 0;
-        }
-        if (!directory_.empty()) {
-            remove_directory();
-            directory_.clear();
-        }
+        process_kill(&pid_);
+        tempdir_remove(directory_.c_str());
+        directory_.clear();
     }
 
     redisContext *connect() const
@@ -390,71 +366,6 @@ public:
     const std::string &directory() const { return directory_; }
 
 private:
-    /* The child. A session of its own: the terminal's Ctrl-C is for the parent to act upon. */
-    [[noreturn]] void run(pid_t parent, std::vector<std::string> words,
-                          const std::vector<std::string> &options)
-    {
-        const char *program = getenv("DLOCK_TEST_SERVER");
-        program = program != nullptr && *program != '\0' ? program : "redis-server";
-        words.insert(words.end(), {program, "--port", std::to_string(port_), "--bind", "127.0.0.1",
-                                   "--unixsocket", socket_, "--dir", directory_, "--logfile",
-                                   directory_ + "/log", "--save", "", "--appendonly", "no",
-                                   "--daemonize", "no"});
-        words.insert(words.end(), options.begin(), options.end());
-        setsid();
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        int null = open("/dev/null", O_RDWR);
-        dup2(null, STDIN_FILENO);
-        dup2(null, STDOUT_FILENO);
-        if (getppid() == parent) {
-            execute(words);
-            fprintf(stderr, "%s: %s (Debian: apt install redis-server)\n", words[0].c_str(),
-                    strerror(errno));
-        }
-        _exit(127);
-    }
-
-    bool wait_until_it_answers()
-    {
-        double limit = now_seconds() + 30; /* for one that valgrind runs, on a busy machine */
-        while (now_seconds() < limit && interrupted == 0) {
-            if (waitpid(pid_, nullptr, WNOHANG) == pid_) {
-                pid_ = 0;
-                error_ = "the private server ended at once";
-                return false;
-            }
-            redisContext *context = connect();
-            bool connected = context != nullptr && context->err == 0;
-            redisReply *reply = nullptr;
-            if (connected) {
-                reply = static_cast<redisReply *>(redisCommand(context, "PING"));
-            }
-            bool answers = reply != nullptr && reply->type == REDIS_REPLY_STATUS;
-            freeReplyObject(reply);
-            if (context != nullptr) {
-                redisFree(context);
-            }
-            if (answers) {
-                return true;
-            }
-            pause_ms(10);
-        }
-        error_ = "the private server does not answer";
-        return false;
-    }
-
-    void remove_directory() const
-    {
-        DIR *directory = opendir(directory_.c_str());
-        while (dirent *entry = directory != nullptr ? readdir(directory) : nullptr) {
-            unlinkat(dirfd(directory), entry->d_name, 0); /* "." and ".." refuse */
-        }
-        if (directory != nullptr) {
-            closedir(directory);
-        }
-        rmdir(directory_.c_str());
-    }
-
     pid_t pid_ = 0;
     int port_ = 0;
     std::string directory_;

@@ -76,7 +76,7 @@ std::string failure;
 struct secured {
     certificate authority = {};
     certificate its = {};
-    int port = bench::free_port();
+    int port = port_find();
 
     bool make()
     {
@@ -162,13 +162,7 @@ private:
 class sentinel {
 public:
     sentinel() = default;
-    ~sentinel()
-    {
-        if (pid_ > 0) {
-            kill(pid_, SIGKILL);
-            waitpid(pid_, nullptr, 0);
-        }
-    }
+    ~sentinel() { process_kill(&pid_); }
     sentinel(const sentinel &) = delete;
     sentinel &operator=(const sentinel &) = delete;
 
@@ -179,22 +173,15 @@ public:
         if (to == nullptr) {
             return false;
         }
+        std::string socket = server.directory() + "/sentinel.sock";
         fprintf(to,
-                "port %d\nbind 127.0.0.1\ndir %s\nlogfile %s/sentinel.log\n"
+                "port %d\nbind 127.0.0.1\ndir %s\nunixsocket %s\n"
                 "sentinel monitor served 127.0.0.1 %d 1\n",
-                port_, server.directory().c_str(), server.directory().c_str(), server_port);
+                port_, server.directory().c_str(), socket.c_str(), server_port);
         fclose(to);
-        pid_t parent = getpid();
-        pid_ = fork();
-        if (pid_ == 0) {
-            setsid();
-            prctl(PR_SET_PDEATHSIG, SIGKILL);
-            if (getppid() == parent) {
-                bench::execute({"redis-server", file, "--sentinel"});
-            }
-            _exit(127);
-        }
-        return pid_ > 0 && knows_it();
+        const char *arguments[] = {file.c_str(), "--sentinel", nullptr};
+        pid_ = redis_start(server.directory().c_str(), nullptr, arguments);
+        return redis_wait(&pid_, socket.c_str(), &bench::interrupted);
     }
     std::string url() const
     {
@@ -202,27 +189,7 @@ public:
     }
 
 private:
-    bool knows_it() const
-    {
-        bool known = false;
-        for (double end = bench::now_seconds() + 10; !known && bench::now_seconds() < end;) {
-            redisContext *context = redisConnect("127.0.0.1", port_);
-            redisReply *reply = nullptr;
-            if (context != nullptr && context->err == 0) {
-                reply = static_cast<redisReply *>(
-                    redisCommand(context, "SENTINEL GET-MASTER-ADDR-BY-NAME served"));
-            }
-            known = reply != nullptr && reply->type == REDIS_REPLY_ARRAY;
-            freeReplyObject(reply);
-            if (context != nullptr) {
-                redisFree(context);
-            }
-            bench::pause_ms(10);
-        }
-        return known;
-    }
-
-    int port_ = bench::free_port();
+    int port_ = port_find();
     pid_t pid_ = 0;
 };
 
@@ -476,7 +443,7 @@ int main(int argc, char **argv)
     secured port;
     sentinel guide;
     int processor = -1;
-    int plain_port = bench::free_port();
+    int plain_port = port_find();
     if (wanted.url == nullptr) {
         bool made = port.make();
         std::vector<std::string> options = port.options();

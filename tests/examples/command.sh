@@ -23,7 +23,6 @@ guard() { children "$running" | named -l lock-guard; }
 witness() { children "$(guard)" | named -l lock-witness; }
 command() { children "$(guard)" | named -L 'lock-guard\|lock-witness'; }
 named() { sed 's/$/\/cmdline/' | xargs -r grep -s "$@" | tr -cd '0-9\n'; }
-has_exited() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 # Kills the guard, and waits for its replacement.
 guard_killed() {
     until_true 20 eval '[ -n "$(witness)" ]' && killed=$(guard) && kill -s KILL "$killed" &&

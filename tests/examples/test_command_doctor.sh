@@ -21,14 +21,11 @@ serve() {
     name=$1
     for _ in 1 2 3 4 5 6 7 8; do
         port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 18000))
-        printf '%s\n' 'port 0' "$2 $port" 'bind 127.0.0.1' "dir $work" "dbfilename $name.rdb" \
-            "unixsocket $work/$name.sock" "$3" >"$work/$name.conf"
-        env ${preload:+LD_PRELOAD="$preload"} redis-server "$work/$name.conf" ${4:+"$4"} \
-            >"$work/$name.log" 2>&1 &
-        pid=$!
-        until_true 60 eval 'has_exited "$pid" || ask "$name" ping | grep -q PONG'
-        has_exited "$pid" || break
+        printf '%s\n' 'port 0' "$2 $port" 'bind 127.0.0.1' "dbfilename $name.rdb" "$3" \
+            >"$work/$name.conf"
+        launch_server "$name" "$work/$name.conf" ${4:+"$4"} && break
     done
+    pid=$server_pid
     children="$children $pid"
 }
 online() { is "$(ask "$1" info replication | grep -c state=online)" "$2"; }

@@ -5,6 +5,7 @@
 #include "stress/mutex/nemesis.h"
 #include "stress/proxy.h"
 #include "stress/witness.h"
+#include "tests/tools/servers.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -851,25 +852,13 @@ static void a_proxy_that_meets_nobody_has_done_nothing(void **state)
     assert_int_equal(notes_taken(), 0);
 }
 
-static int free_port(void)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET};
-    socklen_t length = sizeof address;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&address, length), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &length), 0);
-    close(fd);
-    return ntohs(address.sin_port);
-}
-
 /* User, password and database are those of the URL that it stands in for. */
 static void somebody_elses_server_is_reached_by_the_proxy(void **state)
 {
     char command[64];
     char urls[5][4 * SERVER_PATH_MAX];
     (void)state;
-    int port = free_port();
+    int port = port_find();
     snprintf(command, sizeof command, "CONFIG SET port %d", port);
     expect(command, "OK");
     expect("ACL SETUSER an@user on >pass:word@/ ~* &* +@all", "OK");

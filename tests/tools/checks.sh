@@ -127,6 +127,7 @@ leaves_nothing() {
 says() { grep -qF -- "$1" "$out"; }
 is() { [ "$1" = "$2" ]; }
 fast() { [ "$took" -le "$(stretched "$1")" ]; }
+has_exited() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 
 # until_true SECONDS COMMAND...
 until_true() {
@@ -139,13 +140,24 @@ until_true() {
     done
 }
 
+# launch_server NAME ARGUMENT...: starts a server on $work/NAME.sock, with the library $preload if
+# that is set, and sets server_pid. Fails if it does not reply. Scripts do not use servers.h,
+# because each would then need one more program to be built first.
+launch_server() {
+    launched=$work/$1
+    shift
+    env ${preload:+LD_PRELOAD="$preload"} redis-server "$@" --unixsocket "$launched.sock" \
+        --dir "$work" >"$launched.log" 2>&1 &
+    server_pid=$!
+    until_true 60 eval 'has_exited "$server_pid" || server_replies' && server_replies
+}
+server_replies() { redis-cli -s "$launched.sock" ping 2>&1 | grep -qE 'PONG|NOAUTH'; }
+
 # A server of the user's, as it were: at $socket, and asked with `redis`.
 socket=$work/own.sock
 redis() { redis-cli -s "$socket" "$@"; }
 answers() { [ "$(redis ping 2>/dev/null)" = PONG ]; }
 start_server() {
-    redis-server --port 0 --unixsocket "$socket" --save '' --appendonly no --dir "$work" \
-        >"$work/own.log" 2>&1 &
-    children=$!
-    check "a server of the user's: answers" until_true 20 answers
+    check "a server of the user's: answers" launch_server own --port 0 --save '' --appendonly no
+    children=$server_pid
 }

@@ -1,17 +1,16 @@
 /* A master, replicas and sentinels: see fleet.h. */
-#define _GNU_SOURCE     /* nftw, pipe2 */
+#define _GNU_SOURCE     /* pipe2 */
 #include "tests/tools/fleet.h"
+
+#include "tests/tools/servers.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -50,15 +49,6 @@ static bool is_sentinel(const struct fleet *fleet, const struct member *member)
 
 /* ---------------------------------------------------------------------------------- directories */
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-    (void)status;
-    (void)kind;
-    (void)place;
-    remove(path);
-    return 0;
-}
-
 /* The caretaker outlives whoever opened the fleet by a moment: it waits for a byte, or for the end
  * of all who could write one. The members die with their parent, but may still be writing when the
  * first sweep comes. */
@@ -76,7 +66,7 @@ _Noreturn static void take_care(const char *directory, int lifeline)
     }
     (void)!read(lifeline, &byte, 1);
     for (int sweep = 0; sweep < 50 && access(directory, F_OK) == 0; sweep++) {
-        nftw(directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+        tempdir_remove(directory);
         fleet_rest();
     }
     _exit(0);
@@ -84,15 +74,10 @@ _Noreturn static void take_care(const char *directory, int lifeline)
 
 static bool make_directory(struct fleet *fleet)
 {
-    const char *parent = getenv("TMPDIR");
     int ends[2];
-    if (parent == NULL || parent[0] != '/' || strlen(parent) > 48) {
-        parent = "/tmp";
-    }
-    snprintf(fleet->directory, sizeof fleet->directory, "%s/fleet-XXXXXX", parent);
-    if (mkdtemp(fleet->directory) == NULL || pipe2(ends, O_CLOEXEC) != 0) {
-        fleet->directory[0] = '\0';
-        return fleet_fail(fleet, "no temporary directory in %s: %s", parent, strerror(errno));
+    if (!tempdir_make("fleet", fleet->directory) || pipe2(ends, O_CLOEXEC) != 0) {
+        return fleet_fail(fleet, "no temporary directory in %s: %s", tempdir_parent(),
+                          strerror(errno));
     }
     fleet->caretaker = fork();
     if (fleet->caretaker == 0) {
@@ -126,19 +111,6 @@ static bool make_certificates(struct fleet *fleet)
 
 /* --------------------------------------------------------------------------- what they are told */
 
-/* Does nobody listen at this port? -1: somebody does. Else a socket that keeps it. */
-static int take_port(int kind, unsigned port)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    int fd = socket(AF_INET, kind | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) != 0) {
-        close(fd);
-        fd = -1;
-    }
-    return fd;
-}
-
 /* One for each member, in a row. They lie below those that the system gives to whoever connects, so
  * that nobody takes one while its member is down. Who opens another fleet finds the first in use
  * for UDP, and looks elsewhere: else members of both could meet. */
@@ -149,9 +121,9 @@ static bool choose_ports(struct fleet *fleet)
     for (unsigned i = 0; i < ROWS; i++) {
         unsigned port = FIRST + (start + i) % ROWS * ROW;
         int taken = 0;
-        fleet->reservation = take_port(SOCK_DGRAM, port);
+        fleet->reservation = port_bind(SOCK_DGRAM, port);
         while (fleet->reservation >= 0 && taken < FLEET_MEMBERS) {
-            int fd = take_port(SOCK_STREAM, port + (unsigned)taken);
+            int fd = port_bind(SOCK_STREAM, port + (unsigned)taken);
             if (fd < 0) {
                 close(fleet->reservation);
                 fleet->reservation = -1;
@@ -172,8 +144,7 @@ static void tell_all(const struct fleet *fleet, const struct member *member, FIL
 {
     const struct fleet_plan *plan = &fleet->plan;
     const char *password = is_sentinel(fleet, member) ? plan->sentinel_password : plan->password;
-    fprintf(file, "bind 127.0.0.1\nunixsocket %s\ndir %s\nlogfile log\n", member->socket,
-            member->directory);
+    fprintf(file, "bind 127.0.0.1\nunixsocket %s\ndir %s\n", member->socket, member->directory);
     if (plan->tls) {
         fprintf(file,
                 "port 0\ntls-port %d\ntls-cert-file %s/crt\ntls-key-file %s/key\n"
@@ -232,7 +203,7 @@ static void tell_sentinel(const struct fleet *fleet, const struct member *member
 static bool tell(struct fleet *fleet, struct member *member)
 {
     char path[FLEET_PATH_MAX];
-    snprintf(path, sizeof path, "%.72s/%d", fleet->directory, member->port);
+    snprintf(path, sizeof path, "%.74s/%d", fleet->directory, member->port);
     memcpy(member->directory, path, sizeof path);
     snprintf(member->socket, sizeof member->socket, "%.80s/socket", path);
     snprintf(path, sizeof path, "%.80s/conf", member->directory);
@@ -251,62 +222,30 @@ static bool tell(struct fleet *fleet, struct member *member)
 
 /* ----------------------------------------------------------------------------------- one member */
 
-/* In the child: a session of its own, because Ctrl-C is for the parent, and no longer life. */
-_Noreturn static void member_become(const struct fleet *fleet, const struct member *member,
-                                    pid_t parent)
-{
-    char path[FLEET_PATH_MAX + 8];
-    const char *mode = is_sentinel(fleet, member) ? "--sentinel" : NULL;
-    sigset_t none;
-    snprintf(path, sizeof path, "%s/conf", member->directory);
-    sigemptyset(&none);
-    setsid();
-    prctl(PR_SET_PDEATHSIG, (unsigned long)SIGKILL, 0UL, 0UL, 0UL);
-    signal(SIGPIPE, SIG_DFL);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-    if (getppid() == parent) {
-        execlp("redis-server", "redis-server", path, mode, (char *)NULL);
-    }
-    _exit(EXIT_FAILURE);
-}
-
 bool member_begin(struct fleet *fleet, struct member *member)
 {
-    pid_t parent = getpid();
-    member->pid = fork();
-    if (member->pid == 0) {
-        member_become(fleet, member, parent);
-    }
-    if (member->pid < 0) {
-        member->pid = 0;
-        return fleet_fail(fleet, "no process for a server: %s", strerror(errno));
-    }
-    return true;
+    char path[FLEET_PATH_MAX + 8];
+    const char *arguments[] = {path, is_sentinel(fleet, member) ? "--sentinel" : NULL, NULL};
+    snprintf(path, sizeof path, "%s/conf", member->directory);
+    member->pid = redis_start(member->directory, NULL, arguments);
+    return member->pid > 0 || fleet_fail(fleet, "no process for a server: %s", strerror(errno));
 }
 
 void member_kill(struct member *member)
 {
-    if (member->pid > 0) {
-        kill(member->pid, SIGKILL);
-        waitpid(member->pid, NULL, 0);
-    }
-    member->pid = 0;
+    process_kill(&member->pid);
     member->frozen = false;
 }
 
 void member_freeze(struct member *member)
 {
-    if (member->pid > 0) {
-        kill(member->pid, SIGSTOP);
-        member->frozen = true;
-    }
+    process_signal(member->pid, SIGSTOP);
+    member->frozen = member->pid > 0;
 }
 
 void member_thaw(struct member *member)
 {
-    if (member->pid > 0) {
-        kill(member->pid, SIGCONT);
-    }
+    process_signal(member->pid, SIGCONT);
     member->frozen = false;
 }
 

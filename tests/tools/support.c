@@ -2,6 +2,8 @@
 #define _GNU_SOURCE
 #include "support.h"
 
+#include "servers.h"
+
 #include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
@@ -12,7 +14,6 @@
 #include <strings.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -23,7 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { START_MS = 15000, RAW_TIMEOUT_MS = 10000, PAIRS_MAX = 64 };
+enum { RAW_TIMEOUT_MS = 10000, PAIRS_MAX = 64 };
 
 /* --------------------------------------------------------------------- what must be tidied up */
 
@@ -39,36 +40,11 @@ struct entry {
 static struct entry entries[ENTRIES_MAX];
 static pid_t main_process;
 
-/* What may lie in a directory of ours; the handler must not call readdir. */
-static const char *const litter[] = {"/redis.sock", "/proxy.sock", "/server.log", "/data/dump.rdb",
-                                     "/data"};
-
-static void discard(const char *directory)
-{
-    char path[SERVER_PATH_MAX + 32];
-    size_t length = strlen(directory);
-    memcpy(path, directory, length);
-    for (size_t i = 0; i < sizeof litter / sizeof *litter; i++) {
-        memcpy(path + length, litter[i], strlen(litter[i]) + 1);
-        if (unlink(path) != 0) {
-            (void)rmdir(path);
-        }
-    }
-    (void)rmdir(directory);
-}
-
 /* Only what a signal handler may call. */
 static void tidy_entry(struct entry *entry)
 {
-    if (entry->pid > 0) {
-        (void)kill(-entry->pid, SIGKILL);
-        (void)kill(entry->pid, SIGKILL);
-        (void)waitpid(entry->pid, NULL, 0);
-        entry->pid = 0;
-    }
-    if (entry->directory[0] != '\0') {
-        discard(entry->directory);
-    }
+    process_kill(&entry->pid);
+    tempdir_remove(entry->directory);
     entry->directory[0] = '\0';
     entry->used = false;
 }
@@ -139,12 +115,10 @@ static struct entry *entry_new(void)
     return NULL;
 }
 
-static void entry_drop(pid_t pid, const char *directory)
+static void entry_drop(const char *directory)
 {
     for (size_t i = 0; i < ENTRIES_MAX; i++) {
-        bool same = directory != NULL ? strcmp(entries[i].directory, directory) == 0
-                                      : entries[i].directory[0] == '\0' && entries[i].pid == pid;
-        if (entries[i].used && same) {
+        if (entries[i].used && strcmp(entries[i].directory, directory) == 0) {
             tidy_entry(&entries[i]);
         }
     }
@@ -159,30 +133,9 @@ static void entry_set_pid(const char *directory, pid_t pid)
     }
 }
 
-/* Everything in it, then itself: for what the short list of the handler does not know. */
-static void remove_all(const char *directory)
-{
-    DIR *stream = opendir(directory);
-    struct dirent *file;
-    while (stream != NULL && (file = readdir(stream)) != NULL) {
-        if (strcmp(file->d_name, ".") != 0 && strcmp(file->d_name, "..") != 0) {
-            (void)unlinkat(dirfd(stream), file->d_name, 0);
-        }
-    }
-    if (stream != NULL) {
-        (void)closedir(stream);
-    }
-    (void)rmdir(directory);
-}
-
 static void make_directory(char directory[SERVER_PATH_MAX])
 {
-    const char *base = getenv("TMPDIR");
-    if (base == NULL || strlen(base) > 60) {
-        base = "/tmp";
-    }
-    (void)snprintf(directory, SERVER_PATH_MAX, "%s/dlock-test-XXXXXX", base);
-    if (mkdtemp(directory) == NULL) {
+    if (!tempdir_make("dlock-test", directory)) {
         broken("no temporary directory: %s", strerror(errno));
     }
     struct entry *entry = entry_new();
@@ -272,30 +225,13 @@ void watchdog(unsigned seconds)
     (void)alarm((unsigned)stretched(seconds));
 }
 
-/* Below those that the kernel gives to connections: else one that begins before the server listens
- * could have it. Also below those of fleet.c, which are free while a member is down. */
 int free_port(void)
 {
-    struct sockaddr_in address;
-    memset(&address, 0, sizeof address);
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    for (int i = 0; i < 1000; i++) {
-        uint16_t number = 0;
-        int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        (void)getrandom(&number, sizeof number, 0);
-        number = (uint16_t)(10000 + number % 10000);
-        address.sin_port = htons(number);
-        bool is_free = fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0;
-        if (fd >= 0) {
-            (void)close(fd);
-        }
-        if (is_free) {
-            return number;
-        }
+    int port = port_find();
+    if (port == 0) {
+        broken("no free port: %s", strerror(errno));
     }
-    broken("no free port: %s", strerror(errno));
-    return 0;
+    return port;
 }
 
 bool has_ipv6(void)
@@ -501,92 +437,6 @@ int run_side_by_side(const struct CMUnitTest *tests, size_t count, int processes
 
 /* ----------------------------------------------------------------------------------- a server */
 
-/* Options that Redis 6.2 to 8 and Valkey all have. */
-static size_t server_arguments(const struct server *server, char port[16], const char **list)
-{
-    size_t n = 0;
-    list[n++] = "--port";
-    list[n++] = port;
-    list[n++] = "--unixsocket";
-    list[n++] = server->socket;
-    list[n++] = "--save";
-    list[n++] = "";
-    list[n++] = "--appendonly";
-    list[n++] = "no";
-    list[n++] = "--daemonize";
-    list[n++] = "no";
-    list[n++] = "--bind";
-    list[n++] = "127.0.0.1";
-    list[n++] = "-::1";
-    for (size_t i = 0; server->options[i] != NULL; i++) {
-        list[n++] = server->options[i];
-    }
-    list[n] = NULL;
-    (void)snprintf(port, 16, "%d", server->port);
-    return n;
-}
-
-_Noreturn static void server_exec(const struct server *server, pid_t parent)
-{
-    const char *program = getenv("DLOCK_TEST_SERVER");
-    const char *list[SERVER_OPTIONS_MAX + 24] = {NULL};
-    char data[SERVER_PATH_MAX + 8];
-    char log[SERVER_PATH_MAX + 16];
-    char port[16];
-    sigset_t none;
-    become_child(parent);
-    (void)sigemptyset(&none);
-    (void)sigprocmask(SIG_SETMASK, &none, NULL);
-    close_above(2, -1);
-    (void)snprintf(data, sizeof data, "%s/data", server->directory);
-    (void)snprintf(log, sizeof log, "%s/server.log", server->directory);
-    int fd = open(log, O_WRONLY | O_CREAT | O_APPEND, 0600);
-    if (fd < 0 || dup2(fd, 1) < 0 || dup2(fd, 2) < 0) {
-        _exit(126);
-    }
-    if (program == NULL || program[0] == '\0') {
-        program = "redis-server";
-    }
-    /* A path, a name in PATH, or a command with arguments of its own (ld.so ... server). */
-    bool words = strchr(program, ' ') != NULL && access(program, X_OK) != 0;
-    const char **arguments = list + 4;
-    (void)server_arguments(server, port, arguments);
-    if (words) {
-        char line[4096];
-        (void)snprintf(line, sizeof line, "cd '%s' && exec %s \"$@\"", data, program);
-        *--arguments = "server";
-        *--arguments = line;
-        *--arguments = "-c";
-        *--arguments = "sh";
-        (void)execv("/bin/sh", (char *const *)(uintptr_t)arguments);
-        _exit(127);
-    }
-    char path[4096];
-    *--arguments = program;
-    if (strchr(program, '/') != NULL && realpath(program, path) != NULL) {
-        program = path;
-    }
-    if (chdir(data) == 0) {
-        (void)execvp(program, (char *const *)(uintptr_t)arguments);
-    }
-    fprintf(stderr, "cannot execute %s: %s\n", program, strerror(errno));
-    _exit(127);
-}
-
-static void server_show_log(const struct server *server)
-{
-    char path[SERVER_PATH_MAX + 16];
-    char line[512];
-    (void)snprintf(path, sizeof path, "%s/server.log", server->directory);
-    FILE *file = fopen(path, "r");
-    while (file != NULL && fgets(line, sizeof line, file) != NULL) {
-        print_error("  server: %s", line);
-    }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
-}
-
 /* A connection to the socket, without a word said. */
 static redisContext *server_dial(const struct server *server)
 {
@@ -603,52 +453,31 @@ static redisContext *server_dial(const struct server *server)
     return raw;
 }
 
-/* Any reply will do: one that is loading its data answers, too. */
-static bool server_answers(const struct server *server)
-{
-    redisContext *raw = server_dial(server);
-    redisReply *reply = raw != NULL ? (redisReply *)redisCommand(raw, "PING") : NULL;
-    bool answers = reply != NULL;
-    if (reply != NULL) {
-        freeReplyObject(reply);
-    }
-    if (raw != NULL) {
-        redisFree(raw);
-    }
-    return answers;
-}
-
+/* Redis 6.2 to 8 and Valkey all have these options. */
 static void server_launch(struct server *server)
 {
-    int64_t end = now_ms() + START_MS;
-    pid_t parent = getpid();
-    (void)fflush(NULL);
-    pid_t pid = fork();
-    if (pid < 0) {
-        broken("fork: %s", strerror(errno));
-    }
-    if (pid == 0) {
-        server_exec(server, parent);
-    }
-    (void)setpgid(pid, pid);
-    server->pid = pid;
+    enum { COMMON = 13 };
+    char port[16];
+    char data[SERVER_PATH_MAX + 8];
+    /* clang-format off */
+    const char *arguments[COMMON + SERVER_OPTIONS_MAX + 1] = {
+        "--port", port, "--unixsocket", server->socket, "--dir", data,
+        "--save", "", "--appendonly", "no", "--bind", "127.0.0.1", "-::1"};
+    /* clang-format on */
+    memcpy(arguments + COMMON, server->options, sizeof server->options);
+    (void)snprintf(port, sizeof port, "%d", server->port);
+    (void)snprintf(data, sizeof data, "%s/data", server->directory);
+    server->pid = redis_start(server->directory, NULL, arguments);
     server->stopped = false;
-    entry_set_pid(server->directory, pid);
-    while (!server_answers(server)) {
-        bool dead = waitpid(pid, NULL, WNOHANG) == pid;
-        if (dead || now_ms() > end) {
-            server->pid = dead ? 0 : pid;
-            entry_set_pid(server->directory, server->pid);
-            server_show_log(server);
-            broken("no server: \"%s\" %s (DLOCK_TEST_SERVER names another program)",
-                   getenv("DLOCK_TEST_SERVER") != NULL ? getenv("DLOCK_TEST_SERVER")
-                                                       : "redis-server",
-                   dead ? "ended at once" : "does not answer");
-        }
-        pause_ms(2);
+    entry_set_pid(server->directory, server->pid);
+    if (!redis_wait(&server->pid, server->socket, NULL)) {
+        entry_set_pid(server->directory, server->pid);
+        redis_show_log(server->directory);
+        broken("the server %s (DLOCK_TEST_SERVER can name another program)",
+               server->pid == 0 ? "did not start" : "does not answer");
     }
     server->raw = server_connect(server);
-    server->owner = parent;
+    server->owner = getpid();
     server->own_bytes = 0;
 }
 
@@ -680,12 +509,9 @@ void server_kill(struct server *server)
     }
     server->raw = NULL;
     if (server->pid > 0) {
-        (void)kill(-server->pid, SIGKILL);
-        (void)kill(server->pid, SIGKILL);
-        (void)waitpid(server->pid, NULL, 0);
+        process_kill(&server->pid);
         entry_set_pid(server->directory, 0);
     }
-    server->pid = 0;
     server->stopped = false;
 }
 
@@ -716,25 +542,20 @@ void server_restart(struct server *server, bool keep, const char *const *options
 
 void server_stop(struct server *server)
 {
-    char data[SERVER_PATH_MAX + 8];
-    if (server->directory[0] == '\0') {
-        return;
+    if (server->directory[0] != '\0') {
+        server_kill(server);
+        entry_drop(server->directory);
+        server->directory[0] = '\0';
     }
-    server_kill(server);
-    (void)snprintf(data, sizeof data, "%s/data", server->directory);
-    remove_all(data);
-    remove_all(server->directory);
-    entry_drop(0, server->directory);
-    server->directory[0] = '\0';
 }
 
 void server_pause(struct server *server)
 {
     int status = 0;
-    if (server->pid <= 1) {     /* -0 and -1 would be everybody */
+    if (server->pid == 0) {
         broken("there is no server to stop");
     }
-    (void)kill(-server->pid, SIGSTOP);
+    process_signal(server->pid, SIGSTOP);
     if (waitpid(server->pid, &status, WUNTRACED) != server->pid || !WIFSTOPPED(status)) {
         broken("the server did not stop");
     }
@@ -743,7 +564,7 @@ void server_pause(struct server *server)
 
 void server_continue(struct server *server)
 {
-    (void)kill(-server->pid, SIGCONT);
+    process_signal(server->pid, SIGCONT);
     server->stopped = false;
 }
 
@@ -1301,7 +1122,7 @@ void proxy_stop(struct proxy *proxy)
     (void)kill(proxy->pid, SIGKILL);
     (void)child_wait(proxy->pid);
     (void)munmap(proxy->control, sizeof *proxy->control);
-    entry_drop(0, proxy->directory);
+    entry_drop(proxy->directory);
     proxy->directory[0] = '\0';
 }
 

@@ -16,6 +16,7 @@
 #include "tests/tools/model.h"
 #include "tests/tools/random.h"
 #include "tests/tools/request.h"
+#include "tests/tools/servers.h"
 #include "tests/tools/support.h"
 
 enum {
@@ -1492,38 +1493,19 @@ static void info_says_who_is_the_master(void **state)
 /* ----------------------------------------------------------------------------------- a sentinel */
 
 /* Its file is its first argument, and there it writes what it learns. */
-static int be_sentinel(void *directory)
-{
-    const char *program = getenv("DLOCK_TEST_SERVER");
-    char path[256];
-    FILE *file;
-    (void)snprintf(path, sizeof path, "%s/sentinel.conf", (const char *)directory);
-    file = fopen(path, "w");
-    child_check(file != NULL);
-    child_check(fprintf(file,
-                        "port 0\nunixsocket %s/sentinel.sock\nlogfile %s/sentinel.log\n"
-                        "sentinel monitor led 127.0.0.1 1 1\n",
-                        (const char *)directory, (const char *)directory) > 0);
-    child_check(fclose(file) == 0);
-    program = program != NULL && *program != '\0' ? program : "redis-server";
-    execlp(program, program, path, "--sentinel", (char *)NULL);
-    return 1;
-}
-
-static redisContext *sentinel_connect(const char *directory)
+static redisContext *sentinel_start(const char *directory, pid_t *pid)
 {
     char path[256];
-    (void)snprintf(path, sizeof path, "%s/sentinel.sock", directory);
-    for (int i = 0; i < 1000; i++) {
-        redisContext *context = redisConnectUnix(path);
-        if (context != NULL && context->err == 0) {
-            return context;
-        }
-        redisFree(context);
-        pause_ms(10);
-    }
-    fail_msg("no sentinel: see %s/sentinel.log", directory);
-    return NULL;
+    char address[256];
+    (void)snprintf(path, sizeof path, "%s/sentinel.conf", directory);
+    (void)snprintf(address, sizeof address, "%s/sentinel.sock", directory);
+    FILE *file = fopen(path, "w");
+    assert_non_null(file);
+    fprintf(file, "port 0\nunixsocket %s\nsentinel monitor led 127.0.0.1 1 1\n", address);
+    assert_int_equal(fclose(file), 0);
+    *pid = redis_start(directory, NULL, (const char *[]){path, "--sentinel", NULL});
+    assert_true(redis_wait(pid, address, NULL));
+    return redisConnectUnix(address);
 }
 
 static void a_sentinel_answers_as_a_real_one_does(void **state)
@@ -1556,8 +1538,8 @@ static void a_sentinel_answers_as_a_real_one_does(void **state)
     static const struct model_master master = {"led", "127.0.0.1", 1, 0};
     struct model *model = model_open(both.lua, NULL, NULL);
     struct model_client client = {0};
-    pid_t pid = child_start(be_sentinel, both.server.directory);
-    redisContext *real = sentinel_connect(both.server.directory);
+    pid_t pid = 0;
+    redisContext *real = sentinel_start(both.server.directory, &pid);
     (void)state;
     model_switches(model)->master = &master;
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
@@ -1570,8 +1552,7 @@ static void a_sentinel_answers_as_a_real_one_does(void **state)
         free(out.bytes);
     }
     redisFree(real);
-    (void)kill(pid, SIGKILL);
-    (void)child_wait(pid);
+    process_kill(&pid);
     model_client_close(model, &client);
     model_close(model);
 }
