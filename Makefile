@@ -84,8 +84,7 @@ SECURED := dlock $(basename $(notdir $(shell grep -l 'define DLOCK_TLS' \
     tests/*/test_*.c fuzz/*.c bench/*.cc)))
 SECURED += $(SECURED:%=replay_%)
 TLS_LIBS := $(shell pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
-# What three of the examples need besides.
-%/service: EXAMPLE_LIBS = -lstdc++
+# What two of the examples need besides.
 %/loop_libuv: EXAMPLE_LIBS = $(shell pkg-config --libs libuv 2>/dev/null || echo -luv)
 %/loop_libuv.o: EXAMPLE_CFLAGS = $(shell pkg-config --cflags libuv 2>/dev/null)
 %/loop_libevent: EXAMPLE_LIBS = $(shell pkg-config --libs libevent 2>/dev/null || echo -levent)
@@ -139,6 +138,8 @@ build/$(1)/replay_ops build/$(1)/ops: $(SHARED:%=build/$(1)/%)
 build/$(1)/%: build/$(1)/fuzz/%.o
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1),$$(if $$(filter-out record,$$*),-fsanitize=fuzzer))
 build/$(1)/guard: build/$(1)/tests/building/compile/calls.o
+build/$(1)/service: build/$(1)/examples/service.o
+build/$(1)/guard build/$(1)/service:
 	$$(Q)$$(CXX) $$(CXXFLAGS) $$(call LINK,$(1))
 build/$(1)/bench/%: build/$(1)/bench/%.o
 	$$(Q)$$(CXX) $$(CXXFLAGS) $$(call LINK,$(1),$$(BENCH_LIBS))

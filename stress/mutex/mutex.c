@@ -98,7 +98,7 @@ static const struct setting options[] = {
     {"json", .text = &settings.json},
     {"svg", .text = &settings.svg},
     {"demo", .given = &settings.demo},
-    {NULL},
+    {0},
 };
 
 static int64_t or_else(int64_t given, int64_t otherwise)

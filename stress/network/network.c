@@ -62,7 +62,7 @@ static const struct setting options[] = {
     {"list", .list = list_cases},
     {"jobs", .number = &settings.jobs, 1, CASES_MAX},
     {"svg", .text = &settings.svg},
-    {NULL},
+    {0},
 };
 
 /* -------------------------------------------------------------------------------- the run */

@@ -418,13 +418,13 @@ static void overdue_timers_are_served_in_their_order(void **state)
     memset(locks, 0, sizeof locks);
     server_do(&live->server, "SET k theirs");
     for (int i = 0; i < COUNT; i++) {
-        dlock_options options = {.wait_ms = waits[i], .retry_delay_ms = 100000};
+        dlock_options options = {.wait_ms = 2 * SHORT_MS + waits[i], .retry_delay_ms = 100000};
         list[i] = (struct entry){i, order, &count};
         assert_true(
             dlock_acquire_start(live->factory, &locks[i], "k", &options, note_order, &list[i]));
     }
     loop_soon(live->factory, &live->server, "ZCARD {k}:queue", COUNT);
-    pause_ms(700);
+    pause_ms(2 * SHORT_MS + 700);
     assert_int_equal(atomic_load(&count), 0);
     int64_t start = now_ms();
     (void)loop_until(live->factory, &count, COUNT);
