@@ -350,11 +350,10 @@ static inline bool fuzz_command_look(const struct fuzz_reply *words, struct fuzz
         int kind;
         int least;
         int most;
-    } plain[] = {{"AUTH", DLOCKI_COMMAND_AUTH, 2, 3},
-                 {"SELECT", DLOCKI_COMMAND_SELECT, 2, 2},
-                 {"CLIENT", DLOCKI_COMMAND_SETNAME, 3, 3},
-                 {"PING", DLOCKI_COMMAND_PING, 1, 1},
-                 {"SUBSCRIBE", DLOCKI_COMMAND_SUBSCRIBE, 2, 2}};
+    } plain[] = {
+        {"AUTH", DLOCKI_COMMAND_AUTH, 2, 3},      {"SELECT", DLOCKI_COMMAND_SELECT, 2, 2},
+        {"CLIENT", DLOCKI_COMMAND_SETNAME, 3, 3}, {"INFO", DLOCKI_COMMAND_ROLE, 2, 2},
+        {"PING", DLOCKI_COMMAND_PING, 1, 1},      {"SUBSCRIBE", DLOCKI_COMMAND_SUBSCRIBE, 2, 2}};
     memset(command, 0, sizeof *command);
     if (words->type != '*' || words->count < 1) {
         return false;

@@ -679,6 +679,9 @@ static inline void server_answer(struct world *world, struct socket *socket, uns
             snprintf(line, sizeof line, "*5\r\n:%d\r\n:%d\r\n:%u\r\n$5\r\now\tn!\r\n$0\r\n\r\n",
                      how < 4 ? 1000 : -2, how < 2 ? 77 : 0, much);
         break;
+    case DLOCKI_COMMAND_ROLE:
+        length = snprintf(line, sizeof line, "$11\r\nrole:%s\r\n", how < 7 ? "master" : "slave ");
+        break;
     case DLOCKI_COMMAND_PING:
         length = snprintf(line, sizeof line,
                           socket->inbox ? "*2\r\n$4\r\npong\r\n$0\r\n\r\n" : "+PONG\r\n");

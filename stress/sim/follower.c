@@ -136,7 +136,7 @@ static int64_t announced_at(const struct client *client, const struct socket *so
                : NEVER;
 }
 
-/* -------------------------------------------------------------------- what it could have learned */
+/* ------------------------------------------------------------------- what it could have learned */
 
 static bool can_ask(const struct client *client, int server)
 {

@@ -193,6 +193,7 @@ static void judge_forgotten_lock(const struct hand *hand)
     if (hand->forgotten && hand->excused && hand->doing == HOLDING && !client->blocks &&
         (hand->options.auto_renew || hand->options.on_lost != NULL) &&
         knows_master_since(client) < world->now - HEARS_US && lock_valid_until(hand) > world->now &&
+        !is_confirmed(world, hand, lock_valid_until(hand)) &&
         !is_hindered(world, hand, knows_master_since(client))) {
         find(world, "client %d.%d does not hear that a failover has forgotten its lock",
              client->number, hand->number);
