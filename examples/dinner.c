@@ -23,6 +23,7 @@
 #include <locale.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/select.h>
 
 /* -------------------------------------------------------------------------------- settings */
 
@@ -221,16 +222,17 @@ __attribute__((format(printf, 1, 2))) static void complain(const char *format, .
 
 /* --------------------------------------------------------------------------------- signals */
 
-static volatile sig_atomic_t stopped;    /* somebody wants us to end */
+static volatile sig_atomic_t stopped;    /* the signal that asks us to end */
 static dlock_lock seat = DLOCK_INIT;     /* of this process; here, so that the handler sees it */
 static sigset_t watched;                 /* what the parent waits for */
 static sigset_t unwatched;               /* what was blocked before, for the children */
 
 static void on_signal(int signal_number)
 {
-    (void)signal_number;
-    stopped = 1;
-    dlock_cancel(&seat);
+    if (signal_number != SIGCHLD) {
+        stopped = signal_number;
+        dlock_cancel(&seat);
+    }
 }
 
 /* Children run with the handler; the parent keeps the signals blocked and takes them one by one
@@ -247,7 +249,7 @@ static void watch_signals(void)
         sigaction(ends[i], &action, NULL);
         sigaddset(&watched, ends[i]);
     }
-    signal(SIGCHLD, SIG_DFL);
+    sigaction(SIGCHLD, &action, NULL);
     sigaddset(&watched, SIGCHLD);
     signal(SIGPIPE, SIG_IGN);   /* whoever reads our output may leave; we must still tidy up */
     sigprocmask(SIG_BLOCK, &watched, &unwatched);
@@ -464,11 +466,13 @@ static void wait_for_children(int64_t limit_ms)
 {
     static const struct timespec tick = {0, TICK_MS * 1000000L};
     int64_t ask_us = now_us() + limit_ms * 1000;
+    sigset_t none;
+    sigemptyset(&none);
     for (; house.running > 0; reap()) {
-        int signal_number = sigtimedwait(&watched, NULL, &tick);
+        pselect(0, NULL, NULL, NULL, &tick, &none);   /* the signals are unblocked only here */
         int64_t now = now_us();
-        if (signal_number > 0 && signal_number != SIGCHLD) {
-            house.interrupted = signal_number;
+        if (stopped) {
+            house.interrupted = stopped;
             ask_us = now < ask_us ? now : ask_us;
         }
         for (int i = 0; i < PEOPLE_MAX && now >= ask_us; i++) {
@@ -488,9 +492,9 @@ static bool run_children(int count, int (*body)(int), int64_t limit_ms)
     for (int i = 0; i < count && all; i++) {
         pid_t pid = fork();
         if (pid == 0) {
-            prctl(PR_SET_PDEATHSIG, (unsigned long)SIGTERM, 0UL, 0UL, 0UL);
+            bool has_parent = end_with_parent(house.self, SIGTERM);
             sigprocmask(SIG_SETMASK, &unwatched, NULL);
-            _exit(getppid() == house.self ? body(i) : COULD_NOT_RUN);
+            _exit(has_parent ? body(i) : COULD_NOT_RUN);
         }
         if (pid > 0) {
             house.children[i] = pid;

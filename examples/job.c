@@ -18,16 +18,27 @@
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
+#include "parent.h"
+
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
+#include <sys/select.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 enum { LEASE_MS = 10000, TERM_BEFORE_MS = 1300, KILL_BEFORE_MS = 300 };
 enum { LOST = 75, NO_SERVER = 69, USAGE = 64, CANNOT_RUN = 127 };
+
+static volatile sig_atomic_t asked_to_end;
+
+static void on_signal(int number)
+{
+    if (number != SIGCHLD) {
+        asked_to_end = 1;
+    }
+}
 
 static int64_t now_ms(void)
 {
@@ -45,8 +56,7 @@ static pid_t start(char **command, const sigset_t *unblocked)
     if (child == 0) {
         setpgid(0, 0);
         /* If job is killed, the command must not run on without the lock. */
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (getppid() == parent) {
+        if (end_with_parent(parent, SIGKILL)) {
             sigprocmask(SIG_SETMASK, unblocked, NULL);
             execvp(command[0], command);
             perror(command[0]);
@@ -60,19 +70,24 @@ static pid_t start(char **command, const sigset_t *unblocked)
 }
 
 /* Waits for the command. Before the lock expires, its group gets TERM and then KILL. */
-static int watch(pid_t child, const dlock_lock *lock, const sigset_t *signals)
+static int watch(pid_t child, const dlock_lock *lock)
 {
     const struct timespec moment = {0, 100000000};
     int status = 0;
     bool terminated = false;
+    sigset_t none;
+    sigemptyset(&none);
+    signal(SIGCHLD, on_signal);
+    signal(SIGINT, on_signal);
+    signal(SIGTERM, on_signal);
     while (waitpid(child, &status, WNOHANG) == 0) {
-        int number = sigtimedwait(signals, NULL, &moment);
+        pselect(0, NULL, NULL, NULL, &moment, &none);   /* the signals are unblocked only here */
         int64_t remaining_ms = dlock_remaining_ms(lock);
         if (remaining_ms < KILL_BEFORE_MS) {
             kill(-child, SIGKILL);
-        } else if (number == SIGINT || number == SIGTERM ||
-                   (remaining_ms < TERM_BEFORE_MS && !terminated)) {
+        } else if (asked_to_end || (remaining_ms < TERM_BEFORE_MS && !terminated)) {
             kill(-child, SIGTERM);
+            asked_to_end = 0;
             terminated = true;
         }
     }
@@ -110,7 +125,7 @@ int main(int argc, char **argv)
         snprintf(fence, sizeof fence, "%llu", (unsigned long long)dlock_fence(&lock));
         setenv("DLOCK_FENCE", fence, 1);   /* for what the command writes */
         pid_t child = start(argv + 4, &unblocked);
-        status = child > 0 ? watch(child, &lock, &signals) : CANNOT_RUN;
+        status = child > 0 ? watch(child, &lock) : CANNOT_RUN;
         if (dlock_remaining_ms(&lock) < KILL_BEFORE_MS) {
             fprintf(stderr, "job: %s\n",
                     dlock_is_acquired(&lock) ? "The lock was not renewed in time."

@@ -14,7 +14,6 @@
 
 #include <poll.h>
 #include <stdint.h>
-#include <sys/signalfd.h>
 
 enum { HOLD_MS = 1 };
 
@@ -32,6 +31,18 @@ struct crowd {
     struct waiter *newest;
     struct tally tally;
 };
+
+/* The first signal makes this pipe readable, so it cannot be missed just before poll(2) sleeps. */
+static int signal_pipe[2];
+static volatile sig_atomic_t first_signal;
+
+static void on_signal(int number)
+{
+    if (first_signal == 0) {
+        first_signal = number;
+        (void)!write(signal_pipe[1], "", 1);
+    }
+}
 
 static int64_t now_ms(void)
 {
@@ -95,18 +106,17 @@ static void arrive(struct crowd *crowd, dlock_factory *factory)
 }
 
 /* Until everybody had the lock: 0. Or until a signal comes: its number; -1: poll(2) fails. */
-static int loop(struct crowd *crowd, dlock_factory *factory, int signals)
+static int loop(struct crowd *crowd, dlock_factory *factory)
 {
-    struct pollfd fds[] = {{dlock_fd(factory), POLLIN, 0}, {signals, POLLIN, 0}};
+    struct pollfd fds[] = {{dlock_fd(factory), POLLIN, 0}, {signal_pipe[0], POLLIN, 0}};
     while (crowd->tally.ended < crowd->setting->locks) {
         int ready = poll(fds, 2, give_back(crowd));
-        struct signalfd_siginfo info;
         if (ready < 0 && errno != EINTR) {
             complain(crowd->setting, strerror(errno));
             return -1;
         }
-        if (ready > 0 && fds[1].revents != 0 && read(signals, &info, sizeof info) > 0) {
-            return (int)info.ssi_signo;
+        if (first_signal != 0) {
+            return first_signal;
         }
         if (ready > 0 && fds[0].revents != 0) {
             dlock_process(factory);
@@ -124,18 +134,20 @@ static int run(const struct setting *setting)
     dlock_error error;
     dlock_info info;
     dlock_factory *factory = dlock_open(setting->url, &config, &error);
-    int signals = signalfd(-1, &setting->ends, SFD_CLOEXEC);
     crowd.waiters = calloc(setting->locks, sizeof *crowd.waiters);   /* zero is DLOCK_INIT */
     /* To wait for ever is also to wait for a server that is down. So ask first: is there one? */
     if (factory == NULL ||
         (!dlock_inspect(factory, setting->key, 0, &info, &error) && error.code != DLOCK_OK)) {
         complain(setting, error.text);
         status = error.code == DLOCK_ARGUMENT ? USAGE : COULD_NOT_RUN;
-    } else if (crowd.waiters == NULL || signals < 0 || dlock_fd(factory) < 0) {
+    } else if (crowd.waiters == NULL || pipe(signal_pipe) != 0 || dlock_fd(factory) < 0) {
         complain(setting, "no memory or no descriptor is left");
     } else {
         arrive(&crowd, factory);
-        int ended_by = loop(&crowd, factory, signals);
+        signal(SIGINT, on_signal);
+        signal(SIGTERM, on_signal);
+        sigprocmask(SIG_UNBLOCK, &setting->ends, NULL);
+        int ended_by = loop(&crowd, factory);
         status = tally_report(&crowd.tally, setting, factory);
         if (ended_by != 0) {
             status = ended_by > 0 ? SIGNALLED + ended_by : COULD_NOT_RUN;
@@ -145,9 +157,6 @@ static int run(const struct setting *setting)
      * handles must still be there. */
     dlock_close(factory);
     free(crowd.waiters);
-    if (signals >= 0) {
-        close(signals);
-    }
     return status;
 }
 

@@ -3,13 +3,14 @@
 #ifndef OWN_SERVER_H
 #define OWN_SERVER_H
 
+#include "parent.h"
+
 #include <errno.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -68,9 +69,9 @@ static void own_server_become(const struct own_server *server, pid_t parent)
     sigset_t none;
     sigemptyset(&none);
     setsid();
-    prctl(PR_SET_PDEATHSIG, (unsigned long)SIGKILL, 0UL, 0UL, 0UL);
+    bool has_parent = end_with_parent(parent, SIGKILL);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    for (size_t i = 0; getppid() == parent && i < sizeof programs / sizeof programs[0]; i++) {
+    for (size_t i = 0; has_parent && i < sizeof programs / sizeof programs[0]; i++) {
         execlp(programs[i], programs[i], "--port", "0", "--unixsocket", server->address.sun_path,
                "--unixsocketperm", "700", "--save", "", "--appendonly", "no", "--dir",
                server->directory, "--logfile", "/dev/null", (char *)NULL);
@@ -113,7 +114,7 @@ static bool own_server_start(struct own_server *server, const char *name)
         nanosleep(&pause, NULL);
     }
     sprintf(server->why, "no redis-server could be started; install it (Debian: apt install "
-                         "redis-server), or name a server with --url");
+                         "redis-server; macOS: brew install redis), or name a server with --url");
     return false;
 }
 
