@@ -5,6 +5,7 @@
  *   descendants  finds the command's processes  terminal   sets the foreground group
  *   signals      blocks and reads signals       tools      status, break, hold
  *   doctor       checks the server              server     reads INFO, settings and clocks
+ *   processes    lists all processes            system     what differs between systems
  *   library      compiles dlock.h */
 #ifndef COMMAND_H
 #define COMMAND_H
@@ -62,6 +63,15 @@ void print_json_string(const char *text);
 
 /* Milliseconds since boot, including time in suspend. The library uses the same clock. */
 int64_t clock_ms(void);
+#define NEVER INT64_MAX
+
+static inline int64_t earlier(int64_t one, int64_t other)
+{
+    return one < other ? one : other;
+}
+
+/* Makes both ends of a pipe or socket pair close on exec. `flags` is O_NONBLOCK or 0. */
+void set_private(const int ends[2], int flags);
 
 /* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
 void read_arguments(struct settings *settings, int argc, char **argv);

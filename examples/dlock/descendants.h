@@ -2,22 +2,25 @@
  *
  * The first guard is the command's parent and a child subreaper: the kernel gives it the command's
  * orphans, so the parent ids in /proc lead to every descendant. A guard that replaces a killed one
- * cannot become their ancestor, and has to recognize them by other signs. */
+ * cannot become their ancestor, and has to recognize them by other signs. So does every guard on
+ * macOS, which has no subreaper. */
 #ifndef DESCENDANTS_H
 #define DESCENDANTS_H
 
 #include <stdbool.h>
-#include <stdint.h>
 #include <sys/types.h>
 
 struct descendants {
     pid_t command;           /* the process, and its group                                 */
     pid_t dlock;             /* adopts the descendants if the first guard is killed        */
-    int64_t started_at;      /* on clock_ms(), just before the command was started         */
+    long long started_at;    /* on processes_clock(), just before the command was started  */
     bool is_ancestor;        /* this process started the command, and adopts its orphans   */
     struct process *table;   /* all processes at the last scan, sorted by id               */
     size_t count;
 };
+
+/* Notes the descendants while their parents live. An ancestor does not need to. */
+void descendants_remember(struct descendants *all);
 
 /* Is one of them still running? The caller must have reaped its own children. */
 bool descendants_remain(struct descendants *all);

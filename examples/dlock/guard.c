@@ -1,26 +1,20 @@
-#ifndef _GNU_SOURCE
-#define _GNU_SOURCE   /* for F_SETSIG and pipe2() */
-#endif
 #include "guard.h"
 
+#include "processes.h"
 #include "relay.h"
+#include "system.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
-#include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 /* How often the guard looks for descendants: during the grace period, and before it if the guard
- * is not their ancestor. */
-enum { GRACE_SCAN_MS = 20, SCAN_MS = 1000 };
+ * is not their ancestor. If dlock adopts the orphans, the scan is needed only in case dlock dies. */
+enum { GRACE_SCAN_MS = 20, SCAN_MS = 100, SPARE_SCAN_MS = 1000 };
 
 /* KILL is sent one twentieth of the lease before the lock expires: ending a process takes time. */
 enum { MARGIN_PART = 20 };
@@ -29,31 +23,29 @@ enum { MARGIN_PART = 20 };
 struct watch {
     struct guard guard;   /* a copy of dlock's, with the other end of the socket */
     struct relay relay;
-    int timer;
+    int64_t pause_ms;     /* between two scans                                   */
     bool alone;           /* dlock has died                                      */
     bool got_term;
 };
 
-/* Returns the message's size; 0 if the other process has died; -1 if there is no message now. */
-static ssize_t receive(int socket, void *message, size_t size, int flags)
+/* Returns the message's size; 0 if the other process has died; -1 if there is no message now.
+ * The socket is a stream, but its messages have one size and are too small to be split. */
+static ssize_t receive(int socket, void *message, size_t size)
 {
     ssize_t received;
     do {   /* ECONNRESET: the peer died with unread messages. Its own messages still follow. */
-        received = recv(socket, message, size, flags);
+        received = read(socket, message, size);
     } while (received < 0 && (errno == ECONNRESET || errno == EINTR));
     return received;
 }
 
-/* Only dlock and the guard hold this pipe. When both have died, the kernel closes one end first,
- * and the other end then sends TERM to the group. PR_SET_PDEATHSIG cannot do this: it would also
- * fire when only the guard dies. Group 0 turns the signal off. */
-static void aim_tripwire(const struct guard *guard, pid_t group)
+/* Only dlock and the guard hold this pipe. When both have died, the group gets TERM.
+ * PR_SET_PDEATHSIG cannot do this: it would also fire when only the guard dies.
+ * False: the kernel cannot send that signal, so the witness must. */
+static bool aim_tripwire(const struct guard *guard, pid_t group)
 {
-    for (int i = 0; i < 2; i++) {
-        fcntl(guard->tripwire[i], F_SETSIG, SIGTERM);
-        fcntl(guard->tripwire[i], F_SETOWN, -group);
-        fcntl(guard->tripwire[i], F_SETFL, O_ASYNC);
-    }
+    return guard->settings->on_lost == ON_LOST_IGNORE ||
+           system_aim_tripwire(guard->tripwire, group);
 }
 
 /* --------------------------------------------------------------------------- the guard process */
@@ -61,7 +53,7 @@ static void aim_tripwire(const struct guard *guard, pid_t group)
 static void send_news(const struct watch *watch, int kind, int value)
 {
     struct news news = {kind, value, watch->guard.orders.continues};
-    (void)!send(watch->guard.socket, &news, sizeof news, MSG_NOSIGNAL | MSG_DONTWAIT);
+    (void)!write(watch->guard.socket, &news, sizeof news);
 }
 
 static void read_orders(struct watch *watch)
@@ -69,7 +61,7 @@ static void read_orders(struct watch *watch)
     struct guard *guard = &watch->guard;
     ssize_t size;
     do {
-        size = receive(guard->socket, &guard->orders, sizeof guard->orders, MSG_DONTWAIT);
+        size = receive(guard->socket, &guard->orders, sizeof guard->orders);
     } while (size > 0);
     watch->alone = size == 0;
 }
@@ -77,15 +69,15 @@ static void read_orders(struct watch *watch)
 /* A signal to the command's parent, as in `kill $PPID`, is meant for dlock. */
 static void read_signals(struct watch *watch)
 {
-    struct signalfd_siginfo signal;
+    struct signal signal;
     pid_t dlock = watch->guard.descendants.dlock;
-    while (signals_next(watch->guard.signals, &signal)) {
-        if (signal.ssi_signo == SIGTERM) {
+    while (signals_next(&signal)) {
+        if (signal.number == SIGTERM) {
             watch->got_term = true;
             relay_request(&watch->relay);
-        } else if (signal.ssi_code == SI_USER && signal.ssi_signo != SIGCONT &&
-                   getppid() == dlock) {
-            kill(dlock, (int)signal.ssi_signo);
+        } else if (signal.origin == FROM_PROCESS && signal.number != SIGCHLD &&
+                   signal.number != SIGCONT && getppid() == dlock) {
+            kill(dlock, signal.number);
         }
     }
 }
@@ -101,23 +93,11 @@ static void reap_children(struct watch *watch)
     }
 }
 
-static int64_t earlier(int64_t one, int64_t other)
-{
-    return one < other ? one : other;
-}
-
-/* Sleeps until that time at the latest, and handles what has happened. The timer's clock counts
- * while the host is suspended; the timeout of poll() does not. */
+/* Sleeps until that time at the latest, and handles what has happened. */
 static void wait_for_events(struct watch *watch, int64_t until)
 {
     until = watch->relay.due_at != 0 ? earlier(until, watch->relay.due_at) : until;
-    until = until > 0 ? until : 0;
-    struct itimerspec when = {.it_value = {until / 1000, until % 1000 * 1000000 + 1}};
-    struct pollfd events[] = {{watch->timer, POLLIN, 0},
-                              {watch->guard.signals->fd, POLLIN, 0},
-                              {watch->alone ? -1 : watch->guard.socket, POLLIN, 0}};
-    timerfd_settime(watch->timer, TFD_TIMER_ABSTIME, &when, NULL);
-    (void)poll(events, 3, -1);
+    signals_wait(watch->alone ? -1 : watch->guard.socket, -1, until);
     read_orders(watch);
     read_signals(watch);
     reap_children(watch);
@@ -141,7 +121,7 @@ static int64_t end_due(const struct watch *watch)
 {
     const struct settings *settings = watch->guard.settings;
     if (settings->on_lost == ON_LOST_IGNORE) {
-        return INT64_MAX;
+        return NEVER;
     }
     if (watch->guard.orders.lost || watch->alone) {
         return 0;
@@ -165,9 +145,8 @@ static bool watch_command(struct watch *watch)
             send_news(watch, NEWS_STOPPED, stop);
         }
         reported = (struct news){NEWS_STOPPED, stop, guard->orders.continues};
-        (void)descendants_remain(&guard->descendants);   /* remembers them, in case dlock dies */
-        int64_t pause_ms = guard->descendants.is_ancestor ? guard->settings->lease_ms : SCAN_MS;
-        wait_for_events(watch, earlier(end_due(watch), clock_ms() + pause_ms));
+        descendants_remember(&guard->descendants);
+        wait_for_events(watch, earlier(end_due(watch), clock_ms() + watch->pause_ms));
     }
     send_news(watch, NEWS_ENDING, 0);
     return true;
@@ -199,25 +178,11 @@ static bool end_descendants(struct watch *watch)
     return true;
 }
 
-static void close_from(int first)
-{
-#ifdef SYS_close_range
-    if (syscall(SYS_close_range, first, ~0U, 0) == 0) {
-        return;
-    }
-#endif
-    long top = sysconf(_SC_OPEN_MAX);
-    for (int fd = first; fd < (top > 0 && top < 65536 ? (int)top : 65536); fd++) {
-        close(fd);
-    }
-}
-
 /* The server, or the reader of a pipe, sees the end only when every copy has been closed. */
 static void close_inherited(const struct watch *watch)
 {
     const struct guard *guard = &watch->guard;
-    const int own[] = {watch->timer, guard->socket, guard->signals->fd, guard->tripwire[0],
-                       guard->tripwire[1]};
+    const int own[] = {guard->socket, guard->tripwire[0], guard->tripwire[1]};
     const size_t count = sizeof own / sizeof own[0];
     int fd = 0;
     for (size_t kept = 0; kept < count; fd++) {
@@ -231,7 +196,7 @@ static void close_inherited(const struct watch *watch)
             close(fd);
         }
     }
-    close_from(fd);
+    system_close_from(fd);
 }
 
 /* Both processes set the group and report the pid: either may run first, and either may be killed
@@ -239,7 +204,8 @@ static void close_inherited(const struct watch *watch)
 static void start_command(struct watch *watch, void (*execute)(void *), void *user)
 {
     struct descendants *all = &watch->guard.descendants;
-    all->is_ancestor = prctl(PR_SET_CHILD_SUBREAPER, 1UL, 0UL, 0UL, 0UL) == 0;
+    all->is_ancestor = system_adopt_orphans();
+    watch->pause_ms = all->is_ancestor ? watch->guard.settings->lease_ms : SCAN_MS;
     all->command = fork();
     if (all->command < 0) {
         send_news(watch, NEWS_STARTED, -errno);
@@ -247,9 +213,7 @@ static void start_command(struct watch *watch, void (*execute)(void *), void *us
     }
     if (all->command == 0) {
         setpgid(0, 0);
-        if (watch->guard.settings->on_lost != ON_LOST_IGNORE) {
-            aim_tripwire(&watch->guard, getpid());
-        }
+        aim_tripwire(&watch->guard, getpid());
         send_news(watch, NEWS_STARTED, getpid());
         execute(user);
     }
@@ -263,22 +227,25 @@ static void start_command(struct watch *watch, void (*execute)(void *), void *us
 static void become_guard(struct watch *watch, void (*execute)(void *), void *user)
 {
     const struct settings *settings = watch->guard.settings;
-    const struct sched_param urgent = {.sched_priority = 1};
     bool is_first = execute != NULL;
     setpgid(0, 0);
     if (!is_first) {
-        (void)descendants_remain(&watch->guard.descendants);   /* while dlock is their ancestor */
+        descendants_remember(&watch->guard.descendants);   /* while dlock is their ancestor */
     }
-    prctl(PR_SET_NAME, "lock-guard", 0UL, 0UL, 0UL);
+    system_set_name("lock-guard");
     if (is_first) {
         start_command(watch, execute, user);
     }
     memset(settings->title, 0, settings->title_size);
     snprintf(settings->title, settings->title_size, "lock-guard of %d", (int)getppid());
     close_inherited(watch);
+    if (!signals_open_queue()) {
+        _exit(0);   /* dlock handles this like a killed guard */
+    }
     watch->relay.group = watch->guard.descendants.command;
-    relay_start_witness(&watch->relay);
-    (void)sched_setscheduler(0, SCHED_RR, &urgent);   /* for root: on time on a busy host, too */
+    bool is_aimed = aim_tripwire(&watch->guard, watch->relay.group);
+    relay_start_witness(&watch->relay, is_aimed ? -1 : watch->guard.tripwire[0]);
+    system_run_first();   /* to be on time on a busy host, too */
     bool survivors = false;
     if (watch_command(watch)) {
         survivors = !end_descendants(watch);
@@ -295,17 +262,17 @@ static void become_guard(struct watch *watch, void (*execute)(void *), void *use
 static bool fork_guard(struct guard *guard, void (*execute)(void *), void *user)
 {
     int ends[2];
-    struct watch watch = {.guard = *guard, .timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)};
-    if (watch.timer < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
+    struct watch watch = {.guard = *guard, .pause_ms = SPARE_SCAN_MS};
+    if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0) {
         return false;
     }
+    set_private(ends, O_NONBLOCK);   /* macOS ignores MSG_DONTWAIT when it sends */
     guard->pid = fork();
     if (guard->pid == 0) {
         close(ends[0]);
         watch.guard.socket = ends[1];
         become_guard(&watch, execute, user);
     }
-    close(watch.timer);
     close(ends[1]);
     guard->socket = ends[0];
     return guard->pid > 0;
@@ -325,12 +292,20 @@ static void reap_guard(struct guard *guard)
 pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user)
 {
     struct news news;
-    guard->descendants = (struct descendants){.dlock = getpid(), .started_at = clock_ms()};
-    prctl(PR_SET_CHILD_SUBREAPER, 1UL, 0UL, 0UL, 0UL);
-    if (pipe2(guard->tripwire, O_CLOEXEC) != 0 || !fork_guard(guard, execute, user)) {
+    guard->descendants = (struct descendants){.dlock = getpid(), .started_at = processes_clock()};
+    (void)system_adopt_orphans();
+    if (pipe(guard->tripwire) != 0) {
         return -1;
     }
-    bool has_news = receive(guard->socket, &news, sizeof news, 0) > 0;
+    set_private(guard->tripwire, 0);
+    if (!fork_guard(guard, execute, user)) {
+        return -1;
+    }
+    ssize_t size;
+    while ((size = receive(guard->socket, &news, sizeof news)) < 0 && errno == EAGAIN) {
+        system_wait((const int[]){guard->socket, -1, -1}, NEVER);
+    }
+    bool has_news = size > 0;
     if (!has_news || news.value < 0) {
         reap_guard(guard);
         errno = has_news ? -news.value : ESRCH;
@@ -347,13 +322,13 @@ bool guard_replace(struct guard *guard)
 
 void guard_send_orders(const struct guard *guard)
 {
-    (void)!send(guard->socket, &guard->orders, sizeof guard->orders, MSG_NOSIGNAL | MSG_DONTWAIT);
+    (void)!write(guard->socket, &guard->orders, sizeof guard->orders);
 }
 
 bool guard_next_news(struct guard *guard, struct news *news)
 {
     *news = (struct news){.kind = NEWS_KILLED};
-    if (receive(guard->socket, news, sizeof *news, MSG_DONTWAIT) < 0) {
+    if (receive(guard->socket, news, sizeof *news) < 0) {
         return false;
     }
     if (news->kind == NEWS_DONE || news->kind == NEWS_KILLED) {

@@ -6,7 +6,8 @@
  *                           +- orphans of COMMAND
  *                           +- the witness (relay.h)
  *
- * If the guard is killed, dlock adopts its children and starts a new guard beside them. */
+ * If the guard is killed, dlock adopts its children and starts a new guard beside them. Where
+ * dlock cannot adopt them (macOS), it kills them. */
 #ifndef GUARD_H
 #define GUARD_H
 
@@ -39,7 +40,6 @@ struct news {
 
 struct guard {
     const struct settings *settings;
-    const struct signals *signals;
     struct orders orders;
     struct descendants descendants;
     pid_t pid;
@@ -47,7 +47,7 @@ struct guard {
     int tripwire[2];       /* a pipe that signals the command when both have died            */
 };
 
-/* The caller has set settings, signals and orders. Starts the guard, whose child calls `execute`
+/* The caller has set settings and orders. Starts the guard, whose child calls `execute`
  * in a new process group. Returns that child's pid, or -1 and errno. */
 pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user);
 

@@ -1,8 +1,9 @@
 #include "holder.h"
 
+#include "system.h"
+
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -64,7 +65,7 @@ static void write_label(char label[LABEL_MAX + 1], const struct settings *settin
 }
 
 /* One acquire. False: `signal` interrupted it. */
-static bool acquire(struct holder *holder, int64_t wait_ms, struct signalfd_siginfo *signal)
+static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signal)
 {
     char label[LABEL_MAX + 1];
     write_label(label, holder->settings);
@@ -79,11 +80,9 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signalfd_sigi
                              NULL)) {
         return true;
     }
-    struct pollfd look[] = {{dlock_fd(holder->factory), POLLIN, 0},
-                            {holder->signals.fd, POLLIN, 0}};
     while (dlock_is_pending(&holder->lock)) {
-        (void)poll(look, 2, -1);
-        if (signals_end(&holder->signals, signal)) {
+        signals_wait(dlock_fd(holder->factory), -1, NEVER);
+        if (signals_end(signal)) {
             return false;
         }
         dlock_process(holder->factory);
@@ -93,7 +92,7 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signalfd_sigi
 
 /* The first attempt shows whether the server is reachable, so that dlock does not wait forever for
  * a mistyped host name. With -w, dlock waits for the server too. */
-static bool acquire_in_time(struct holder *holder, struct signalfd_siginfo *signal)
+static bool acquire_in_time(struct holder *holder, struct signal *signal)
 {
     const struct settings *settings = holder->settings;
     const dlock_error *why = dlock_why(&holder->lock);
@@ -117,7 +116,7 @@ static bool acquire_in_time(struct holder *holder, struct signalfd_siginfo *sign
 
 bool holder_open(struct holder *holder, const struct settings *settings, int *status)
 {
-    struct signalfd_siginfo signal;
+    struct signal signal;
     dlock_error error;
     dlock_config config = {.on_event = on_event, .user = holder};
     int64_t began = clock_ms();
@@ -129,8 +128,9 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         *status = status_of(settings, error.code);
         return false;
     }
-    if (!signals_open(&holder->signals)) {
-        complain("%s", strerror(errno));
+    if (dlock_fd(holder->factory) < 0 || !signals_open()) {
+        complain("cannot wait for events: %s", strerror(errno));
+        dlock_close(holder->factory);
         *status = STATUS_SYSTEM;
         return false;
     }
@@ -165,9 +165,9 @@ int64_t holder_valid_until(const struct holder *holder)
 bool holder_close(struct holder *holder, bool is_success)
 {
     const struct settings *settings = holder->settings;
-    struct pollfd look = {dlock_fd(holder->factory), POLLIN, 0};
+    const int fds[] = {dlock_fd(holder->factory), -1, -1};
     while (dlock_is_pending(&holder->lock)) {
-        (void)poll(&look, 1, -1);
+        system_wait(fds, NEVER);
         dlock_process(holder->factory);
     }
     int64_t left_ms = is_success ? holder->asked_at + settings->keep_ms - clock_ms() : 0;

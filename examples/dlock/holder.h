@@ -7,7 +7,6 @@
 
 struct holder {
     const struct settings *settings;
-    struct signals signals;
     dlock_factory *factory;
     dlock_lock lock;
     int64_t asked_at;    /* on clock_ms(): when the acquire was started */

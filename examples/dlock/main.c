@@ -9,7 +9,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 void complain(const char *format, ...)
@@ -27,11 +26,12 @@ void complain(const char *format, ...)
     fprintf(stderr, "dlock: %s\n", text);
 }
 
-int64_t clock_ms(void)
+void set_private(const int ends[2], int flags)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    for (int i = 0; i < 2; i++) {
+        fcntl(ends[i], F_SETFD, FD_CLOEXEC);
+        fcntl(ends[i], F_SETFL, flags);
+    }
 }
 
 int status_of(const struct settings *settings, int code)

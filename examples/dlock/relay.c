@@ -10,12 +10,13 @@ enum { GATHER_MS = 100, WITNESSED_MS = 1000 };
 
 /* The witness must be another program than dlock. Otherwise `kill $(pidof dlock)` would reach it,
  * and the command would never get that TERM. Its input ends when the guard exits. */
-static void become_witness(pid_t group, const int ends[2])
+static void become_witness(pid_t group, const int ends[2], int tripwire)
 {
     char *const no_environment[] = {NULL};
+    const char *script = tripwire >= 0 ? "read line; kill 0" : "read line";
     sigset_t none;
     close(ends[1]);
-    dup2(ends[0], STDIN_FILENO);
+    dup2(tripwire >= 0 ? tripwire : ends[0], STDIN_FILENO);
     for (int number = 1; number < NSIG; number++) {
         signal(number, SIG_IGN);
     }
@@ -23,12 +24,12 @@ static void become_witness(pid_t group, const int ends[2])
     sigemptyset(&none);
     if (setpgid(0, group) == 0) {
         sigprocmask(SIG_SETMASK, &none, NULL);
-        execle("/bin/sh", "sh", "-c", "read line", "lock-witness", (char *)NULL, no_environment);
+        execle("/bin/sh", "sh", "-c", script, "lock-witness", (char *)NULL, no_environment);
     }
     _exit(0);
 }
 
-void relay_start_witness(struct relay *relay)
+void relay_start_witness(struct relay *relay, int tripwire)
 {
     int ends[2];
     if (pipe(ends) != 0) {
@@ -36,7 +37,7 @@ void relay_start_witness(struct relay *relay)
     }
     pid_t child = fork();
     if (child == 0) {
-        become_witness(relay->group, ends);
+        become_witness(relay->group, ends, tripwire);
     }
     close(ends[0]);
     relay->witness = child > 0 ? child : 0;

@@ -20,7 +20,8 @@ struct relay {
     int64_t delivered_at;   /* when the group last got TERM, from anyone  */
 };
 
-void relay_start_witness(struct relay *relay);
+/* If `tripwire` is not -1, the witness sends TERM to the group when that pipe ends. */
+void relay_start_witness(struct relay *relay, int tripwire);
 
 /* The caller has reaped a child, which may be the witness. */
 void relay_reaped(struct relay *relay, pid_t child, int status);

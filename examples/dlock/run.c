@@ -6,13 +6,14 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+enum { COPY_MS = 100 };
 
 struct run {
     struct holder holder;
@@ -25,6 +26,7 @@ struct run {
     bool ending;           /* the guard ends the command, because the lock is not safe   */
     int typed;             /* the signal that the terminal sent to dlock's whole group   */
     sigset_t received;     /* every signal that dlock has received                       */
+    int64_t copy_until[NSIG][2];   /* see is_copy()                                      */
     int wait_status;       /* of the command, once guard.orders.finished is set          */
     bool done;             /* no process is left to wait for                             */
 };
@@ -47,7 +49,7 @@ static void become_command(void *user)
     if (run->in_foreground) {
         terminal_give(run->terminal, getpid());
     }
-    signals_restore(&run->holder.signals);
+    signals_restore();
     execvp(words[0], words);
     bool is_missing = errno == ENOENT;
     complain("%s: %s%s", words[0], strerror(errno),
@@ -78,7 +80,6 @@ static bool start(struct run *run)
 {
     run->in_foreground = terminal_is_of(run->terminal, getpgrp()) && !is_in_pipeline();
     run->guard.settings = run->holder.settings;
-    run->guard.signals = &run->holder.signals;
     run->guard.orders.valid_until = holder_valid_until(&run->holder);
     sigemptyset(&run->received);
     if (set_environment(&run->holder)) {
@@ -117,9 +118,10 @@ static void replace_guard(struct run *run)
                     waitid(P_PID, (id_t)run->command, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
     if (!can_wait || !guard_replace(&run->guard)) {
         complain("killing the command, because its guard died and cannot be replaced: %s",
-                 strerror(errno));
+                 can_wait ? strerror(errno) : "this system does not let dlock adopt the command");
         descendants_kill(&run->guard.descendants);
         run->wait_status = STATUS_SYSTEM << 8;
+        run->guard.orders.finished = run->guard.orders.interrupted = true;
         run->done = true;
     }
 }
@@ -239,10 +241,24 @@ static void stop(struct run *run, int number)
 
 /* ------------------------------------------------------------------------------- the main loop */
 
-static void pass_on(struct run *run, const struct signalfd_siginfo *signal)
+/* `kill -INT $(pidof dlock)` also reaches the guard, which forwards its signals to dlock. A signal
+ * that arrives both ways within a moment counts once. */
+static bool is_copy(struct run *run, const struct signal *signal)
 {
-    int number = (int)signal->ssi_signo;
-    if (signal->ssi_code == SI_KERNEL) {
+    int64_t *until = run->copy_until[signal->number];
+    bool is_forwarded = signal->sender != 0 && signal->sender == run->guard.pid;
+    if (clock_ms() < until[is_forwarded]) {
+        until[is_forwarded] = 0;
+        return true;
+    }
+    until[!is_forwarded] = clock_ms() + COPY_MS;
+    return false;
+}
+
+static void pass_on(struct run *run, const struct signal *signal)
+{
+    int number = signal->number;
+    if (signal->origin == FROM_KERNEL) {
         run->typed = number;
     }
     sigaddset(&run->received, number);
@@ -257,7 +273,7 @@ static void pass_on(struct run *run, const struct signalfd_siginfo *signal)
         /* Another program in dlock's group needs the terminal. */
         if (terminal_is_of(run->terminal, run->command)) {
             terminal_give(run->terminal, getpgrp());
-            kill(0, SIGCONT);
+            signal_take(0, SIGCONT);
             break;
         }
         kill(-run->command, number);
@@ -275,7 +291,7 @@ static void pass_on(struct run *run, const struct signalfd_siginfo *signal)
         kill(-run->command, number);
         break;
     default:
-        if (signal->ssi_code != SI_KERNEL && !run->guard.orders.finished) {
+        if (signal->origin != FROM_KERNEL && !run->guard.orders.finished) {
             kill(run->command, number);
         }
     }
@@ -297,14 +313,13 @@ static void update_lock(struct run *run)
 
 static void wait_for_end(struct run *run)
 {
-    struct signalfd_siginfo signal;
+    struct signal signal;
     while (!run->done) {
-        struct pollfd events[] = {{dlock_fd(run->holder.factory), POLLIN, 0},
-                                  {run->holder.signals.fd, POLLIN, 0},
-                                  {run->guard.socket, POLLIN, 0}};
-        (void)poll(events, 3, -1);
-        while (signals_next(&run->holder.signals, &signal)) {
-            pass_on(run, &signal);
+        signals_wait(dlock_fd(run->holder.factory), run->guard.socket, NEVER);
+        while (signals_next(&signal)) {
+            if (!is_copy(run, &signal)) {
+                pass_on(run, &signal);
+            }
         }
         update_lock(run);
         read_news(run);
@@ -338,15 +353,16 @@ static int status_of_end(const struct run *run, bool had_terminal)
  * jobs. A program in dlock's group may just have been stopped because it needed the terminal. */
 static bool take_terminal_back(const struct run *run)
 {
-    struct signalfd_siginfo signal;
+    struct signal signal;
     bool had_terminal = terminal_is_of(run->terminal, run->command);
     bool was_ended = run->ending || run->guard.orders.interrupted;
     if (had_terminal || (was_ended && run->in_foreground && terminal_is_abandoned(run->terminal))) {
         terminal_give(run->terminal, getpgrp());
     }
-    while (signals_next(&run->holder.signals, &signal)) {
-        if (had_terminal && (signal.ssi_signo == SIGTTIN || signal.ssi_signo == SIGTTOU)) {
-            kill(0, SIGCONT);
+    signals_wait(-1, -1, 0);
+    while (signals_next(&signal)) {
+        if (had_terminal && (signal.number == SIGTTIN || signal.number == SIGTTOU)) {
+            signal_take(0, SIGCONT);
         }
     }
     return had_terminal;

@@ -1,7 +1,10 @@
 #include "signals.h"
 
 #include "command.h"
+#include "system.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stddef.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -10,49 +13,122 @@
 /* These signals report a fault in dlock itself, and must not be blocked. */
 static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS, SIGTRAP, SIGABRT};
 
-bool signals_open(struct signals *signals)
+static sigset_t caught;
+static sigset_t inherited_mask;
+static struct sigaction inherited[NSIG];
+static int queue[2];
+
+/* Small enough for a pipe to keep it in one piece. */
+struct record {
+    int number;
+    int code;
+    pid_t sender;
+};
+
+static void on_signal(int number, siginfo_t *info, void *context)
 {
-    struct sigaction usual = {.sa_handler = SIG_DFL};
-    sigset_t all;
-    sigfillset(&all);
-    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
-        sigdelset(&all, faults[i]);
-    }
-    sigprocmask(SIG_BLOCK, &all, &signals->before);
-    /* If SIGCHLD was inherited as ignored, the kernel would discard the children's statuses. */
-    sigaction(SIGCHLD, &usual, &signals->child);
-    signals->fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
-    return signals->fd >= 0;
+    int saved = errno;
+    const struct record record = {number, info->si_code, info->si_pid};
+    /* Blocked again until the next wait, so that a flood cannot delay renewals or deadlines. */
+    sigaddset(&((ucontext_t *)context)->uc_sigmask, number);
+    (void)!write(queue[1], &record, sizeof record);
+    errno = saved;
 }
 
-bool signals_next(const struct signals *signals, struct signalfd_siginfo *signal)
+static void catch_signal(int number, struct sigaction *before)
 {
-    while (read(signals->fd, signal, sizeof *signal) == (ssize_t)sizeof *signal) {
-        if (signal->ssi_signo == SIGCHLD || signal->ssi_pid != (unsigned)getpid()) {
+    struct sigaction action = {.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
+    action.sa_mask = caught;
+    sigaction(number, &action, before);
+}
+
+static void mask_one(int how, int number)
+{
+    sigset_t one;
+    sigemptyset(&one);
+    sigaddset(&one, number);
+    sigprocmask(how, &one, NULL);
+}
+
+bool signals_open_queue(void)
+{
+    if (pipe(queue) != 0) {
+        return false;
+    }
+    set_private(queue, O_NONBLOCK);
+    return true;
+}
+
+/* Signals that were inherited as ignored are caught too: the command may have handlers for them,
+ * and an ignored SIGCHLD would discard the children's statuses. */
+bool signals_open(void)
+{
+    if (!signals_open_queue()) {
+        return false;
+    }
+    sigfillset(&caught);
+    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
+        sigdelset(&caught, faults[i]);
+    }
+    sigprocmask(SIG_BLOCK, &caught, &inherited_mask);
+    for (int number = 1; number < NSIG; number++) {
+        if (sigismember(&caught, number) == 1) {
+            catch_signal(number, &inherited[number]);
+        }
+    }
+    return true;
+}
+
+void signals_exclude(int number)
+{
+    sigdelset(&caught, number);
+    sigaction(number, &inherited[number], NULL);
+    mask_one(SIG_UNBLOCK, number);
+}
+
+void signals_wait(int one, int other, int64_t until)
+{
+    const int fds[] = {queue[0], one, other};
+    sigprocmask(SIG_UNBLOCK, &caught, NULL);
+    system_wait(fds, until);
+    sigprocmask(SIG_BLOCK, &caught, NULL);
+}
+
+bool signals_next(struct signal *signal)
+{
+    struct record record;
+    while (read(queue[0], &record, sizeof record) == (ssize_t)sizeof record) {
+        signal->number = record.number;
+        signal->sender = record.sender;
+        signal->origin = system_origin(record.number, record.code, record.sender);
+        if (signal->origin != FROM_SELF) {
             return true;
         }
     }
     return false;
 }
 
-void signals_restore(const struct signals *signals)
+void signals_restore(void)
 {
-    sigaction(SIGCHLD, &signals->child, NULL);
-    sigprocmask(SIG_SETMASK, &signals->before, NULL);
+    for (int number = 1; number < NSIG; number++) {
+        if (sigismember(&caught, number) == 1) {
+            sigaction(number, &inherited[number], NULL);
+        }
+    }
+    sigprocmask(SIG_SETMASK, &inherited_mask, NULL);
 }
 
 void signal_take(pid_t target, int number)
 {
     struct rlimit none = {0, 0};
-    sigset_t one;
     if (number == SIGQUIT) {
         setrlimit(RLIMIT_CORE, &none);   /* keep the command's core dump */
     }
-    sigemptyset(&one);
-    sigaddset(&one, number);
+    sigaction(number, &inherited[number], NULL);
     kill(target, number);
-    sigprocmask(SIG_UNBLOCK, &one, NULL);
-    sigprocmask(SIG_BLOCK, &one, NULL);
+    mask_one(SIG_UNBLOCK, number);
+    mask_one(SIG_BLOCK, number);
+    catch_signal(number, NULL);
 }
 
 int signal_that_stopped(pid_t child)
@@ -64,18 +140,17 @@ int signal_that_stopped(pid_t child)
 
 bool signal_ends(int number)
 {
-    struct sigaction action;
     return (number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM) &&
-           sigaction(number, NULL, &action) == 0 && action.sa_handler != SIG_IGN;
+           inherited[number].sa_handler != SIG_IGN;
 }
 
-bool signals_end(const struct signals *signals, struct signalfd_siginfo *signal)
+bool signals_end(struct signal *signal)
 {
-    while (signals_next(signals, signal)) {
-        if (signal_ends((int)signal->ssi_signo)) {
+    while (signals_next(signal)) {
+        if (signal_ends(signal->number)) {
             return true;
         }
-        if (signal->ssi_signo == SIGTSTP) {
+        if (signal->number == SIGTSTP) {
             signal_take(getpid(), SIGTSTP);
         }
     }
@@ -84,10 +159,10 @@ bool signals_end(const struct signals *signals, struct signalfd_siginfo *signal)
     return false;
 }
 
-int signal_status(const struct signalfd_siginfo *signal)
+int signal_status(const struct signal *signal)
 {
-    if (signal->ssi_code == SI_KERNEL) {
-        signal_take(getpid(), (int)signal->ssi_signo);
+    if (signal->origin == FROM_KERNEL) {
+        signal_take(getpid(), signal->number);
     }
-    return STATUS_SIGNALLED + (int)signal->ssi_signo;
+    return STATUS_SIGNALLED + signal->number;
 }

@@ -1,26 +1,41 @@
-/* dlock blocks signals and reads them from a descriptor, so that no signal interrupts a step. The
- * user's command starts with the signal settings that dlock inherited. */
+/* dlock blocks signals except while it waits, so that no signal interrupts a step.
+ * A handler queues them in a pipe. The user's command starts with the signal settings that dlock
+ * inherited. */
 #ifndef SIGNALS_H
 #define SIGNALS_H
 
 #include <signal.h>
 #include <stdbool.h>
-#include <sys/signalfd.h>
+#include <stdint.h>
 #include <sys/types.h>
 
-struct signals {
-    int fd;                    /* readable when a signal is pending */
-    sigset_t before;           /* the inherited mask                */
-    struct sigaction child;    /* the inherited action for SIGCHLD  */
+enum origin { FROM_PROCESS, FROM_SELF, FROM_KERNEL /* such as Ctrl-C */ };
+
+struct signal {
+    int number;
+    enum origin origin;
+    pid_t sender;   /* on macOS it may be missing or wrong */
 };
 
-bool signals_open(struct signals *signals);
+/* False: no descriptor is left. */
+bool signals_open(void);
 
-/* Reads the next signal that this process did not send itself. False: none is pending. */
-bool signals_next(const struct signals *signals, struct signalfd_siginfo *signal);
+/* A forked process that reads signals needs its own queue. It must close the inherited descriptors
+ * first, which also leaves room for the new ones. */
+bool signals_open_queue(void);
+
+/* Gives this signal its inherited action again, and unblocks it. */
+void signals_exclude(int number);
+
+/* Sleeps until a signal is pending, one of two descriptors (or -1) is readable, or clock_ms() has
+ * reached `until`. It may return early. */
+void signals_wait(int one, int other, int64_t until);
+
+/* The next signal from signals_wait() that this process did not send itself. False: none. */
+bool signals_next(struct signal *signal);
 
 /* Restores the inherited settings in a child, before exec. */
-void signals_restore(const struct signals *signals);
+void signals_restore(void);
 
 /* The signal that has stopped this child; 0 if it is not stopped, or not our child. */
 int signal_that_stopped(pid_t child);
@@ -30,11 +45,11 @@ bool signal_ends(int number);
 
 /* For use while no command runs: has such a signal arrived? Ctrl-Z stops dlock in this call.
  * Also reaps the orphans that dlock inherits as process 1. */
-bool signals_end(const struct signals *signals, struct signalfd_siginfo *signal);
+bool signals_end(struct signal *signal);
 
 /* The exit status after that signal. Does not return after Ctrl-C: a shell continues its loop or
  * script unless it sees that the signal has killed its child. */
-int signal_status(const struct signalfd_siginfo *signal);
+int signal_status(const struct signal *signal);
 
 /* Sends the signal to `target` (this process, or 0 for its group), and lets the default action
  * happen here. After a stop signal it returns when the process is continued, or at once if the

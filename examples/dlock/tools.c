@@ -3,9 +3,9 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/select.h>
 #include <unistd.h>
 
 static dlock_factory *open_factory(const struct settings *settings)
@@ -96,8 +96,11 @@ int break_lock(const struct settings *settings)
 static bool input_ended(bool *had_input)
 {
     char bytes[4096];
-    struct pollfd input = {STDIN_FILENO, POLLIN, 0};
-    if (poll(&input, 1, 0) <= 0) {
+    struct timeval no_wait = {0, 0};
+    fd_set input;   /* on macOS poll() does not work for /dev/tty and /dev/null */
+    FD_ZERO(&input);
+    FD_SET(STDIN_FILENO, &input);
+    if (select(STDIN_FILENO + 1, &input, NULL, NULL, &no_wait) <= 0) {
         return false;
     }
     ssize_t size = read(STDIN_FILENO, bytes, sizeof bytes);
@@ -121,8 +124,7 @@ static bool refuses_input(bool *had_input)
 int hold_lock(const struct settings *settings)
 {
     struct holder holder;
-    struct signalfd_siginfo signal;
-    sigset_t typing;
+    struct signal signal;
     int status;
     bool signalled = false;
     bool ended = false;
@@ -137,17 +139,12 @@ int hold_lock(const struct settings *settings)
         holder_close(&holder, false);
         return STATUS_USAGE;
     }
-    sigemptyset(&typing);
-    sigaddset(&typing, SIGTTIN);   /* if blocked, a background read would fail and end the hold */
-    sigprocmask(SIG_UNBLOCK, &typing, NULL);
+    signals_exclude(SIGTTIN);   /* if blocked, a background read would fail and end the hold */
     printf("%" PRIu64 "\n", dlock_fence(&holder.lock));
     fflush(stdout);
     while (!ended && !signalled && !holder.lost) {
-        struct pollfd look[] = {{dlock_fd(holder.factory), POLLIN, 0},
-                                {holder.signals.fd, POLLIN, 0},
-                                {STDIN_FILENO, POLLIN, 0}};
-        (void)poll(look, 3, -1);
-        signalled = signals_end(&holder.signals, &signal);
+        signals_wait(dlock_fd(holder.factory), STDIN_FILENO, NEVER);
+        signalled = signals_end(&signal);
         ended = input_ended(&had_input);
         dlock_process(holder.factory);
     }

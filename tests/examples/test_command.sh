@@ -121,6 +121,15 @@ end TERM
 
 # -------------------------------------------------------------------------------- what is wrong
 
+# With each limit, another call finds no descriptor.
+fails_or_runs() {
+    for files in $(seq 5 20); do
+        run 20 prlimit --nofile="$files" "$dlock" "files$files" true
+        is "$status" 0 || { [ "$status" != 124 ] && says 'dlock: '; } || return
+    done
+    is "$status" 0
+}
+check 'too few descriptors: an error, and no endless wait' fails_or_runs
 redis rpush list 'not a lock' >/dev/null
 run 20 "$dlock" list true
 check 'a key that is no lock: status 77' is "$status" 77

@@ -11,67 +11,9 @@ set -u
 dlock=$(realpath "${1:?usage: sh tests/examples/test_command_descendants.sh PROGRAM}")
 cd "$(dirname "$0")/../.." || exit 1
 . tests/examples/command.sh
-
-# Each case has a directory, $TMPDIR. Its processes run only until the file "go" is removed, in
-# case dlock fails to end them.
-cat >"$work/worker" <<'END'
-case $1 in
-    deaf | forks | hops) trap '' TERM ;;
-    *) trap 'echo "$1" >>terms; exit' TERM ;;
-esac
-echo $$ >"$1.pid"
-echo "$1" >>ready
-case $1 in
-    stopped) kill -s STOP $$ ;;
-    forks) while [ -e go ]; do (setsid sleep 0.5 &); sleep 0.02; done ;;
-    hops) exec sh "$work/hop" ;;
-esac
-while [ -e go ]; do sleep 1 & wait; done
-END
-echo '[ ! -e go ] || { setsid sh "$0" & }' >"$work/hop"
-cat >"$work/family" <<'END'
-cd "$TMPDIR" && : >go && exec 9>alive && flock 9 || exit
-ln -s /bin/sh 'a) Z 1 (b'
-for kind; do
-    case $kind in
-        timeout) timeout 600 sh "$work/worker" "$kind" & ;;
-        orphan) (env -i PATH="$PATH" setsid sh "$work/worker" "$kind" &) ;;
-        job) set -m; sh "$work/worker" "$kind" & set +m ;;
-        named) setsid './a) Z 1 (b' "$work/worker" "$kind" & ;;
-        *) setsid sh "$work/worker" "$kind" & ;;
-    esac
-done
-exec sh "$work/worker" command
-END
-polite='job named orphan session stopped timeout'
-stubborn='deaf forks hops orphan'
-
-# family KINDS DLOCK...: runs one worker of each kind under a new lock.
-family() {
-    kinds=$1
-    shift
-    rm -f "$work"/h*/go
-    key=family$homes
-    # shellcheck disable=SC2086 # words
-    start "$@" "$key" bash "$work/family" $kinds
-    until_true 60 all_are_in ready || verdict 1 'the workers start' "$(cat "$out")"
-    case $kinds in *stopped*)
-        until_true 60 grep -q '^State:.T' "/proc/$(cat "$home/stopped.pid")/status" ;;
-    esac
-}
-all_are_in() {
-    is "$(sort -u "$home/$1" 2>/dev/null | xargs)" "$(echo "command $kinds" | xargs)"
-}
-none_is_left() { flock -n "$home/alive" true; }
+. tests/examples/family.sh
 
 # ------------------------------------------------------------------------ every descendant ends
-
-# Each of these returns when no descendant may be left.
-lock_broken() { "$dlock" break "$key" && ends && is "$status" 75; }
-dlock_terminated() { end TERM && free; }
-dlock_killed() { end KILL && until_true 20 none_is_left; }
-group_killed() { kill -s KILL -- "-$running" && ends && until_true 20 none_is_left; }
-guard_stopped() { kill -s STOP "$(guard)"; }
 
 for event in lock_broken dlock_terminated dlock_killed group_killed \
     'guard_killed && lock_broken' 'guard_killed && dlock_killed' 'guard_stopped && lock_broken'; do
@@ -164,7 +106,7 @@ rm -f "$work"/h*/go
 # ----------------------------------------------------------------------- TERM is passed on once
 
 cat >"$work/count" <<'END'
-trap 'echo TERM' TERM
+trap 'echo TERM' TERM USR2
 trap 'kill -s KILL $!; exit' USR1
 (trap '' TERM; echo ready; exec sleep 600) &
 while :; do wait; done
@@ -176,12 +118,13 @@ start_counter() {
     guard=$(guard)
     command=$(command)
 }
-# gets_one FIRST THEN: TERM goes to both lists, 20 ms apart. A busy host can stretch that pause
-# until they count as two requests, so the case is repeated. Without the relay it fails every time.
+# gets_one FIRST THEN [SIGNAL]: the signal (TERM) goes to both lists, 20 ms apart. A busy host can
+# stretch that pause until they count as two requests, so the case is repeated. Without the relay it
+# fails every time.
 gets_one() {
     for _ in $(seq 20); do
         start_counter
-        eval "kill -- $1; sleep 0.02; kill -- $2"
+        eval "kill -s ${3:-TERM} -- $1; sleep 0.02; kill -s ${3:-TERM} -- $2"
         until_true 20 says TERM
         sleep 0.2   # time for a second TERM to arrive
         end USR1
@@ -194,6 +137,8 @@ check 'TERM to dlock and then its group, as from timeout: once' gets_one '$runni
 check "TERM to the command's group and then dlock: once" gets_one '-$command' '$running'
 check 'TERM to every process, as from systemd: once' gets_one '$running' '$guard -$command'
 check 'TERM to dlock and its guard, as with pidof: once' gets_one '$running' '$guard'
+check 'another signal to dlock and its guard: once' gets_one '$running' '$guard' USR2
+check 'another signal to the guard and dlock: once' gets_one '$guard' '$running' USR2
 start_counter
 kill "$running"
 until_true 20 terms 1
