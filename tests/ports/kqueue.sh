@@ -1,0 +1,39 @@
+#!/bin/sh
+# Runs the header's code for macOS on Linux, on the kqueue that tests/tools/kqueue emulates.
+#
+#     kqueue.sh [SOURCE...]
+#
+# The default is the suites that depend most on the system. For all: kqueue.sh tests/live/test_*.c
+# shellcheck disable=SC2086 # flags are words
+
+cd "$(dirname "$0")/../.." || exit 1
+directory=build/kqueue
+mkdir -p $directory || exit 1
+if [ $# -eq 0 ]; then
+    set -- tests/unit/test_transport.c
+    for name in loop told renew queue process descriptors; do
+        set -- "$@" tests/live/test_live_$name.c
+    done
+fi
+
+# _FORTIFY_SOURCE would rename the functions that the emulation wraps.
+build() {
+    ${CC:-cc} -std=gnu11 -O0 -Wall -Wextra -Werror -U_FORTIFY_SOURCE -DDLOCKI_BSD -I. \
+        -Itests/tools/kqueue $HIREDIS_CFLAGS "$@" && return
+    echo '0 passed, 1 failed'
+    exit 1
+}
+
+objects=
+for name in support fleet kqueue/kqueue; do
+    build -c -o "$directory/${name#*/}.o" tests/tools/$name.c
+    objects="$objects $directory/${name#*/}.o"
+done
+suites=
+for source; do
+    suite=$directory/$(basename "$source" .c)
+    build -o "$suite" "$source" $objects -Wl,--wrap=close,--wrap=read,--wrap=recv -lcmocka \
+        ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -lpthread
+    suites="$suites $suite"
+done
+exec sh tests/tools/run.sh $directory/log $suites
