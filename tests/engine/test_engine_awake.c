@@ -940,7 +940,7 @@ static bool edge_rises(int wait_ms)
 /* The descriptors are real, but the clock stands still: a timer fires at once, or never. */
 static void edge_timer_set(void *world, int timer, int64_t at)
 {
-    dlocki_linux.timer_set(world, timer, at <= fake_now(world) ? 0 : DLOCKI_NEVER);
+    dlocki_system.timer_set(world, timer, at <= fake_now(world) ? 0 : DLOCKI_NEVER);
 }
 
 static void key_of(int i, char key[16])
@@ -958,7 +958,7 @@ static dlock_factory *edge_begin(struct world *world, bool events)
     memset(&edge, 0, sizeof edge);
     memset(wires, 0, sizeof wires);
     memset(many, 0, sizeof many);
-    kernel = dlocki_linux;
+    kernel = dlocki_system;
     kernel.connect = wire_connect;
     kernel.now = fake_now;
     kernel.timer_set = edge_timer_set;

@@ -481,7 +481,7 @@ static const int *no_page(void)
 static int opener(struct family *family)
 {
     static dlocki_kernel kernel;
-    kernel = dlocki_linux;
+    kernel = dlocki_system;
     kernel.pid = family->stand == ALL_ARE_ONE ? always_one : kernel.pid;
     kernel.mark_open = family->stand == WITHOUT_PAGE ? no_page : kernel.mark_open;
     family->factory = dlocki_open_in(&kernel, NULL, family->url, NULL, NULL);

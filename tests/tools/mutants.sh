@@ -186,7 +186,7 @@ trap tidy EXIT
 # The suites that there are, from the cheapest to the dearest.
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
-        sentinels "$here"/tests/live/*.c replay mutex compile standards; do
+        sentinels "$here"/tests/live/*.c kqueue replay mutex compile standards; do
         suite=$(basename "$file" .c)
         echo "${suite#test_}"
     done
@@ -199,6 +199,7 @@ source_of() (
     guard) echo tests/building/compile/calls.cc ;;
     sim | mutex) echo "stress/$1/$1.c" ;;
     sentinels) echo stress/sim/sim.c ;;
+    kqueue) echo tests/ports/kqueue.sh ;;
     replay) echo fuzz/replay.c ;;
     *) echo tests/*/"test_$1".* ;;
     esac
@@ -236,6 +237,9 @@ build() (
     cd "$1" || exit 1
     file=$(source_of "$2")
     case $file in
+    */kqueue.sh)
+        script "$2" "exec sh $file tests/unit/test_transport.c tests/live/test_live_descriptors.c"
+        ;;
     *.sh) script "$2" "exec sh $file" ;;
     *.cc)
         # shellcheck disable=SC2086 # flags are words

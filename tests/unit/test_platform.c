@@ -895,7 +895,7 @@ static void opening_and_closing_leaves_no_descriptor(void **state)
         dlock_lock lock = DLOCK_INIT;
         dlock_factory *factory = open_factory("unix:///nowhere/redis.sock", NULL);
         assert_int_equal(descriptors(), before + 1);
-        assert_int_equal(fcntl(factory->wake_fd, F_GETFD) & FD_CLOEXEC, FD_CLOEXEC);
+        assert_int_equal(fcntl(factory->waker.read_fd, F_GETFD) & FD_CLOEXEC, FD_CLOEXEC);
         assert_no(dlock_acquire(factory, &lock, "key", NULL), &lock, DLOCK_UNREACHABLE);
         assert_null(dlock_open("http://nonsense", NULL, NULL));
         dlock_close(factory);

@@ -51,13 +51,13 @@ static void a_socket_does_not_block_is_not_inherited_and_does_not_dawdle(void **
 {
     dlocki_address address;
     int listener = bound(&address, 1);
-    int fd = dlocki_linux.connect(NULL, &address);
+    int fd = dlocki_system.connect(NULL, &address);
     (void)state;
     assert_true(fd >= 0);
     assert_true((fcntl(fd, F_GETFL) & O_NONBLOCK) != 0);
     assert_true((fcntl(fd, F_GETFD) & FD_CLOEXEC) != 0);
     assert_true(option(fd, IPPROTO_TCP, TCP_NODELAY) != 0);
-    dlocki_linux.close(NULL, fd);
+    dlocki_system.close(NULL, fd);
     assert_int_equal(fcntl(fd, F_GETFD), -1);
     (void)close(listener);
 }
@@ -67,11 +67,11 @@ static int connected(int *server)
 {
     dlocki_address address;
     int listener = bound(&address, 1);
-    int fd = dlocki_linux.connect(NULL, &address);
+    int fd = dlocki_system.connect(NULL, &address);
     struct pollfd one = {fd, POLLOUT, 0};
     assert_true(fd >= 0);
     assert_int_equal(poll(&one, 1, 10000), 1);
-    assert_int_equal(dlocki_linux.connected(NULL, fd), 0);
+    assert_int_equal(dlocki_system.connected(NULL, fd), 0);
     *server = accept(listener, NULL, NULL);
     assert_true(*server >= 0);
     (void)close(listener);
@@ -87,7 +87,7 @@ static void a_host_that_vanished_is_noticed_within_eleven_seconds(void **state)
     assert_int_equal(option(fd, IPPROTO_TCP, TCP_KEEPIDLE), 5);
     assert_int_equal(option(fd, IPPROTO_TCP, TCP_KEEPINTVL), 2);
     assert_int_equal(option(fd, IPPROTO_TCP, TCP_KEEPCNT), 3);
-    dlocki_linux.close(NULL, fd);
+    dlocki_system.close(NULL, fd);
     (void)close(server);
 }
 
@@ -99,7 +99,7 @@ static void what_travels_fits_through_every_network_both_ways(void **state)
     (void)state;
     assert_in_range(option(fd, IPPROTO_TCP, TCP_MAXSEG), 1000, 1220);
     assert_in_range(option(server, IPPROTO_TCP, TCP_MAXSEG), 1000, 1220);
-    dlocki_linux.close(NULL, fd);
+    dlocki_system.close(NULL, fd);
     (void)close(server);
 }
 
@@ -111,7 +111,7 @@ static size_t fill(int fd)
     struct pollfd one = {fd, POLLOUT, 0};
     size_t total = 0;
     while (poll(&one, 1, 200) == 1) { /* what is on its way makes room a little later */
-        long sent = dlocki_linux.send(NULL, fd, bytes, sizeof bytes);
+        long sent = dlocki_system.send(NULL, fd, bytes, sizeof bytes);
         assert_true(sent > 0 || sent == -EAGAIN);
         total += sent > 0 ? (size_t)sent : 0;
     }
@@ -147,10 +147,10 @@ static void what_is_under_way_arrives_after_a_close_and_not_after_an_abort(void 
         assert_int_equal(ioctl(server, FIONREAD, &waiting), 0);
         assert_true(waiting > 0 && (size_t)waiting < sent);
         if (aborts != 0) {
-            dlocki_linux.abort(NULL, fd);
+            dlocki_system.abort(NULL, fd);
         }
-        dlocki_linux.end(NULL, fd);
-        dlocki_linux.close(NULL, fd);
+        dlocki_system.end(NULL, fd);
+        dlocki_system.close(NULL, fd);
         arrived = drain(server, &end);
         assert_true(aborts != 0 ? arrived >= (size_t)waiting && arrived < sent : arrived == sent);
         assert_int_equal(end, aborts != 0 ? ECONNRESET : 0);
@@ -177,8 +177,8 @@ static void an_abort_ends_what_a_forked_child_has_open(void **state)
         (void)close(server);
         _exit(read(hold[0], &byte, 1) == 0 ? 0 : 1);
     }
-    dlocki_linux.abort(NULL, fd);
-    dlocki_linux.close(NULL, fd);
+    dlocki_system.abort(NULL, fd);
+    dlocki_system.close(NULL, fd);
     (void)drain(server, &end);
     assert_int_equal(end, ECONNRESET);
     assert_int_equal(waitpid(child, NULL, WNOHANG), 0); /* it still has it */
@@ -193,13 +193,13 @@ static void a_connection_that_was_refused_is_not_one(void **state)
 {
     dlocki_address address;
     int silent = bound(&address, 0);
-    int fd = dlocki_linux.connect(NULL, &address);
+    int fd = dlocki_system.connect(NULL, &address);
     (void)state;
     if (fd >= 0) {   /* the kernel may tell at once, or in a moment */
         struct pollfd one = {fd, POLLOUT, 0};
         assert_int_equal(poll(&one, 1, 10000), 1);
-        assert_int_equal(dlocki_linux.connected(NULL, fd), ECONNREFUSED);
-        dlocki_linux.close(NULL, fd);
+        assert_int_equal(dlocki_system.connected(NULL, fd), ECONNREFUSED);
+        dlocki_system.close(NULL, fd);
     } else {
         assert_int_equal(fd, -ECONNREFUSED);
     }
@@ -225,12 +225,12 @@ static void a_unix_socket_with_a_full_backlog_says_so_at_once(void **state)
     address.length = sizeof at;
     do {
         assert_true(count < 8);
-        fds[count] = dlocki_linux.connect(NULL, &address);
+        fds[count] = dlocki_system.connect(NULL, &address);
     } while (fds[count++] >= 0);
     assert_true(count > 1);
     assert_int_equal(fds[--count], -EAGAIN);
     while (count > 0) {
-        dlocki_linux.close(NULL, fds[--count]);
+        dlocki_system.close(NULL, fds[--count]);
     }
     (void)close(listener);
 }
@@ -241,10 +241,10 @@ static void a_connection_that_ended_is_an_error_and_no_signal(void **state)
     char byte;
     (void)state;
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair), 0);
-    assert_int_equal(dlocki_linux.receive(NULL, pair[0], &byte, 1), -EAGAIN);
+    assert_int_equal(dlocki_system.receive(NULL, pair[0], &byte, 1), -EAGAIN);
     (void)close(pair[1]);
-    assert_int_equal(dlocki_linux.send(NULL, pair[0], "x", 1), -EPIPE);
-    assert_int_equal(dlocki_linux.receive(NULL, pair[0], &byte, 1), 0);
+    assert_int_equal(dlocki_system.send(NULL, pair[0], "x", 1), -EPIPE);
+    assert_int_equal(dlocki_system.receive(NULL, pair[0], &byte, 1), 0);
     (void)close(pair[0]);
 }
 
@@ -258,26 +258,26 @@ static bool shows(int set)
 static void a_set_shows_what_is_watched_and_only_that(void **state)
 {
     int pair[2];
-    int set = dlocki_linux.set_open(NULL);
+    int set = dlocki_system.set_open(NULL);
     (void)state;
     assert_true(set >= 0);
     assert_true((fcntl(set, F_GETFD) & FD_CLOEXEC) != 0);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
-    assert_int_equal(dlocki_linux.set_watch(NULL, set, -1, POLLIN), -EBADF);
-    assert_int_equal(dlocki_linux.set_watch(NULL, set, pair[0], POLLIN), 0);
+    assert_int_equal(dlocki_system.set_watch(NULL, set, -1, POLLIN), -EBADF);
+    assert_int_equal(dlocki_system.set_watch(NULL, set, pair[0], POLLIN), 0);
     assert_false(shows(set));
     assert_int_equal(write(pair[1], "x", 1), 1);
     assert_true(shows(set));
-    dlocki_linux.set_watch(NULL, set, pair[0], 0);
+    dlocki_system.set_watch(NULL, set, pair[0], 0);
     assert_false(shows(set));
-    dlocki_linux.set_watch(NULL, set, pair[0], 0);
-    dlocki_linux.set_watch(NULL, set, pair[0], POLLOUT);
+    dlocki_system.set_watch(NULL, set, pair[0], 0);
+    dlocki_system.set_watch(NULL, set, pair[0], POLLOUT);
     assert_true(shows(set));
-    dlocki_linux.set_watch(NULL, set, pair[0], POLLIN | POLLOUT);
+    dlocki_system.set_watch(NULL, set, pair[0], POLLIN | POLLOUT);
     assert_true(shows(set));
     (void)close(pair[0]);
     (void)close(pair[1]);
-    dlocki_linux.close(NULL, set);
+    dlocki_system.close(NULL, set);
 }
 
 int main(void)

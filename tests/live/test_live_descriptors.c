@@ -1,0 +1,131 @@
+/* What differs between epoll and kqueue must not show in dlock_fd. tests/ports/kqueue.sh runs these
+ * tests on the code for macOS, too. */
+#include "tests/tools/library.h"
+
+#include <sys/resource.h>
+
+enum { FDS_MAX = 256 };
+
+static void the_descriptor_is_quiet_after_the_reply_was_processed(void **state)
+{
+    struct live *live = live_of(state);
+    dlock_config config = {.command_timeout_ms = 60000, .connect_timeout_ms = 60000};
+    dlock_options options = {.expiry_ms = 600000};
+    FRESH(dlock_lock, lock);
+    live_reopen(live, live->server.url, &config);
+    assert_yes(loop_acquire(live->factory, &lock, "k", &options), &lock);
+    assert_in_range(loop_for(live->factory, 200), 0, 2);
+    live_end(live);
+}
+
+static void a_timer_that_has_fired_stays_due_until_it_is_processed(void **state)
+{
+    struct live *live = live_of(state);
+    dlock_factory *factory = live->factory;
+    assert_false(loop_readable(factory, 0));
+    dlocki_timer_set(NULL, factory->waits.timer_fd, dlocki_now(NULL) + 5);
+    assert_true(loop_readable(factory, 10000));
+    assert_true(loop_readable(factory, 10000));   /* calls dlock_fd, which refreshes the set */
+    dlocki_timer_set(NULL, factory->waits.timer_fd, DLOCKI_NEVER);
+    assert_false(loop_readable(factory, 0));
+    live_end(live);
+}
+
+static int fill_the_gaps_and_close(void *factory)
+{
+    int own[64];
+    for (int i = 0; i < 64; i++) {
+        own[i] = open("/dev/null", O_RDONLY);
+    }
+    child_check(dlock_fd(factory) == -1 && errno == EINVAL);
+    dlock_close(factory);
+    for (int i = 0; i < 64; i++) {
+        child_check(close(own[i]) == 0);
+    }
+    return descriptors();
+}
+
+static int count_descriptors(void *unused)
+{
+    (void)unused;
+    return descriptors();
+}
+
+static void a_child_closes_all_descriptors_of_the_factory_and_none_of_its_own(void **state)
+{
+    struct live *live = live_of(state);
+    live_end(live);
+    int without = child_wait(child_start(count_descriptors, NULL));
+    live_reopen(live, live->server.url, NULL);
+    assert_true(dlock_fd(live->factory) >= 0);
+    assert_int_equal(child_wait(child_start(fill_the_gaps_and_close, live->factory)), without);
+    live_end(live);
+}
+
+static void every_descriptor_is_closed_on_exec(void **state)
+{
+    struct live *live = live_of(state);
+    dlock_options options = {.auto_renew = true};
+    bool inherited[FDS_MAX];
+    FRESH(dlock_lock, lock);
+    live_end(live);
+    for (int fd = 0; fd < FDS_MAX; fd++) {
+        inherited[fd] = fcntl(fd, F_GETFD) == 0;
+    }
+    live_reopen(live, live->server.url, NULL);
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &options), &lock);
+    assert_in_range(dlock_fd(live->factory), 0, FDS_MAX - 8);
+    for (int fd = 0; fd < FDS_MAX; fd++) {
+        assert_int_equal(fcntl(fd, F_GETFD) == 0, inherited[fd]);
+    }
+    live_end(live);
+}
+
+static void a_full_socket_pair_does_not_block_and_is_drained_at_once(void **state)
+{
+    int fds[2];
+    (void)state;
+    assert_int_equal(dlocki_wake_pair(NULL, fds), 0);
+    struct pollfd reader = {fds[0], POLLIN, 0};
+    assert_true(fcntl(fds[0], F_GETFL) & fcntl(fds[1], F_GETFL) & O_NONBLOCK);
+    for (int i = 0; i < 10000; i++) {
+        dlocki_wake(fds[1]);
+    }
+    assert_int_equal(poll(&reader, 1, 0), 1);
+    dlocki_drain(fds[0]);
+    assert_int_equal(poll(&reader, 1, 0), 0);
+    (void)close(fds[0]);
+    (void)close(fds[1]);
+}
+
+static int draw_without_descriptors(void *unused)
+{
+    static const unsigned char zeros[16];
+    unsigned char bytes[600] = {0};
+    struct rlimit old;
+    (void)unused;
+    child_check(getrlimit(RLIMIT_NOFILE, &old) == 0);
+    child_check(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, old.rlim_max}) == 0);
+    child_check(dlocki_random(NULL, bytes, sizeof bytes));
+    child_check(memcmp(bytes + sizeof bytes - sizeof zeros, zeros, sizeof zeros) != 0);
+    return setrlimit(RLIMIT_NOFILE, &old);
+}
+
+static void random_bytes_need_no_descriptor(void **state)
+{
+    (void)state;
+    assert_int_equal(child_wait(child_start(draw_without_descriptors, NULL)), 0);
+}
+
+int main(void)
+{
+    static const struct CMUnitTest tests[] = {
+        LIVE_CLOSED(the_descriptor_is_quiet_after_the_reply_was_processed),
+        LIVE_CLOSED(a_timer_that_has_fired_stays_due_until_it_is_processed),
+        LIVE_CLOSED(a_child_closes_all_descriptors_of_the_factory_and_none_of_its_own),
+        LIVE_CLOSED(every_descriptor_is_closed_on_exec),
+        cmocka_unit_test(a_full_socket_pair_does_not_block_and_is_drained_at_once),
+        cmocka_unit_test(random_bytes_need_no_descriptor),
+    };
+    return run_side_by_side(tests, sizeof tests / sizeof *tests, 3);
+}
