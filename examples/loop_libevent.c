@@ -136,6 +136,8 @@ static int run(const struct setting *setting)
         (!dlock_inspect(crowd.factory, setting->key, 0, &info, &error) && error.code != DLOCK_OK)) {
         complain(setting, error.text);
         status = error.code == DLOCK_ARGUMENT ? USAGE : COULD_NOT_RUN;
+    } else if (dlock_fd(crowd.factory) < 0) {
+        perror("loop_libevent: dlock_fd");
     } else if (crowd.base == NULL || crowd.waiters == NULL || !loop(&crowd)) {
         complain(setting, "no memory or no descriptor is left");
     } else {

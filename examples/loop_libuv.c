@@ -157,6 +157,8 @@ static int run(const struct setting *setting)
         (!dlock_inspect(crowd.factory, setting->key, 0, &info, &error) && error.code != DLOCK_OK)) {
         complain(setting, error.text);
         status = error.code == DLOCK_ARGUMENT ? USAGE : COULD_NOT_RUN;
+    } else if (dlock_fd(crowd.factory) < 0) {
+        perror("loop_libuv: dlock_fd");
     } else if (crowd.waiters == NULL || uv_loop_init(&crowd.loop) != 0) {
         complain(setting, "no memory or no descriptor is left");
     } else {

@@ -140,7 +140,9 @@ static int run(const struct setting *setting)
         (!dlock_inspect(factory, setting->key, 0, &info, &error) && error.code != DLOCK_OK)) {
         complain(setting, error.text);
         status = error.code == DLOCK_ARGUMENT ? USAGE : COULD_NOT_RUN;
-    } else if (crowd.waiters == NULL || pipe(signal_pipe) != 0 || dlock_fd(factory) < 0) {
+    } else if (dlock_fd(factory) < 0) {
+        perror("loop_poll: dlock_fd");
+    } else if (crowd.waiters == NULL || pipe(signal_pipe) != 0) {
         complain(setting, "no memory or no descriptor is left");
     } else {
         arrive(&crowd, factory);

@@ -56,7 +56,7 @@ static void print_usage(const struct setting *setting)
 /* Reads the arguments; does not come back from --help or from wrong ones. */
 static void read_arguments(struct setting *setting, char **argv)
 {
-    for (int i = 1; argv[i] != NULL; i++) {
+    for (int i = 1; argv[i] != NULL; i += 2) {
         const char *name = argv[i];
         const char *value = argv[i + 1];
         if (strcmp(name, "--help") == 0) {
@@ -81,7 +81,6 @@ static void read_arguments(struct setting *setting, char **argv)
                     name, value != NULL ? " " : "", value != NULL ? value : "", setting->program);
             exit(USAGE);
         }
-        i++;
     }
 }
 

@@ -18,7 +18,8 @@ static void watch_parent(pid_t parent, int number)
 }
 #else
 /* Without the kernel's help, a third process checks both every 50 ms. It is forked twice, so that
- * the program which the child executes finds no unexpected child of its own. */
+ * the program which the child executes finds no unexpected child of its own. It can outlive both by
+ * those 50 ms. */
 static void watch_parent(pid_t parent, int number)
 {
     const struct timespec pause = {0, 50000000};

@@ -174,7 +174,7 @@ static bool kill_round(struct descendants *all)
 bool descendants_kill(struct descendants *all)
 {
     bool remain = true;
-    if (!all->is_ancestor) {   /* stop the work now, but find the children before their parents die */
+    if (!all->is_ancestor) {   /* stop the work now; find the children before their parents die */
         kill(-all->command, SIGSTOP);
         scan(all, true);
     }

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 /* How often the guard looks for descendants: during the grace period, and before it if the guard
- * is not their ancestor. If dlock adopts the orphans, the scan is needed only in case dlock dies. */
+ * is not their ancestor. If dlock adopts the orphans, the scan is needed only if dlock dies. */
 enum { GRACE_SCAN_MS = 20, SCAN_MS = 100, SPARE_SCAN_MS = 1000 };
 
 /* KILL is sent one twentieth of the lease before the lock expires: ending a process takes time. */

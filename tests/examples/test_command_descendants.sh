@@ -54,6 +54,10 @@ kill -s USR1 "$running"
 ends
 check "guard killed twice: signals and the command's status still pass" \
     eval 'is "$(kill -l "$status")" USR1 && [ ! -e "$home/terms" ]'
+family '' "$dlock" --lease 600 --grace 300
+guard=$(guard)
+while kill -s URG "$running" "$guard"; do :; done 2>/dev/null &
+check 'a flood of signals does not hide TERM' eval 'dlock_terminated && all_are_in terms'
 for signal in TERM:143 ALRM:142; do
     run 60 "$dlock" parent sh -c "kill -s ${signal%:*} \$PPID; exec sleep 600"
     check "${signal%:*} to \$PPID acts like a signal to dlock" is "$status" "${signal#*:}"
