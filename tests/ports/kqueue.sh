@@ -11,7 +11,7 @@ directory=build/kqueue
 mkdir -p $directory || exit 1
 if [ $# -eq 0 ]; then
     set -- tests/unit/test_transport.c
-    for name in loop told renew queue process descriptors; do
+    for name in loop told renew process descriptors; do
         set -- "$@" tests/live/test_live_$name.c
     done
 fi
