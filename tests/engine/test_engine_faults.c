@@ -93,21 +93,18 @@ static void watch_give(void *block)
 }
 
 #if !SANITIZED
-void *__libc_malloc(size_t size);
-void *__libc_calloc(size_t count, size_t size);
-void *__libc_realloc(void *block, size_t size);
-void __libc_free(void *block);
+#include "tests/tools/real_malloc.h"
 
 void *malloc(size_t size)
 {
-    void *block = watch_refuses() ? NULL : __libc_malloc(size);
+    void *block = watch_refuses() ? NULL : real_malloc(size);
     watch_take(block, size);
     return block;
 }
 
 void *calloc(size_t count, size_t size)
 {
-    void *block = watch_refuses() ? NULL : __libc_calloc(count, size);
+    void *block = watch_refuses() ? NULL : real_calloc(count, size);
     watch_take(block, count * size);
     return block;
 }
@@ -116,14 +113,14 @@ void *realloc(void *block, size_t size)
 {
     void *grown;
     if (!watch.watching) {
-        return __libc_realloc(block, size);
+        return real_realloc(block, size);
     }
-    grown = watch_refuses() ? NULL : __libc_malloc(size);
+    grown = watch_refuses() ? NULL : real_malloc(size);
     if (grown != NULL && block != NULL) {
         size_t old = malloc_usable_size(block);
         memcpy(grown, block, old < size ? old : size);
         watch_give(block);
-        __libc_free(block);
+        real_free(block);
     }
     watch_take(grown, size);
     return grown;
@@ -132,7 +129,7 @@ void *realloc(void *block, size_t size)
 void free(void *block)
 {
     watch_give(block);
-    __libc_free(block);
+    real_free(block);
 }
 #else
 static void *config_alloc(size_t size, void *user)

@@ -456,9 +456,11 @@ static void random_schedules_keep_every_promise(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_schedules_keep_every_promise)};
+#ifdef __GLIBC__
     /* Factories come and go; their memory need not go back to the system each time. */
     (void)mallopt(M_MMAP_THRESHOLD, 1 << 22);
     (void)mallopt(M_TRIM_THRESHOLD, 1 << 24);
+#endif
     if (getenv("DLOCK_SEEDS") == NULL) {
         watchdog(250);
     }

@@ -351,7 +351,7 @@ static void a_forked_child_may_open_a_factory_of_its_own(void **state)
 /* --------------------------------------------------------------------- who opened the factory? */
 
 /* Where the opener and its children live. In a container everybody is process 1. */
-enum stand { AS_USUAL, ALL_ARE_ONE, WITHOUT_PAGE, IN_NAMESPACES, STANDS };
+enum stand { AS_USUAL, ALL_ARE_ONE, WITHOUT_PAGE, IN_NAMESPACES };
 
 enum { NOT_ALLOWED = 77 };
 
@@ -505,23 +505,37 @@ static int household(void *argument)
 }
 
 /* Every verb and every question, in the child of the opener and in a child of that. */
-static void a_child_is_told_apart_wherever_it_is_born(void **state)
+static void check_family(struct live *live, enum stand stand)
 {
-    struct live *live = live_of(state);
-    for (int i = 0; i < 2 * STANDS; i++) {
-        struct family family = {.stand = (enum stand)(i / 2), .late = i % 2 == 1};
+    for (int late = 0; late < 2; late++) {
+        struct family family = {.stand = stand, .late = late == 1};
         memcpy(family.url, live->server.url, sizeof family.url);
         int answer = child_wait(child_start(household, &family));
         if (answer == NOT_ALLOWED) {
             print_message("             not tried, since unshare is not allowed: %s\n",
-                          stands[i / 2]);
+                          stands[stand]);
             continue;
         }
-        print_message("             %s\n", stands[i / 2]);
+        print_message("             %s\n", stands[stand]);
         assert_int_equal(answer, 0);
         assert_gone(&live->server, "k");
         assert_gone(&live->server, "child");
     }
+}
+
+static void a_child_with_another_process_id_is_recognised(void **state)
+{
+    struct live *live = live_of(state);
+    check_family(live, AS_USUAL);
+    check_family(live, WITHOUT_PAGE);
+    live_end(live);
+}
+
+static void a_child_with_its_parents_process_id_is_recognised(void **state)
+{
+    struct live *live = live_of(state);
+    check_family(live, ALL_ARE_ONE);
+    check_family(live, IN_NAMESPACES);
     live_end(live);
 }
 
@@ -742,6 +756,19 @@ static void *canceller_body(void *argument)
     return NULL;
 }
 
+/* qemu translates code when it first runs. Waits for a lock once, on a separate factory, so that a
+ * test does not measure the translation. */
+static void warm_up(struct live *live)
+{
+    dlock_factory *factory = dlock_open(live->server.url, NULL, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    dlock_options waits = {.wait_ms = stretched(100)};
+    server_do(&live->server, "SET warm theirs");
+    assert_false(dlock_acquire(factory, &lock, "warm", &waits));
+    dlock_close(factory);
+    server_do(&live->server, "FLUSHALL");
+}
+
 /* While it pauses, and while it waits for a server that does not answer. */
 static void a_cancel_ends_a_pending_acquire_at_once_and_leaves_nothing(void **state)
 {
@@ -754,6 +781,7 @@ static void a_cancel_ends_a_pending_acquire_at_once_and_leaves_nothing(void **st
     memset(&action, 0, sizeof action);
     action.sa_handler = on_signal;
     assert_int_equal(sigaction(SIGUSR1, &action, NULL), 0);
+    warm_up(live);
     dlock_config config = {.command_timeout_ms = 20000};
     live_reopen(live, live->server.url, &config);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -833,6 +861,7 @@ static void signals_neither_end_nor_stretch_a_wait(void **state)
     memset(&event, 0, sizeof event);
     event.sigev_notify = SIGEV_SIGNAL;
     event.sigev_signo = SIGUSR2;
+    warm_up(live);
     server_do(&live->server, "SET k theirs");
     assert_int_equal(timer_create(CLOCK_MONOTONIC, &event, &timer), 0);
     assert_int_equal(timer_settime(timer, 0, &often, NULL), 0);
@@ -1022,7 +1051,8 @@ int main(void)
         LIVE(what_an_exiting_process_leaves_lapses_with_its_lease),
         LIVE(a_forked_child_holds_nothing_sends_nothing_and_leaves_the_parent_alone),
         LIVE(a_forked_child_may_open_a_factory_of_its_own),
-        LIVE(a_child_is_told_apart_wherever_it_is_born),
+        LIVE(a_child_with_another_process_id_is_recognised),
+        LIVE(a_child_with_its_parents_process_id_is_recognised),
         LIVE_CLOSED(close_ends_connections_that_a_worker_has_inherited),
         LIVE(a_connection_that_is_given_up_ends_though_a_worker_has_it),
         LIVE_CLOSED(a_workers_close_cuts_nothing),

@@ -21,27 +21,24 @@ static bool look_for_marker;
 
 /* The sanitizers bring a malloc of their own: there only the library's own use is counted. */
 #if !SANITIZED
-extern void *__libc_malloc(size_t size);
-extern void *__libc_calloc(size_t count, size_t size);
-extern void *__libc_realloc(void *memory, size_t size);
-extern void __libc_free(void *memory);
+#include "tests/tools/real_malloc.h"
 
 void *malloc(size_t size)
 {
     allocations++;
-    return __libc_malloc(size);
+    return real_malloc(size);
 }
 
 void *calloc(size_t count, size_t size)
 {
     allocations++;
-    return __libc_calloc(count, size);
+    return real_calloc(count, size);
 }
 
 void *realloc(void *memory, size_t size)
 {
     allocations++;
-    return __libc_realloc(memory, size);
+    return real_realloc(memory, size);
 }
 
 void free(void *memory)
@@ -50,7 +47,7 @@ void free(void *memory)
         memmem(memory, malloc_usable_size(memory), MARKER, sizeof MARKER - 1) != NULL) {
         leaks++;
     }
-    __libc_free(memory);
+    real_free(memory);
 }
 #endif
 
@@ -527,7 +524,9 @@ static const struct {
     {"key", SIZE_MAX / 2 + 1},
     {"key", (size_t)1 << 16},     /* would be 0 in 16 bits */
     {"key", ((size_t)1 << 16) + 3},
+#if SIZE_MAX > UINT32_MAX
     {"key", ((size_t)1 << 32) + 3},
+#endif
 };
 
 static void check_no_look(dlock_factory *factory, const char *key, size_t length)

@@ -658,6 +658,9 @@ static void an_owner_is_written_in_lower_case_hex(void **state)
 
 /* ------------------------------------------------------------------------------------ the clock */
 
+/* More than a signed 32-bit number holds, if time_t has room for it. */
+#define MANY_SECONDS (sizeof(time_t) > 4 ? INT64_C(4000000000) : INT32_MAX)
+
 static void the_clock_counts_suspend_and_is_not_the_walls(void **state)
 {
     static const struct {
@@ -671,7 +674,7 @@ static void the_clock_counts_suspend_and_is_not_the_walls(void **state)
         {0, 0, 999999, 1, 0},   /* rounded down */
         {0, 0, 1000000, 1, 1},
         {0, 1, 999999999, 1, 1999},
-        {0, 4000000000, 5000000, 1, INT64_C(4000000000005)},
+        {0, MANY_SECONDS, 5000000, 1, MANY_SECONDS * 1000 + 5},
         {1, 12, 345678901, 2, 12345},
         {2, 12, 345678901, 2, DLOCKI_NEVER},
     };
