@@ -3,6 +3,8 @@
 # You may set CC CXX CPPFLAGS CFLAGS CXXFLAGS LDFLAGS LDLIBS PREFIX DESTDIR. Your flags come after
 # those of this file, and override them. V=1 shows the commands. Every target but install first
 # installs the packages that it needs.
+#
+# demo, install and uninstall are also for a Mac, which has GNU make 3.81 and BSD's tools.
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
@@ -15,7 +17,7 @@ COMMANDS := $(shell sed -n 's/^\([a-z-]*\):.*  [\#][\#] .*/\1/p' Makefile)
 # One job for each processor, unless a number was given. -j on the command line overrides this line.
 # Before make 4.4 only the shell sees the -j of the environment, or of a make that called this one.
 ifeq ($(filter -j% --jobs%,$(MAKEFLAGS) $(shell echo " $$MAKEFLAGS")),)
-MAKEFLAGS += -j$(shell nproc 2>/dev/null || echo 1)
+MAKEFLAGS += -j$(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN 2>/dev/null || echo 1)
 endif
 
 # Several goals run one after the other, each with parallel jobs: `make clean test` must not remove
@@ -74,6 +76,13 @@ hiredis_FLAGS := $(debug_FLAGS) -Ibuild/matrix/hiredis/usr/include
 hiredis_LIBS = $(wildcard build/matrix/hiredis/usr/lib/*/libhiredis.so)
 HIREDIS_CFLAGS := $(shell pkg-config --cflags hiredis 2>/dev/null)
 HIREDIS_LIBS := $(shell pkg-config --libs hiredis 2>/dev/null || echo -lhiredis)
+# A Mac may have no pkg-config, and its compiler does not search Homebrew's directories.
+MAC := $(filter Darwin,$(shell uname -s))
+ifneq ($(MAC),)
+HOMEBREW := $(shell brew --prefix 2>/dev/null)
+HIREDIS_CFLAGS += $(HOMEBREW:%=-I%/include)
+HIREDIS_LIBS += $(HOMEBREW:%=-L%/lib)
+endif
 # The model of a server, tests/tools/model.c, runs the scripts with it.
 LUA_CFLAGS := $(shell pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
 LUA_LIBS := $(shell pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)
@@ -85,7 +94,7 @@ SECURED := dlock $(basename $(notdir $(shell grep -l 'define DLOCK_TLS' \
 SECURED += $(SECURED:%=replay_%)
 TLS_LIBS := $(shell pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
 # What three of the examples need besides.
-%/service: EXAMPLE_LIBS = -lstdc++
+%/service: EXAMPLE_LIBS = $(if $(MAC),-lc++,-lstdc++)
 %/loop_libuv: EXAMPLE_LIBS = $(shell pkg-config --libs libuv 2>/dev/null || echo -luv)
 %/loop_libuv.o: EXAMPLE_CFLAGS = $(shell pkg-config --cflags libuv 2>/dev/null)
 %/loop_libevent: EXAMPLE_LIBS = $(shell pkg-config --libs libevent 2>/dev/null || echo -levent)
@@ -191,6 +200,8 @@ THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
 PARSING := $(call TESTS_IN,unit engine) test_live_acquire \
     test_live_queue
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
+# The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
+PORTS := musl armhf s390x
 
 # --- dependencies ------------------------------------------------------------------------------
 # For each target: what it needs, and the Debian package for it, as tests/tools/deps.sh reads them.
@@ -210,9 +221,11 @@ NEEDS_demo := $(NEEDS_cc) redis-server=redis-server
 NEEDS_sim := $(NEEDS_cc) lua5.1/lua.h=liblua5.1-0-dev
 NEEDS_fuzz-replay := $(NEEDS_sim) $(NEEDS_command) cmocka.h=libcmocka-dev
 NEEDS_fuzz := $(NEEDS_fuzz-replay) $(NEEDS_clang_rt)
-NEEDS_matrix := $(NEEDS_fuzz-replay) $(NEEDS_demo)
-NEEDS_test := $(NEEDS_matrix) $(NEEDS_cxx)
-NEEDS_tsan := $(NEEDS_matrix) $(NEEDS_sanitizers) openssl=openssl
+NEEDS_suites := $(NEEDS_fuzz-replay) $(NEEDS_demo)
+NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) npm=npm openssl=openssl xz=xz-utils \
+    $(shell sh tests/ports/linux.sh --needs $(PORTS))
+NEEDS_test := $(NEEDS_suites) $(NEEDS_cxx)
+NEEDS_tsan := $(NEEDS_suites) $(NEEDS_sanitizers) openssl=openssl
 NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops)
 NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools
 NEEDS_dist := git=git
@@ -261,8 +274,9 @@ asan: $(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan)  ## run the tests unde
 tsan: $(THREADED:%=build/tsan/%)  ## run the tests that use threads under ThreadSanitizer
 	@DLOCK_SEEDS=4000 $(RUNNER) build/tsan/log $^
 
-matrix: $(PARSING:%=build/hiredis/%) $(SERVED:%=build/debug/%)  ## test newer hiredis and servers
-	@DLOCK_SEEDS=4000 sh tests/tools/matrix.sh run build/matrix $(PARSING) with $(SERVED)
+matrix: $(PARSING:%=build/hiredis/%) $(SERVED:%=build/debug/%)  ## test other versions and systems
+	@DLOCK_SEEDS=4000 PORTS='$(PORTS)' sh tests/tools/matrix.sh run build/matrix \
+	    $(PARSING) with $(SERVED)
 
 build/matrix/ready: tests/tools/matrix.sh | deps
 	@sh tests/tools/matrix.sh fetch build/matrix
@@ -372,8 +386,10 @@ INSTALLED_COMMAND := examples/dlock/dlock.1=share/man/man1/dlock.1 \
     examples/dlock/dlock.bash=share/bash-completion/completions/dlock
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
-# $(call COPY,files) copies them to their places below the root.
-COPY = for pair in $(1); do install -D -m 644 "$${pair%=*}" "$$root/$${pair\#*=}"; done
+# $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no
+# directories.
+COPY = for pair in $(1); do file=$$root/$${pair\#*=}; mkdir -p "$${file%/*}"; \
+    install -m 644 "$${pair%=*}" "$$file"; done
 # Puts the command into the directory $work: the one in build/ if that is up to date. A new one is
 # not built there, because after `sudo make install` build/ would belong to root.
 GET_COMMAND = if [ "$$(find dlock.h examples/dlock/*.[ch] -newer build/release/dlock 2>&1)" ]; \
@@ -393,12 +409,13 @@ install:  ## install the header and the command in DESTDIR/PREFIX
 	echo "installed in $$root: dlock $(VERSION)"
 	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
 	if $(GET_COMMAND) >"$$work/log" 2>&1; then \
-	    install -D -m 755 "$$work/dlock" "$$root/bin/dlock"; $(call COPY,$(INSTALLED_COMMAND)); \
+	    mkdir -p "$$root/bin"; install -m 755 "$$work/dlock" "$$root/bin/dlock"; \
+	    $(call COPY,$(INSTALLED_COMMAND)); \
 	    echo "installed the command: $$root/bin/dlock"; \
 	else \
 	    missing=$$(sh tests/tools/deps.sh missing $(NEEDS_command)); \
 	    why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
-	    [ -z "$$missing" ] || why="it needs $$missing (Debian's package names)"; \
+	    [ -z "$$missing" ] || why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"; \
 	    echo "the command dlock was not installed: $$why"; \
 	fi
 

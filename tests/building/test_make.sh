@@ -86,5 +86,21 @@ mutants_check() {
 mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/d' 'not found in dlock.h'
 mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/p' 'found more than once in dlock.h'
 
+run 60 make -n deps DEPS_FOR=matrix PORTS=arm64
+check 'PORTS selects the cross compilers' is "$(grep -o '=gcc-[^ ]*' "$out")" =gcc-aarch64-linux-gnu
+
+# A Mac: its name, Homebrew, and the ways in which its install and paste differ.
+stand_in uname 'echo Darwin'
+stand_in brew 'echo /brew'
+stand_in install "[ \$1 != -D ] && exec $(command -v install) \"\$@\""
+stand_in paste "case \$* in *' -') exec $(command -v paste) \"\$@\" ;; esac"
+installs_only_the_header 'hiredis openssl (Homebrew' CC=finds-nothing
+run 60 make CC=finds-nothing demo
+check 'a Mac: make demo names the brew command' says 'brew install hiredis redis'
+run 60 make CC=finds-all V=1 build/release/dinner
+check "a Mac: Homebrew's directories are used" eval "says ' -I/brew/include' && says ' -L/brew/lib'"
+run 60 make CC=finds-all install PREFIX="$work/prefix"
+check 'a Mac: the command is installed' [ -x "$work/prefix/bin/dlock" ]
+
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -6,9 +6,12 @@
 #
 # A need is THING=PACKAGE. The thing is a header, a Python module (NAME.py), a command, or clang_rt:
 # the libraries for clang's sanitizers, fuzzer and coverage.
+#
+# On a Mac it installs nothing, and uses Homebrew's names for what the demo and the command need.
 
 is_installed() {
     case $1 in
+    /*.h) [ -f "$1" ] ;;
     *.h | *.hpp)
         # shellcheck disable=SC2086 # flags are words
         printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$1" |
@@ -20,10 +23,20 @@ is_installed() {
     esac >/dev/null 2>&1
 }
 
+is_mac() { [ "$(uname -s)" = Darwin ]; }
+
+local_names() {
+    if is_mac; then
+        sed 's/^libhiredis-dev$/hiredis/; s/^libssl-dev$/openssl/; s/^redis-server$/redis/'
+    else
+        cat
+    fi
+}
+
 missing() {
     for need; do
         is_installed "${need%=*}" || echo "${need#*=}"
-    done | sort -u | paste -s -d ' '
+    done | local_names | sort -u | paste -s -d ' ' -
 }
 
 apt_get() {
@@ -33,6 +46,11 @@ apt_get() {
 install() {
     packages=$(missing "$@")
     [ -n "$packages" ] || return 0
+    if is_mac; then
+        echo "missing: $packages. For the demo, run: brew install hiredis redis" >&2
+        echo 'The tests need Linux.' >&2
+        return 1
+    fi
     root=
     [ "$(id -u)" -eq 0 ] || root=sudo
     if ! command -v apt-get >/dev/null || ! command -v ${root:-env} >/dev/null; then

@@ -5,9 +5,9 @@
 #     matrix.sh run DIRECTORY TEST... with TEST...
 #
 # The first tests run with the other hiredis, those behind "with" with each of the other servers;
-# one line for each.
+# one line for each. Then the scripts of tests/ports run, linux.sh once for each system in PORTS.
 #
-# They come from where this machine gets its packages, whatever that is: a second list of sources
+# The packages come from the same mirrors as the machine's own packages: a second list of sources
 # is made of the machine's own by replacing the name of the release. apt keeps all that belongs to
 # it in DIRECTORY and knows of no installed package, so that it also fetches the libraries. The
 # servers run with the C library and the loader they were built for.
@@ -19,6 +19,19 @@ here=$PWD/$directory
 fail() {
     echo "matrix: $*" >&2
     exit 1
+}
+
+# fetch_sources APT_OPTION...: the libraries that tests/ports/linux.sh compiles for each system.
+# Only the upstream archives are needed, without Debian's patches.
+fetch_sources() {
+    apt-get "$@" --print-uris --only-source source hiredis cmocka lua5.1 | tr -d "'" |
+        grep '\.orig\.tar\..z ' >"$here/apt/archives.txt" || fail 'apt knows no source packages'
+    while read -r url file _ checksum; do
+        mkdir -p "$here/sources/${file%%_*}"
+        /usr/lib/apt/apt-helper "$@" download-file "$url" "$here/apt/$file" "$checksum" >&2 &&
+            tar -xf "$here/apt/$file" -C "$here/sources/${file%%_*}" --strip-components 1 ||
+            fail "cannot fetch $file"
+    done <"$here/apt/archives.txt"
 }
 
 fetch() {
@@ -33,13 +46,14 @@ fetch() {
     # release are left out.
     cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list 2>/dev/null |
         grep -E "^deb .*[[:blank:]]$VERSION_CODENAME" |
-        sed "s/\([[:blank:]]\)$VERSION_CODENAME/\1$release/g" >"$directory/apt/old.list"
+        sed "s/\([[:blank:]]\)$VERSION_CODENAME/\1$release/g; p; s/^deb/deb-src/" \
+            >"$directory/apt/old.list"
     for file in /etc/apt/sources.list.d/*.sources; do
         [ -f "$file" ] || continue
         grep -v '^#' "$file" |
             awk -v name="$VERSION_CODENAME" 'BEGIN { RS = ""; ORS = "\n\n" }
                 $0 ~ "Suites:[^\n]*[ \t]" name' |
-            sed "/^Suites:/s/$VERSION_CODENAME/$release/g; /^Types:/s/deb-src//"
+            sed "/^Suites:/s/$VERSION_CODENAME/$release/g; s/^Types:.*/Types: deb deb-src/"
     done >"$directory/apt/new.sources"
     [ -s "$directory/apt/old.list" ] || [ -s "$directory/apt/new.sources" ] ||
         fail "no package source of $VERSION_CODENAME is known"
@@ -49,7 +63,7 @@ fetch() {
     set -- -qq -o Dir::Etc::sourcelist=/dev/null -o Dir::Etc::sourceparts="$here/apt/parts" \
         -o Dir::State::lists="$here/apt/lists" -o Dir::State::status="$here/apt/status" \
         -o Dir::State::extended_states="$here/apt/extended" -o Dir::Cache="$here/apt" \
-        -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3
+        -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3 -o Acquire::Languages=none
     echo "fetching hiredis, Redis and Valkey of Debian's $release"
     apt-get "$@" update # a source without that release is no harm; what counts comes next
     apt-get "$@" -y --no-install-recommends --download-only install \
@@ -60,6 +74,7 @@ fetch() {
         *) dpkg -x "$package" "$directory/servers" ;;
         esac || fail "cannot unpack $package"
     done
+    fetch_sources "$@"
     rm -rf "$directory/apt"
 
     root=$here/servers/usr
@@ -88,6 +103,15 @@ hiredis_version() { # flags of the compiler
 passed=0
 failed=0
 
+# report TEXT: prints it, and adds the counts in its last line. A text without counts is a failure.
+report() {
+    echo "$1"
+    # shellcheck disable=SC2046 # two words
+    set -- $(echo "$1" | sed -n '$s/.*: \([0-9]*\) passed, \([0-9]*\) failed$/\1 \2/p')
+    passed=$((passed + ${1:-0}))
+    failed=$((failed + ${2:-1}))
+}
+
 # combination CONFIGURATION TITLE TEST...: one line, and what went wrong.
 combination() {
     build=build/$1
@@ -97,12 +121,14 @@ combination() {
         set -- "$@" "$build/$test"
         shift
     done
-    said=$(sh tests/tools/run.sh -s "$title" "$directory/log" "$@")
-    echo "$said"
-    # shellcheck disable=SC2046 # two words
-    set -- $(echo "$said" | sed -n '$s/.*: \([0-9]*\) passed, \([0-9]*\) failed$/\1 \2/p')
-    passed=$((passed + ${1:-0}))
-    failed=$((failed + ${2:-1}))
+    report "$(sh tests/tools/run.sh -s "$title" "$directory/log" "$@")"
+}
+
+# port TITLE SCRIPT [ARGUMENT]: one line, after the tests left out, or after all output if it fails.
+port() {
+    said=$(sh "tests/ports/$2" ${3:+"$3"} 2>&1) &&
+        said=$(echo "$said" | sed -n '/^left out: /p; $p')
+    report "$(echo "$said" | sed "s/^/$1: /")"
 }
 
 # run TEST... with TEST...: the first with another hiredis, the others with other servers.
@@ -125,6 +151,12 @@ run() {
         export DLOCK_TEST_SERVER
         combination debug "hiredis $ours, $(server_version "$DLOCK_TEST_SERVER")" "$@"
     done
+    unset DLOCK_TEST_SERVER
+    for system in $PORTS; do
+        port "$system" linux.sh "$system"
+    done
+    port 'macOS, compiled only' macos.sh
+    port 'emulated kqueue' kqueue.sh
     echo "$passed passed, $failed failed"
     [ "$failed" -eq 0 ]
 }

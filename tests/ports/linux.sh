@@ -1,0 +1,109 @@
+#!/bin/sh
+# Builds and runs suites with musl, or for another processor under qemu-user.
+#
+#     linux.sh SYSTEM [SOURCE...]     the default is the suites that depend most on the system
+#     linux.sh --needs SYSTEM...      prints what they need, as tests/tools/deps.sh reads it
+#
+# SYSTEM is musl, arm64, armhf, i686 or s390x. hiredis, cmocka and Lua are compiled from the sources
+# that matrix.sh fetches, so the machine needs no foreign dpkg architecture. qemu is called by name,
+# so it needs no binfmt. Redis runs natively. OpenSSL is not built: suites with TLS cannot be named.
+# shellcheck disable=SC2086 # flags are words
+
+cd "$(dirname "$0")/../.." || exit 1
+sources=build/matrix/sources
+
+fail() {
+    echo "linux.sh: $*" >&2
+    exit 1
+}
+
+# cross TRIPLET DEBIAN_ARCHITECTURE QEMU_ARCHITECTURE
+cross() {
+    compiler=$1-gcc
+    emulator="qemu-$3 -L /usr/$1"
+    rpath=-Wl,-rpath,/usr/$1/lib # otherwise i686 loads the machine's own 32-bit C library
+    needs="$compiler=gcc-$1 /usr/$1/include/stdio.h=libc6-dev-$2-cross qemu-$3=qemu-user"
+}
+
+choose() {
+    case $1 in
+    musl) compiler=musl-gcc emulator='' rpath='' needs=musl-gcc=musl-tools ;;
+    arm64) cross aarch64-linux-gnu arm64 aarch64 ;;
+    armhf) cross arm-linux-gnueabihf armhf arm ;;
+    i686) cross i686-linux-gnu i386 i386 ;;
+    s390x) cross s390x-linux-gnu s390x s390x ;;
+    *) fail "expected musl, arm64, armhf, i686 or s390x, not '$1'" ;;
+    esac
+}
+
+# library NAME FLAGS SOURCE...: one object, kept until the sources are fetched again.
+library() {
+    object=$sources/$system-$1.o
+    flags=$2
+    shift 2
+    [ -f $object ] || $compiler -O0 -w -r $flags -o $object "$@" || fail "cannot build $object"
+    objects="$objects $object"
+}
+
+build() {
+    $compiler -std=gnu11 -O0 -Wall -Wextra -Werror -Wno-psabi -I. -isystem $sources \
+        -isystem $sources/cmocka/include -isystem $sources/lua5.1/src "$@" ||
+        fail "the build for $system failed"
+}
+
+build_shared_objects() {
+    objects=
+    # shellcheck disable=SC2046 # words
+    library hiredis -std=gnu99 $(printf "$sources/hiredis/%s.c " alloc async hiredis net read sds)
+    library cmocka "-I$sources/cmocka/include $(printf ' -DHAVE_%s' SIGNAL_H INTTYPES_H STRINGS_H \
+        STRSIGNAL SIGLONGJMP GCC_THREAD_LOCAL_STORAGE)" $sources/cmocka/src/cmocka.c
+    library lua "-include stdio.h -DLUA_USE_POSIX -I$sources/lua5.1/src -Dmain=lua_main" \
+        $sources/lua5.1/etc/all.c
+    for name in tools/support tools/model tools/fleet ports/leave_out; do
+        build -c -o "$directory/${name#*/}.o" tests/$name.c
+        objects="$objects $directory/${name#*/}.o"
+    done
+}
+
+# build_suite SOURCE: the program, and a script that runs it.
+build_suite() {
+    name=$(basename "$1" .c)
+    build -o "$directory/$name" "$1" $objects $rpath -Wl,--wrap=_cmocka_run_group_tests -lm -pthread
+    left_out=
+    [ -z "$emulator" ] || while read -r suite test reason; do
+        [ "$suite" = "$name" ] || continue
+        grep -qw "$test" "$1" || fail "left_out.txt names $test, which is not in $1"
+        echo "left out: $test: $reason"
+        left_out=$left_out$test,
+    done <tests/ports/left_out.txt
+    echo "exec env DLOCK_LEAVE_OUT=$left_out $emulator $directory/$name" >"$directory/$name.sh"
+    suites="$suites $directory/$name.sh"
+}
+
+if [ "$1" = --needs ]; then
+    shift
+    for system; do
+        choose "$system"
+        echo "$needs"
+    done
+    exit
+fi
+
+system=$1
+choose "$system"
+shift
+[ $# -gt 0 ] || set -- tests/live/test_live_process.c tests/engine/test_engine_calls.c \
+    tests/unit/test_platform.c tests/unit/test_transport.c tests/unit/test_keys.c \
+    tests/unit/test_options.c
+missing=$(sh tests/tools/deps.sh missing $needs redis-server=redis-server)
+[ -z "$missing" ] || fail "$system needs $missing: run make deps DEPS_FOR=matrix PORTS=$system"
+[ -d $sources ] && [ -f build/matrix/ready ] || sh tests/tools/matrix.sh fetch build/matrix || exit
+
+directory=build/ports/$system
+mkdir -p $directory || exit 1
+build_shared_objects
+suites=
+for source; do
+    build_suite "$source"
+done
+exec sh tests/tools/run.sh $directory/log $suites
