@@ -304,7 +304,11 @@ static void a_ticket_that_was_taken_away_is_written_again_at_its_old_place(void 
     guest_arrives(&live->server, "k", guests, 2, factory, &patient);
     int64_t score = line_score(&live->server, "k", guests[0].ticket);
     server_do(&live->server, "ZREM {k}:queue %s", guests[0].ticket);
-    assert_true(guests_line_up(&live->server, "k", guests, 3, 3));
+    while (stats_of(factory).undone == 0) {   /* until a new owner has replaced the old one */
+        guests_for(guests, 3, 10);
+    }
+    assert_int_equal(line_length(&live->server, "k"), 3);
+    line_ticket(&live->server, "k", 0, guests[0].ticket);
     assert_int_equal(line_score(&live->server, "k", guests[0].ticket), score);
     assert_yes(dlock_release(&held), &held);
     guests_served_in_order(live, guests, 3, "k");
