@@ -106,7 +106,7 @@ for name in $programs; do
 
     redis flushall >/dev/null
     someone_holds_it 600000
-    start timeout 60 "$program" --url "$url" --key "$key" --locks 5
+    start timeout "$(stretched 60)" "$program" --url "$url" --key "$key" --locks 5
     check "$name, a jumped queue: five stand in line" until_true 30 waiting 5
     redis zadd "{$key}:queue" xx 1 "$(redis zrange "{$key}:queue" -1 -1)" >/dev/null
     redis del "$key" >/dev/null
@@ -282,8 +282,8 @@ check 'service, SIGINT: no lock is left' is "$(redis exists service:0 service:1 
 fresh_home
 # libevent's timers go off up to four milliseconds late unless they are told not to.
 for name in $programs; do
-    EVENT_PRECISE_TIMER=1 TMPDIR=$home timeout 200 "$build/$name" --locks 10000 <&- \
-        >"$work/$name.out" 2>&1 &
+    EVENT_PRECISE_TIMER=1 TMPDIR=$home timeout "$(stretched 200)" "$build/$name" --locks 10000 \
+        <&- >"$work/$name.out" 2>&1 &
     eval "$name=$!"
     children="$children $!"
 done
