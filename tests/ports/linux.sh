@@ -70,7 +70,8 @@ build_suite() {
     name=$(basename "$1" .c)
     build -o "$directory/$name" "$1" $objects $rpath -Wl,--wrap=_cmocka_run_group_tests -lm -pthread
     left_out=
-    [ -z "$emulator" ] || while read -r suite test reason; do
+    [ -z "$emulator" ] || while read -r where suite test reason; do
+        [ "$where" = all ] || [ "$where" = "$system" ] || continue
         [ "$suite" = "$name" ] || continue
         grep -qw "$test" "$1" || fail "left_out.txt names $test, which is not in $1"
         echo "left out: $test: $reason"
