@@ -415,7 +415,8 @@ install:  ## install the header and the command in DESTDIR/PREFIX
 	else \
 	    missing=$$(sh tests/tools/deps.sh missing $(NEEDS_command)); \
 	    why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
-	    [ -z "$$missing" ] || why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"; \
+	    [ -z "$$missing" ] || \
+	        why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"; \
 	    echo "the command dlock was not installed: $$why"; \
 	fi
 

@@ -1061,7 +1061,8 @@ static void a_call_with_renewal_starts_one_thread_that_takes_no_signal(void **st
         }
         uint64_t blocked = known ? UINT64_MAX : blocked_signals(now[i]);
         for (int number = 1; number <= 64; number++) {
-            bool free = number == SIGKILL || number == SIGSTOP || number == 32 || number == 33;
+            bool reserved = number >= 32 && number < SIGRTMIN;   /* by the C library */
+            bool free = number == SIGKILL || number == SIGSTOP || reserved;
             assert_true(free || (blocked >> (number - 1) & 1) != 0);
         }
     }

@@ -27,7 +27,8 @@ is_mac() { [ "$(uname -s)" = Darwin ]; }
 
 local_names() {
     if is_mac; then
-        sed 's/^libhiredis-dev$/hiredis/; s/^libssl-dev$/openssl/; s/^redis-server$/redis/'
+        sed 's/^libhiredis-dev$/hiredis/; s/^libssl-dev$/openssl/; s/^redis-server$/redis/
+            /^libc6-dev$/d'
     else
         cat
     fi
