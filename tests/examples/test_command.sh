@@ -310,7 +310,10 @@ check 'hold: refuses an empty input that ended during the wait' eval 'is "$statu
 
 redis config set appendonly yes tcp-keepalive 10 >/dev/null
 run 20 "$dlock" doctor
-check 'doctor: a good server: status 0' is "$status" 0
+# On a loaded machine the warning that a lock is slow is correct.
+slow=$(grep -c '^warning  *lock  *acquired and released in [1-9][0-9][0-9]*\.' "$out")
+check 'doctor: a good server: status 0, unless it is slow' \
+    is "$status $(grep -cE '^(warning|problem)' "$out")" "$slow $slow"
 check 'doctor: leaves nothing behind' [ -z "$(redis keys '*doctor*')" ]
 redis config set appendonly no >/dev/null
 run 20 "$dlock" doctor
