@@ -158,7 +158,7 @@ static void judge_step(struct hand *hand, enum state state)
     struct world *world = hand->client->world;
     const dlock_options *options = &hand->options;
     int64_t expiry_us = options->expiry_ms * MS;
-    if (state == STATE_HELD && hand->state <= STATE_CONFIRMING) {
+    if (state == STATE_HELD && hand->state <= STATE_CONFIRM) {
         hand->known_at = world->now;
         hand->renews = options->auto_renew &&   /* and there is time for it */
                        lock_valid_until(hand) > world->now + expiry_us / 2;
@@ -193,6 +193,7 @@ static void judge_forgotten_lock(const struct hand *hand)
     if (hand->forgotten && hand->excused && hand->doing == HOLDING && !client->blocks &&
         (hand->options.auto_renew || hand->options.on_lost != NULL) &&
         knows_master_since(client) < world->now - HEARS_US && lock_valid_until(hand) > world->now &&
+        !is_confirmed(world, hand, lock_valid_until(hand)) &&
         !is_hindered(world, hand, knows_master_since(client))) {
         find(world, "client %d.%d does not hear that a failover has forgotten its lock",
              client->number, hand->number);
@@ -224,7 +225,7 @@ void judge_client(struct client *client)
     for (int i = 0; i < client->hand_count; i++) {
         struct hand *hand = &client->hands[i];
         enum state state = lock_state(&hand->lock);
-        if (state == STATE_CONFIRMING && all_is_well(hand) && can_be_dated(hand) &&
+        if (state == STATE_CONFIRM && all_is_well(hand) && can_be_dated(hand) &&
             client->world->now - hand->began_at > QUICK_MS * MS) {
             find(client->world, "client %d.%d was given lock%d, and has to ask whether that is so",
                  client->number, hand->number, hand->key);

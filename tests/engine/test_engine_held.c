@@ -473,7 +473,7 @@ static void close_gives_back_what_is_held_and_marks_it_unused(void **state)
     world_close_clean(world, factory);
     for (int i = 0; i < 60; i++) {
         assert_false(dlock_is_acquired(&locks[i]));
-        assert_int_equal(locks[i]._state, DLOCKI_STATE_UNUSED);
+        assert_int_equal(locks[i]._phase, DLOCKI_PHASE_UNUSED);
         dlocki_scope_end(&locks[i]);
     }
 }
@@ -496,8 +496,8 @@ static void a_copy_of_a_lost_handle_may_acquire(void **state)
     assert_yes(dlock_acquire(factory, &copy, "other", &no_wait), &copy);
     assert_string_equal(world_holder(world, "other"), dlock_owner(&copy));
     assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
-    assert_ptr_equal(factory->handles.held.first, &copy);
-    assert_ptr_equal(factory->handles.held.last, &copy);
+    assert_ptr_equal(factory->handles.held.first, &copy._in_phase);
+    assert_ptr_equal(factory->handles.held.last, &copy._in_phase);
     assert_yes(dlock_release(&copy), &copy);
     assert_null(factory->handles.held.first);
     assert_null(factory->handles.over.first);
@@ -567,14 +567,14 @@ static void a_cancel_before_the_first_byte_ends_the_call(void **state)
     for (int fails = 0; fails < 2; fails++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
-        dlock_options filled = dlocki_options_filled(&no_wait);
+        dlocki_request request = {.factory = factory, .key = "k", .options = &no_wait};
         dlock_lock lock = DLOCK_INIT;
         (void)state;
-        assert_true(dlocki_acquire_take(factory, &lock, "k", &filled));
+        assert_true(dlocki_prepare(&lock, &request));
         lock._claim = DLOCKI_CLAIM_CANCELLED;
         world->no_random = fails != 0;   /* then it has ended by itself already */
         factory->pool_left = fails != 0 ? 0 : factory->pool_left;
-        call_begin(factory, &lock, DLOCKI_VERB_ACQUIRE);
+        call_begin(factory, &lock, DLOCKI_EVENT_ACQUIRE, 0);
         assert_true(call_is_over(&lock));
         assert_false(lock._answer);
         assert_code(&lock, fails != 0 ? DLOCK_UNREACHABLE : DLOCK_CANCELLED);
@@ -682,14 +682,14 @@ static void is_forgotten_meanwhile(dlock_lock *lock, void *user)
     dlock_factory *factory = lock->_factory;
     int before = 0;
     int inside = 0;
-    dlocki_books_lock(factory);
+    dlocki_factory_lock(factory);
     before = factory->waits.inside;
-    dlocki_books_unlock(factory);
+    dlocki_factory_unlock(factory);
     assert_int_equal(pthread_create((pthread_t *)user, NULL, forget_it, lock), 0);
     while (inside <= before) {
-        dlocki_books_lock(factory);
+        dlocki_factory_lock(factory);
         inside = factory->waits.inside;
-        dlocki_books_unlock(factory);
+        dlocki_factory_unlock(factory);
         (void)usleep(100);
     }
     assert_false(__atomic_load_n(&forgotten, __ATOMIC_SEQ_CST));
@@ -712,7 +712,7 @@ static void forget_returns_behind_a_callback_of_another_thread(void **state)
     dlock_process(factory);
     assert_int_equal(pthread_join(thread, NULL), 0);
     assert_true(forgotten);
-    assert_int_equal(lock._state, DLOCKI_STATE_UNUSED);
+    assert_int_equal(lock._phase, DLOCKI_PHASE_UNUSED);
     assert_null(factory->handles.over.first);
     world_close_clean(world, factory);
 }
@@ -758,7 +758,7 @@ static void a_child_that_was_forked_in_the_middle_of_something_only_closes(void 
     reader = factory->node.link.reader;
     world->pid = 4712;
     factory->waits.writing = 1;
-    factory->node.debts.table = NULL;   /* it was about to be another one */
+    factory->node.debts.owed.first = (dlocki_item *)8;   /* it was about to be another one */
     dlock_close(factory);
     assert_int_equal(world->sends, sends);
     assert_int_equal(world->open_sockets, 0);
@@ -781,8 +781,32 @@ static void a_lease_that_ended_unnoticed_is_the_reason(void **state)
     assert_code(&lock, DLOCK_OK);
     world_sleep(world, 1);
     assert_code(&lock, DLOCK_LOST);
-    assert_non_null(strstr(dlock_why(&lock)->text, "lease ended"));
+    assert_non_null(strstr(dlock_why(&lock)->text, "lease expired"));
     world_close_clean(world, factory);
+}
+
+static void release_in_on_lost(dlock_lock *lock, void *user)
+{
+    *(int *)user += !dlock_release(lock);
+}
+
+/* dlock_close runs an on_lost that is left over. The release must not wait for that to return. */
+static void on_lost_may_release_while_the_factory_closes(void **state)
+{
+    int released = 0;
+    const dlock_options watched = {
+        .expiry_ms = 100, .on_lost = release_in_on_lost, .user = &released};
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    assert_yes(dlock_acquire(factory, &lock, "k", &watched), &lock);
+    world_sleep(world, 200);
+    dlocki_factory_lock(factory);
+    dlocki_look(factory);   /* as the renewer thread does, which runs no callbacks */
+    dlocki_factory_unlock(factory);
+    world_close_clean(world, factory);
+    assert_int_equal(released, 1);
 }
 
 int main(void)
@@ -819,6 +843,7 @@ int main(void)
         cmocka_unit_test(a_child_that_was_forked_in_the_middle_of_something_only_closes),
         cmocka_unit_test(forget_returns_behind_a_callback_of_another_thread),
         cmocka_unit_test(a_lease_that_ended_unnoticed_is_the_reason),
+        cmocka_unit_test(on_lost_may_release_while_the_factory_closes),
     };
     watchdog(120);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -136,7 +136,7 @@ static void many_leases_are_renewed_together(void **state)
         assert_true(dlock_remaining_ms(&crowd->calls[i].lock) > LONG / 2);
     }
     crowd->call_count = CALLS;
-    crowd->factories[0]->command_timeout_ms = 5000;
+    crowd->factories[0]->reply_timeout_ms = 5000;
     end(crowd);
 }
 
@@ -158,7 +158,7 @@ static void a_script_that_is_gone_is_brought_before_the_others_ask_for_it(void *
     crowd_run(crowd, 12000);
     assert_int_equal(crowd->factories[0]->stats.renewed, CALLS);
     assert_in_range(renewals(world), CALLS, CALLS + DLOCKI_FLIGHT_MAX);
-    crowd->factories[0]->command_timeout_ms = 5000;
+    crowd->factories[0]->reply_timeout_ms = 5000;
     end(crowd);
 }
 
@@ -466,9 +466,9 @@ static void an_answer_that_nobody_has_read_yet_is_not_overdue(void **state)
     call = crowd_acquire(crowd, 0, "k", &renewed);
     crowd->stopped[0] = true;
     crowd_run(crowd, DLOCK_DEFAULT_COMMAND_TIMEOUT_MS + 100);
-    dlocki_books_lock(factory);
-    dlocki_wait(factory, &factory->waits.renewal, factory->wake_fd, false, false);
-    dlocki_books_unlock(factory);
+    dlocki_factory_lock(factory);
+    dlocki_wait(factory, &factory->waits.renewal, factory->waker, false, false);
+    dlocki_factory_unlock(factory);
     crowd->stopped[0] = false;
     crowd_finish(crowd, call);
     assert_yes(call->answer, &call->lock);
@@ -485,9 +485,10 @@ static void a_release_that_is_not_begun_leaves_the_renewal_alone(void **state)
     (void)state;
     crowd_run(crowd, call->lock._wake_at + 1 - crowd->world->now);
     factory->alloc = no_memory;
-    factory->node.debts.reserved += factory->node.debts.room;
+    dlocki_item *spare = factory->node.debts.spare.first;
+    factory->node.debts.spare.first = NULL;
     assert_no(dlock_release_start(&call->lock, NULL, NULL), &call->lock, DLOCK_MEMORY);
-    factory->node.debts.reserved -= factory->node.debts.room;
+    factory->node.debts.spare.first = spare;
     factory->alloc = NULL;
     world_cut_commands(crowd->world);
     crowd_run(crowd, 2 * EXPIRY);
@@ -829,15 +830,15 @@ static const struct {
 } causes[] = {
     {password_changes, NULL, "password"},
     {server_dies, NULL, "refuses connections"},
-    {server_stops, NULL, "did not answer in time"},
+    {server_stops, NULL, "did not reply in time"},
     {NULL, "-READONLY You can't write against a read only replica.\r\n", "replica"},
     {NULL, "-OOM command not allowed when used memory > 'maxmemory'.\r\n", "out of memory"},
     {NULL, "-LOADING Redis is loading the dataset in memory\r\n", "loading"},
     {NULL, "-MISCONF Redis is configured to save RDB snapshots\r\n", "cannot save"},
     {NULL, "-BUSY Redis is busy running a script\r\n", "busy"},
     {NULL, "-NOPERM this user has no permissions to run the 'evalsha' command\r\n", "denies"},
-    {NULL, "-ERR " SEKRET " is what nobody knows\r\n", "does not know"},
-    {NULL, "$6\r\n" SEKRET "\r\n", "no answer to what was asked"},
+    {NULL, "-ERR " SEKRET " is what nobody knows\r\n", "unknown error"},
+    {NULL, "$6\r\n" SEKRET "\r\n", "invalid or unexpected reply"},
     {NULL, NULL, "closed the connection"},
 };
 
@@ -868,7 +869,7 @@ static void a_lost_lock_says_why_it_was_not_renewed(void **state)
             if (strstr(dlock_why(&call->lock)->text, causes[i].says) == NULL) {
                 fail_msg("\"%s\" is not in: %s", causes[i].says, dlock_why(&call->lock)->text);
             }
-            assert_non_null(strstr(dlock_why(&call->lock)->text, "lease ended"));
+            assert_non_null(strstr(dlock_why(&call->lock)->text, "lease expired"));
             assert_null(strstr(dlock_why(&call->lock)->text, SEKRET));
             assert_int_equal(witness.told[DLOCK_EVENT_LOST], 1);
             assert_int_equal(witness.code[DLOCK_EVENT_LOST], DLOCK_LOST);
@@ -946,7 +947,7 @@ static void whatever_ends_a_connection_is_said(void **state)
         {world_cut_inbox, "closed the connection", 2},
         {server_dies, "refuses connections", 3},
         {password_changes, "password", 3},
-        {server_stops, "did not answer in time", 1},
+        {server_stops, "did not reply in time", 1},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cuts); i++) {

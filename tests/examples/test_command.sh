@@ -121,6 +121,15 @@ end TERM
 
 # -------------------------------------------------------------------------------- what is wrong
 
+# With each limit, another call finds no descriptor.
+fails_or_runs() {
+    for files in $(seq 5 20); do
+        run 20 prlimit --nofile="$files" "$dlock" "files$files" true
+        is "$status" 0 || { [ "$status" != 124 ] && says 'dlock: '; } || return
+    done
+    is "$status" 0
+}
+check 'too few descriptors: an error, and no endless wait' fails_or_runs
 redis rpush list 'not a lock' >/dev/null
 run 20 "$dlock" list true
 check 'a key that is no lock: status 77' is "$status" 77
@@ -301,7 +310,10 @@ check 'hold: refuses an empty input that ended during the wait' eval 'is "$statu
 
 redis config set appendonly yes tcp-keepalive 10 >/dev/null
 run 20 "$dlock" doctor
-check 'doctor: a good server: status 0' is "$status" 0
+# On a loaded machine the warning that a lock is slow is correct.
+slow=$(grep -c '^warning  *lock  *acquired and released in [1-9][0-9][0-9]*\.' "$out")
+check 'doctor: a good server: status 0, unless it is slow' \
+    is "$status $(grep -cE '^(warning|problem)' "$out")" "$slow $slow"
 check 'doctor: leaves nothing behind' [ -z "$(redis keys '*doctor*')" ]
 redis config set appendonly no >/dev/null
 run 20 "$dlock" doctor

@@ -1637,14 +1637,14 @@ static inline void hold(dlock_factory *factory, dlock_lock *lock)
     assert_yes(dlock_acquire(factory, lock, "k", &ten_seconds), lock);
 }
 
-/* "... lapses by itself in N ms ...": the number. */
+/* "... expires in N ms ...": the number. */
 static inline int64_t promised_lapse(const dlock_lock *lock)
 {
-    const char *at = strstr(dlock_why(lock)->text, "lapses by itself in ");
+    const char *at = strstr(dlock_why(lock)->text, "expires in ");
     const char *end;
     int64_t span;
     assert_non_null(at);
-    span = strtoll(at + 20, (char **)(uintptr_t)&end, 10);
+    span = strtoll(at + strlen("expires in "), (char **)(uintptr_t)&end, 10);
     assert_memory_equal(end, " ms", 3);
     return span;
 }
@@ -1660,24 +1660,24 @@ static inline void *no_memory(size_t size, void *user)
 /* The engine step by step, so that calls overlap without threads: what dlocki_drive does, with the
  * wait cut out. */
 
-static inline void call_begin(dlock_factory *factory, dlock_lock *lock, int verb)
+static inline void call_begin(dlock_factory *factory, dlock_lock *lock, int call, int64_t lease_ms)
 {
-    dlocki_books_lock(factory);
+    dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
-    dlocki_begin(factory, lock, verb);
+    dlocki_begin(factory, lock, call, lease_ms);
     dlocki_pump(factory);
-    dlocki_books_unlock(factory);
+    dlocki_factory_unlock(factory);
 }
 
 static inline bool call_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
                                 const dlock_options *options)
 {
-    dlock_options filled = dlocki_options_filled(options);
-    if (!dlocki_acquire_take(factory, lock, key, &filled)) {
+    dlocki_request request = {.starts = true, .factory = factory, .key = key, .options = options};
+    if (!dlocki_prepare(lock, &request)) {
         return false;
     }
     lock->_claim = DLOCKI_CLAIM_CANCELLABLE;
-    call_begin(factory, lock, DLOCKI_VERB_ACQUIRE);
+    call_begin(factory, lock, DLOCKI_EVENT_ACQUIRE, 0);
     return true;
 }
 
@@ -1688,14 +1688,14 @@ static inline int64_t call_step(struct world *world, dlock_factory *factory)
     bool again = true;
     world->stepping = true;
     while (again) {
-        dlocki_books_lock(factory);
+        dlocki_factory_lock(factory);
         factory->now = world->now;
         factory->waits.lead.call = NULL;
         dlocki_pump(factory);
-        dlocki_wait(factory, &factory->waits.lead, factory->wake_fd, true, true);
+        dlocki_wait(factory, &factory->waits.lead, factory->waker, true, true);
         dlocki_pump(factory);
-        dlocki_tell(factory, &seen);
-        dlocki_books_unlock(factory);
+        dlocki_callbacks_run(factory, &seen);
+        dlocki_factory_unlock(factory);
         again = world->ready > 0 || world->wanted <= world->now;
     }
     world->stepping = false;
@@ -1704,7 +1704,7 @@ static inline int64_t call_step(struct world *world, dlock_factory *factory)
 
 static inline bool call_is_over(const dlock_lock *lock)
 {
-    return lock->_factory == NULL || lock->_list != &lock->_factory->handles.pending;
+    return lock->_factory == NULL || lock->_in_phase.list != &lock->_factory->handles.pending;
 }
 
 /* Until this call is over. */

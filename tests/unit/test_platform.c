@@ -480,7 +480,7 @@ static void without_randomness_nothing_is_asked_for(void **state)
     int i;
     (void)state;
     fake_system(&fails, &absent, &works);
-    for (i = 0; i < 64 && dlocki_take_random(factory, bytes); i++) {   /* what is left */
+    for (i = 0; i < 64 && dlocki_random_draw(factory, bytes); i++) {   /* what is left */
     }
     assert_in_range(i, 1, 63);
     memcpy(before, lock._owner, sizeof before);
@@ -508,12 +508,12 @@ static void the_pool_gives_each_byte_once(void **state)
     memset(seen, 0, sizeof seen);
     fake_system(&works, &absent, &fails);
     for (i = 0; i < 64 && factory->pool_left >= 8; i++) {
-        assert_true(dlocki_take_random(factory, bytes));
+        assert_true(dlocki_random_draw(factory, bytes));
     }
     assert_in_range(i, 1, 63);
     fake.next = 0;
     for (i = 0; i < 31; i++) {   /* 248 numbered bytes, no two alike */
-        assert_true(dlocki_take_random(factory, bytes));
+        assert_true(dlocki_random_draw(factory, bytes));
         for (at = 0; at < 8; at++) {
             seen[bytes[at]]++;
         }
@@ -538,12 +538,7 @@ typedef char owner_text[DLOCKI_OWNER_LENGTH + 1];
 static void draw(dlock_factory *factory, owner_text to)
 {
     dlock_lock lock = DLOCK_INIT;
-    unsigned char random[8];
-    dlocki_event in;
-    memset(&in, 0, sizeof in);
-    in.factory = factory->id;
-    in.random = dlocki_take_random(factory, random) ? random : NULL;
-    if (!dlocki_draw_owner(&lock, &in)) {
+    if (!dlocki_owner_draw(factory, &lock)) {
         abort();
     }
     memcpy(to, lock._owner, sizeof lock._owner);
@@ -652,21 +647,19 @@ static void a_child_draws_nothing_from_its_parents_pool(void **state)
 
 static void an_owner_is_written_in_lower_case_hex(void **state)
 {
-    static const unsigned char random[8] = {0x00, 0x01, 0x7f, 0x80, 0x9a, 0xbc, 0xde, 0xff};
-    dlock_lock lock = DLOCK_INIT;
-    dlocki_event in;
+    static dlock_factory factory = {.id = "0123456789abcdef",
+                                    .pool_left = 8,
+                                    .pool = {0x00, 0x01, 0x7f, 0x80, 0x9a, 0xbc, 0xde, 0xff}};
+    owner_text owner;
     (void)state;
-    memset(&in, 0, sizeof in);
-    memset(lock._owner, 'x', sizeof lock._owner);
-    in.factory = "0123456789abcdef";
-    in.random = random;
-    assert_true(dlocki_draw_owner(&lock, &in));
-    assert_string_equal(lock._owner, "dl1-0123456789abcdef00017f809abcdeff");
-    in.random = NULL;
-    assert_false(dlocki_draw_owner(&lock, &in));
+    draw(&factory, owner);
+    assert_string_equal(owner, "dl1-0123456789abcdef00017f809abcdeff");
 }
 
 /* ------------------------------------------------------------------------------------ the clock */
+
+/* More than a signed 32-bit number holds, if time_t has room for it. */
+#define MANY_SECONDS (sizeof(time_t) > 4 ? INT64_C(4000000000) : INT32_MAX)
 
 static void the_clock_counts_suspend_and_is_not_the_walls(void **state)
 {
@@ -681,7 +674,7 @@ static void the_clock_counts_suspend_and_is_not_the_walls(void **state)
         {0, 0, 999999, 1, 0},   /* rounded down */
         {0, 0, 1000000, 1, 1},
         {0, 1, 999999999, 1, 1999},
-        {0, 4000000000, 5000000, 1, INT64_C(4000000000005)},
+        {0, MANY_SECONDS, 5000000, 1, MANY_SECONDS * 1000 + 5},
         {1, 12, 345678901, 2, 12345},
         {2, 12, 345678901, 2, DLOCKI_NEVER},
     };
@@ -905,7 +898,7 @@ static void opening_and_closing_leaves_no_descriptor(void **state)
         dlock_lock lock = DLOCK_INIT;
         dlock_factory *factory = open_factory("unix:///nowhere/redis.sock", NULL);
         assert_int_equal(descriptors(), before + 1);
-        assert_int_equal(fcntl(factory->wake_fd, F_GETFD) & FD_CLOEXEC, FD_CLOEXEC);
+        assert_int_equal(fcntl(factory->waker.read_fd, F_GETFD) & FD_CLOEXEC, FD_CLOEXEC);
         assert_no(dlock_acquire(factory, &lock, "key", NULL), &lock, DLOCK_UNREACHABLE);
         assert_null(dlock_open("http://nonsense", NULL, NULL));
         dlock_close(factory);
