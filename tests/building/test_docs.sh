@@ -316,7 +316,7 @@ for word in $(grep -ohE '[A-Z]+_(FLAGS|SECONDS|TARGETS)\>' $pages | sort -u); do
 done
 # shellcheck disable=SC2013,SC2086 # words
 for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
-    case $word in --cflags | --libs | --depth | --health-*) continue ;; esac # of other tools
+    case $word in --cflags | --libs | --depth | --daemonize | --health-*) continue ;; esac # not ours
     check "some program knows $word" grep -rqF -- "$word" examples stress bench tests/tools
 done
 
