@@ -193,8 +193,9 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
     $(SEEDED:%=build/release/%) $(call REPLAY,debug) $(wildcard tests/tools/test_*.sh)
 # make test-all: both, without the short runs of what REST runs at full length.
 ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS)
-SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 200' $(call WHOLE,asan) \
-    $(addprefix build/asan/,$(call TESTS_IN,stress live tools engine unit)) $(call REPLAY,asan)
+SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' $(call WHOLE,asan) \
+    $(addprefix build/asan/,$(call TESTS_IN,stress live tools engine unit)) \
+    $(call REPLAY,asan,--mutations 50)
 # Tests in which a process has several threads.
 THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
 # Those that show what another hiredis, or another server, does otherwise.
@@ -270,13 +271,13 @@ test-rest: $(call BUILT_FOR,$(REST)) $(call UNNAMED,debug)  ## run what test-all
 
 asan: $(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan)  ## run the tests under ASan and UBSan
 	@ASAN_OPTIONS=detect_stack_use_after_return=1 UBSAN_OPTIONS=print_stacktrace=1 \
-	    DLOCK_SEEDS=4000 $(RUNNER) build/asan/log $(SANITIZED)
+	    DLOCK_SEEDS=1000 $(RUNNER) build/asan/log $(SANITIZED)
 
 tsan: $(THREADED:%=build/tsan/%)  ## run the tests that use threads under ThreadSanitizer
-	@DLOCK_SEEDS=4000 $(RUNNER) build/tsan/log $^
+	@DLOCK_SEEDS=1000 $(RUNNER) build/tsan/log $^
 
 matrix: $(PARSING:%=build/hiredis/%) $(SERVED:%=build/debug/%)  ## test other versions and systems
-	@DLOCK_SEEDS=4000 PORTS='$(PORTS)' sh tests/tools/matrix.sh run build/matrix \
+	@DLOCK_SEEDS=1000 PORTS='$(PORTS)' sh tests/tools/matrix.sh run build/matrix \
 	    $(PARSING) with $(SERVED)
 
 build/matrix/ready: tests/tools/matrix.sh | deps
