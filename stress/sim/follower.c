@@ -1,7 +1,7 @@
 /* When a client must stay away from an old master that still accepts writes:
  * - a sentinel has just announced to it that this master was replaced;
  * - enough sentinels have named the new master to it: one with an epoch, else a majority;
- * - it begins to use a connection, and the sentinels that it could have asked know better. */
+ * - it begins to use this master, and the sentinels that it could have asked know better. */
 #include "stress/sim/world.h"
 
 #include <string.h>
@@ -171,6 +171,20 @@ static bool is_outvoted(const struct client *client, int64_t at)
            at > misled_until(client);
 }
 
+/* A second connection goes where the first one is, without a search. */
+static bool uses_the_old_master(const struct client *client)
+{
+    const struct world *world = client->world;
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        if (socket->open && socket->used && socket->client == client->number &&
+            socket->server == OLD_MASTER && socket->host == world->fleet.old) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---------------------------------------------------------------------------------------- rules */
 
 /* A connection may be so old that its host is the master again, or a replica. */
@@ -180,7 +194,7 @@ void judge_sender(struct world *world, struct socket *socket)
     if (socket->server != OLD_MASTER || socket->host != world->fleet.old) {
         return;
     }
-    if (!socket->used && is_outvoted(client, socket->dialled_at)) {
+    if (!uses_the_old_master(client) && is_outvoted(client, socket->dialled_at)) {
         socket->astray = "only an outvoted sentinel names it";
     }
     if (knows_master_since(client) <= world->now) {

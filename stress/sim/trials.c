@@ -170,6 +170,15 @@ static bool believes_an_outvoted_sentinel(struct world *world, bool excuse)
     return sends(world, dial(world, 0));
 }
 
+static bool opens_a_second_connection(struct world *world, bool excuse)
+{
+    struct socket *first = dial(world, 0);
+    if (excuse) {
+        converse(world, first, PING);
+    }
+    return believes_an_outvoted_sentinel(world, false);
+}
+
 static bool misses_a_loss(struct world *world, bool excuse)
 {
     struct hand *hand = &world->clients[0].hands[0];
@@ -195,6 +204,7 @@ static const struct {
     {ignores_an_announcement, "the sentinel took its announcement back"},
     {ignores_a_vote, "it has asked that sentinel again, and has no reply"},
     {believes_an_outvoted_sentinel, "it can reach only the outvoted sentinel"},
+    {opens_a_second_connection, "it has used the old master since before the failover"},
     {misses_a_loss, "another fault than the failover may have ended its lock"},
 };
 
