@@ -316,7 +316,8 @@ for word in $(grep -ohE '[A-Z]+_(FLAGS|SECONDS|TARGETS)\>' $pages | sort -u); do
 done
 # shellcheck disable=SC2013,SC2086 # words
 for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
-    case $word in --cflags | --libs | --depth | --daemonize | --health-*) continue ;; esac # not ours
+    # Flags of other programs.
+    case $word in --cflags | --libs | --depth | --daemonize | --health-*) continue ;; esac
     check "some program knows $word" grep -rqF -- "$word" examples stress bench tests/tools
 done
 
