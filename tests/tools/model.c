@@ -112,7 +112,8 @@ enum {
     NOT_IN_SCRIPTS = 4,
     WHILE_SUBSCRIBED = 8,
     SENTINELS_TOO = 16,
-    SENTINELS_ONLY = 32
+    SENTINELS_ONLY = 32,
+    KEYED = 64 /* its first argument is a key */
 };
 
 /* -------------------------------------------------------------------------------------- bytes */
@@ -482,6 +483,7 @@ static void value_clear(struct pool *pool, struct model_key *key)
 {
     for (size_t i = 0; i < key->count; i++) {
         give(pool, key->members[i].bytes);
+        give(pool, key->members[i].value);
     }
     give(pool, key->members);
     give(pool, key->bytes);
@@ -585,6 +587,7 @@ struct model_key *model_key_set(struct model *model, int database, const void *k
     }
     value_clear(pool, one);
     one->sorted = false;
+    one->hashed = false;
     one->bytes = copy_of(pool, bytes, count);
     one->length = count;
     one->ends = ends;
@@ -653,6 +656,30 @@ static void member_move(struct pool *pool, struct model_key *key, size_t index, 
     members_cut(key, index, 1);
     member.score = score;
     member_insert(pool, key, member);
+}
+
+struct model_key *model_key_copy(struct model *to, const struct model_key *key)
+{
+    struct pool *pool = &to->lua->pool;
+    struct model_key *copy =
+        model_key_set(to, key->database, key->key, key->key_length,
+                      key->length > 0 ? key->bytes : "", key->length, key->ends);
+    copy->sorted = key->sorted;
+    copy->hashed = key->hashed;
+    for (size_t i = 0; i < key->count; i++) {
+        struct model_member member = key->members[i];
+        member.bytes = copy_of(pool, member.bytes, member.length);
+        member.value = key->hashed ? copy_of(pool, member.value, member.value_length) : NULL;
+        member_insert(pool, copy, member);
+    }
+    return copy;
+}
+
+struct model_key *model_key_move(struct model *from, struct model *to, struct model_key *key)
+{
+    struct model_key *copy = model_key_copy(to, key);
+    model_key_delete(from, key);
+    return copy;
 }
 
 double model_key_score(const struct model_key *key, const void *member, size_t length,
@@ -759,12 +786,19 @@ static struct model_key *key_at(struct call *call, int i)
                           call->now_us);
 }
 
+enum kind { STRING, SORTED, HASHED };
+
+static enum kind kind_of(const struct model_key *key)
+{
+    return key->sorted ? SORTED : key->hashed ? HASHED : STRING;
+}
+
 /* The key that a command is about, which must be of its kind, if it is there: `*key` is NULL then.
  * Else false, and the error is the reply. */
-static bool key_of_kind(struct call *call, bool sorted, struct model_key **key)
+static bool key_of_kind(struct call *call, enum kind kind, struct model_key **key)
 {
     *key = key_at(call, 1);
-    if (*key != NULL && (*key)->sorted != sorted) {
+    if (*key != NULL && kind_of(*key) != kind) {
         put_error(call, "%s", wrong_type);
         return false;
     }
@@ -774,7 +808,7 @@ static bool key_of_kind(struct call *call, bool sorted, struct model_key **key)
 static void run_get(struct call *call)
 {
     struct model_key *key;
-    if (!key_of_kind(call, false, &key)) {
+    if (!key_of_kind(call, STRING, &key)) {
         return;
     }
     if (key == NULL) {
@@ -787,7 +821,7 @@ static void run_get(struct call *call)
 static void run_strlen(struct call *call)
 {
     struct model_key *key;
-    if (key_of_kind(call, false, &key)) {
+    if (key_of_kind(call, STRING, &key)) {
         put_number(call->out, ':', key != NULL ? (long long)key->length : 0);
     }
 }
@@ -799,7 +833,7 @@ static void run_getrange(struct call *call)
     long long to;
     long long length;
     if (!integer_at(call, 2, &from) || !integer_at(call, 3, &to) ||
-        !key_of_kind(call, false, &key)) {
+        !key_of_kind(call, STRING, &key)) {
         return;
     }
     length = key != NULL ? (long long)key->length : 0;
@@ -813,21 +847,33 @@ static void run_getrange(struct call *call)
              from > to ? 0 : (size_t)(to - from + 1));
 }
 
+static bool holds_argument(const struct call *call, const struct model_key *key, int i)
+{
+    return key != NULL && same_bytes(key->bytes, key->length, call->argv[i], call->lengths[i]);
+}
+
 static void run_set(struct call *call)
 {
     bool only_new = false;
     bool only_old = false;
     int expiry_at = 0;
+    int equal_at = 0;
+    bool gets = false;
     long long expiry = 0;
     int64_t now = call->now_us / 1000;
     struct model_key *key;
     for (int i = 3; i < call->argc; i++) {
-        if (word_is_like(call, i, "NX") && !only_old) {
+        if (word_is_like(call, i, "NX") && !only_old && equal_at == 0) {
             only_new = true;
-        } else if (word_is_like(call, i, "XX") && !only_new) {
+        } else if (word_is_like(call, i, "XX") && !only_new && equal_at == 0) {
             only_old = true;
         } else if (word_is_like(call, i, "PX") && expiry_at == 0 && i + 1 < call->argc) {
             expiry_at = ++i;
+        } else if (word_is_like(call, i, "IFEQ") && call->model->switches.has_set_ifeq &&
+                   !only_new && !only_old && i + 1 < call->argc) {
+            equal_at = ++i;
+        } else if (word_is_like(call, i, "GET")) {
+            gets = true;
         } else {
             put_error(call, "ERR syntax error");
             return;
@@ -843,13 +889,46 @@ static void run_set(struct call *call)
         }
     }
     key = key_at(call, 1);
-    if ((only_new && key != NULL) || (only_old && key == NULL)) {
-        put_null(call->out);
+    if ((gets || equal_at != 0) && !key_of_kind(call, STRING, &key)) {
         return;
     }
-    model_key_set(call->model, call->database, call->argv[1], call->lengths[1], call->argv[2],
-                  call->lengths[2], expiry_at != 0 ? now + expiry : MODEL_NEVER);
-    put_status(call, "OK");
+    bool sets =
+        equal_at != 0 ? holds_argument(call, key, equal_at) : !(key != NULL ? only_new : only_old);
+    if (gets) {
+        run_get(call);
+    } else if (sets) {
+        put_status(call, "OK");
+    } else {
+        put_null(call->out);
+    }
+    if (sets) {
+        model_key_set(call->model, call->database, call->argv[1], call->lengths[1], call->argv[2],
+                      call->lengths[2], expiry_at != 0 ? now + expiry : MODEL_NEVER);
+    }
+}
+
+static void run_delifeq(struct call *call)
+{
+    struct model_key *key;
+    if (key_of_kind(call, STRING, &key)) {
+        bool equal = holds_argument(call, key, call->argc - 1);
+        if (equal) {
+            model_key_delete(call->model, key);
+        }
+        put_number(call->out, ':', equal);
+    }
+}
+
+static void run_delex(struct call *call)
+{
+    const struct model_key *key = key_at(call, 1);
+    if (!word_is_like(call, 2, "IFEQ")) {
+        put_error(call, "ERR syntax error");
+    } else if (key != NULL && kind_of(key) != STRING) {
+        put_error(call, "ERR Key should be of string type if conditions are specified");
+    } else {
+        run_delifeq(call);
+    }
 }
 
 /* ----------------------------------------------------------------------- commands: keys, clock */
@@ -879,7 +958,7 @@ static void run_exists(struct call *call)
 static void run_type(struct call *call)
 {
     const struct model_key *key = key_at(call, 1);
-    put_status(call, key == NULL ? "none" : key->sorted ? "zset" : "string");
+    put_status(call, key == NULL ? "none" : key->sorted ? "zset" : key->hashed ? "hash" : "string");
 }
 
 static void run_pttl(struct call *call)
@@ -891,23 +970,25 @@ static void run_pttl(struct call *call)
                                           : key->ends - call->now_us / 1000);
 }
 
+/* PEXPIRE and PEXPIREAT */
 static void run_pexpire(struct call *call)
 {
     int64_t now = call->now_us / 1000;
+    int64_t from = strcmp(call->command->name, "pexpire") == 0 ? now : 0;
     struct model_key *key;
     long long span;
     if (!integer_at(call, 2, &span)) {
         return;
     }
-    if (span > INT64_MAX - now) {
+    if (span > INT64_MAX - from) {
         put_error(call, "ERR invalid expire time in 'pexpire' command");
         return;
     }
     key = key_at(call, 1);
-    if (key != NULL && span <= 0) {
+    if (key != NULL && from + span <= now) {
         model_key_delete(call->model, key);
     } else if (key != NULL) {
-        key->ends = now + span;
+        key->ends = from + span;
     }
     put_number(call->out, ':', key != NULL);
 }
@@ -976,7 +1057,7 @@ static void zadd_one(struct call *call, struct zadd *how, struct model_key *key,
     size_t index = member_find(key, call->argv[at], call->lengths[at]);
     if (index == NOWHERE) {
         struct model_member member = {score, call->lengths[at],
-                                      copy_of(pool, call->argv[at], call->lengths[at])};
+                                      copy_of(pool, call->argv[at], call->lengths[at]), 0, NULL};
         member_insert(pool, key, member);
         how->added++;
         return;
@@ -1023,7 +1104,7 @@ static void run_zadd(struct call *call)
     for (int i = 0; i < count && right; i++) {
         right = score_at(call, at + 2 * i, &scores[i]);
     }
-    if (right && key_of_kind(call, true, &key)) {
+    if (right && key_of_kind(call, SORTED, &key)) {
         if (key == NULL) {
             key = key_new(call->model, call->database, call->argv[1], call->lengths[1]);
             key->sorted = true;
@@ -1041,7 +1122,7 @@ static void run_zincrby(struct call *call)
     struct model_key *key;
     struct zadd how = {0};
     double score;
-    if (!score_at(call, 2, &score) || !key_of_kind(call, true, &key)) {
+    if (!score_at(call, 2, &score) || !key_of_kind(call, SORTED, &key)) {
         return;
     }
     score += model_key_score(key, call->argv[3], call->lengths[3], 0);
@@ -1065,11 +1146,34 @@ static void drop_if_empty(struct call *call, struct model_key *key)
     }
 }
 
+static void members_delete(struct call *call, struct model_key *key, size_t from, size_t count)
+{
+    for (size_t i = from; i < from + count; i++) {
+        give(&call->model->lua->pool, key->members[i].bytes);
+    }
+    if (count > 0) {
+        members_cut(key, from, count);
+        drop_if_empty(call, key);
+    }
+}
+
+static void put_members(struct call *call, const struct model_key *key, size_t from, size_t count,
+                        bool scores)
+{
+    put_number(call->out, '*', (long long)count * (scores ? 2 : 1));
+    for (size_t i = from; i < from + count; i++) {
+        put_bulk(call->out, key->members[i].bytes, key->members[i].length);
+        if (scores) {
+            put_score(call->out, key->members[i].score);
+        }
+    }
+}
+
 static void run_zrem(struct call *call)
 {
     struct model_key *key;
     int count = 0;
-    if (!key_of_kind(call, true, &key)) {
+    if (!key_of_kind(call, SORTED, &key)) {
         return;
     }
     for (int i = 2; i < call->argc && key != NULL; i++) {
@@ -1099,20 +1203,12 @@ static void run_zpopmin(struct call *call)
         put_error(call, "ERR value is out of range, must be positive");
         return;
     }
-    if (!key_of_kind(call, true, &key)) {
+    if (!key_of_kind(call, SORTED, &key)) {
         return;
     }
     count = key == NULL ? 0 : (size_t)most < key->count ? (size_t)most : key->count;
-    put_number(call->out, '*', 2 * (long long)count);
-    for (size_t i = 0; i < count; i++) {
-        put_bulk(call->out, key->members[i].bytes, key->members[i].length);
-        put_score(call->out, key->members[i].score);
-        give(&call->model->lua->pool, key->members[i].bytes);
-    }
-    if (count > 0) {
-        members_cut(key, 0, count);
-        drop_if_empty(call, key);
-    }
+    put_members(call, key, 0, count, true);
+    members_delete(call, key, 0, count);
 }
 
 static void run_zrange(struct call *call)
@@ -1127,17 +1223,109 @@ static void run_zrange(struct call *call)
         return;
     }
     if (!integer_at(call, 2, &from) || !integer_at(call, 3, &to) ||
-        !key_of_kind(call, true, &key)) {
+        !key_of_kind(call, SORTED, &key)) {
         return;
     }
     count = key != NULL ? (long long)key->count : 0;
     from = from < -count ? 0 : from < 0 ? count + from : from;
     to = to < -count ? -1 : to < 0 ? count + to : to >= count ? count - 1 : to;
-    put_number(call->out, '*', from > to ? 0 : (to - from + 1) * (scores ? 2 : 1));
-    for (; from <= to; from++) {
-        put_bulk(call->out, key->members[from].bytes, key->members[from].length);
-        if (scores) {
-            put_score(call->out, key->members[from].score);
+    put_members(call, key, (size_t)from, from > to ? 0 : (size_t)(to - from + 1), scores);
+}
+
+/* One end of a range of scores. With "(" in front, the score itself is excluded. */
+struct bound {
+    double score;
+    bool excluded;
+};
+
+static bool bound_at(const struct call *call, int i, struct bound *bound)
+{
+    char text[400];
+    char *end;
+    (void)snprintf(text, sizeof text, "%.*s", (int)call->lengths[i], call->argv[i]);
+    bound->excluded = text[0] == '(';
+    bound->score = strtod(text + bound->excluded, &end);
+    return *end == 0 && !isnan(bound->score);
+}
+
+struct slice {
+    struct model_key *key;
+    size_t from;
+    size_t count;
+};
+
+/* The members that "key min max" selects; else false, and the error is the reply. */
+static bool slice_by_score(struct call *call, struct slice *slice)
+{
+    struct bound min;
+    struct bound max;
+    if (!bound_at(call, 2, &min) || !bound_at(call, 3, &max)) {
+        put_error(call, "ERR min or max is not a float");
+        return false;
+    }
+    if (!key_of_kind(call, SORTED, &slice->key)) {
+        return false;
+    }
+    for (size_t i = 0; slice->key != NULL && i < slice->key->count; i++) {
+        double score = slice->key->members[i].score;
+        if (min.excluded ? score <= min.score : score < min.score) {
+            slice->from++;
+        } else if (max.excluded ? score < max.score : score <= max.score) {
+            slice->count++;
+        }
+    }
+    return true;
+}
+
+/* ZCOUNT and ZREMRANGEBYSCORE */
+static void run_zcount(struct call *call)
+{
+    struct slice slice = {0};
+    if (slice_by_score(call, &slice)) {
+        put_number(call->out, ':', (long long)slice.count);
+        if ((call->command->flags & WRITES) != 0) {
+            members_delete(call, slice.key, slice.from, slice.count);
+        }
+    }
+}
+
+static void run_zrangebyscore(struct call *call)
+{
+    struct slice slice = {0};
+    bool scores = false;
+    long long skip = 0;
+    long long most = -1;
+    for (int i = 4; i < call->argc; i++) {
+        if (word_is_like(call, i, "WITHSCORES")) {
+            scores = true;
+        } else if (!word_is_like(call, i, "LIMIT") || i + 2 >= call->argc) {
+            put_error(call, "ERR syntax error");
+            return;
+        } else if (!integer_at(call, ++i, &skip) || !integer_at(call, ++i, &most)) {
+            return;
+        }
+    }
+    if (slice_by_score(call, &slice)) {
+        long long left =
+            skip < 0 || skip > (long long)slice.count ? 0 : (long long)slice.count - skip;
+        put_members(call, slice.key, slice.from + (size_t)skip,
+                    (size_t)(most >= 0 && most < left ? most : left), scores);
+    }
+}
+
+static void run_zmscore(struct call *call)
+{
+    struct model_key *key;
+    if (!key_of_kind(call, SORTED, &key)) {
+        return;
+    }
+    put_number(call->out, '*', call->argc - 2);
+    for (int i = 2; i < call->argc; i++) {
+        double score = model_key_score(key, call->argv[i], call->lengths[i], NAN);
+        if (isnan(score)) {
+            put_null(call->out);
+        } else {
+            put_score(call->out, score);
         }
     }
 }
@@ -1147,7 +1335,7 @@ static void run_zlook(struct call *call)
 {
     struct model_key *key;
     size_t index;
-    if (!key_of_kind(call, true, &key)) {
+    if (!key_of_kind(call, SORTED, &key)) {
         return;
     }
     index = key != NULL ? member_find(key, call->argv[2], call->lengths[2]) : NOWHERE;
@@ -1163,8 +1351,52 @@ static void run_zlook(struct call *call)
 static void run_zcard(struct call *call)
 {
     struct model_key *key;
-    if (key_of_kind(call, true, &key)) {
+    if (key_of_kind(call, SORTED, &key)) {
         put_number(call->out, ':', key != NULL ? (long long)key->count : 0);
+    }
+}
+
+/* ------------------------------------------------------------------------- commands: hashes */
+
+/* The fields are kept as members with the score 0. */
+static void run_hset(struct call *call)
+{
+    struct pool *pool = &call->model->lua->pool;
+    struct model_key *key;
+    struct zadd how = {0};
+    if (call->argc % 2 != 0) {
+        put_error(call, "ERR wrong number of arguments for 'hset' command");
+        return;
+    }
+    if (!key_of_kind(call, HASHED, &key)) {
+        return;
+    }
+    if (key == NULL) {
+        key = key_new(call->model, call->database, call->argv[1], call->lengths[1]);
+        key->hashed = true;
+    }
+    for (int i = 2; i < call->argc; i += 2) {
+        zadd_one(call, &how, key, i, 0);
+        struct model_member *field =
+            key->members + member_find(key, call->argv[i], call->lengths[i]);
+        give(pool, field->value);
+        field->value = copy_of(pool, call->argv[i + 1], call->lengths[i + 1]);
+        field->value_length = call->lengths[i + 1];
+    }
+    put_number(call->out, ':', how.added);
+}
+
+static void run_hget(struct call *call)
+{
+    struct model_key *key;
+    if (!key_of_kind(call, HASHED, &key)) {
+        return;
+    }
+    size_t index = key != NULL ? member_find(key, call->argv[2], call->lengths[2]) : NOWHERE;
+    if (index == NOWHERE) {
+        put_null(call->out);
+    } else {
+        put_bulk(call->out, key->members[index].value, key->members[index].value_length);
     }
 }
 
@@ -1210,6 +1442,13 @@ static void run_publish(struct call *call)
     put_number(call->out, ':',
                model->switches.monitors +
                    publish(model, call->client->machine, call->argv + 1, call->lengths + 1));
+    const struct model_cluster *cluster = model->switches.cluster;
+    for (int i = 0; cluster != NULL && i < cluster->node_count; i++) {
+        struct model *other = cluster->nodes[i].model;
+        if (other != NULL && other != model) {
+            (void)publish(other, MODEL_SERVER, call->argv + 1, call->lengths + 1);
+        }
+    }
 }
 
 static void put_subscription(struct call *call, const char *what, const char *name, size_t length)
@@ -1297,6 +1536,10 @@ static void run_select(struct call *call)
     if (!integer_at(call, 1, &database)) {
         return;
     }
+    if (database != 0 && call->model->switches.cluster != NULL) {
+        put_error(call, "ERR SELECT is not allowed in cluster mode");
+        return;
+    }
     databases = call->model->switches.databases;
     if (database < 0 || database >= (databases > 0 ? databases : DATABASES)) {
         put_error(call, "ERR DB index is out of range");
@@ -1320,14 +1563,35 @@ static void run_setname(struct call *call)
 
 /* ------------------------------------------------------------- commands: replicas, sentinels */
 
-/* Of the section about replicas only the beginning; of all others nothing. */
+static bool wants_section(const struct call *call, const char *name)
+{
+    bool wanted = call->argc == 1;
+    for (int i = 1; i < call->argc; i++) {
+        wanted = wanted || word_is_like(call, i, name);
+    }
+    return wanted && call->model->switches.master == NULL;
+}
+
+/* Only the fields that the library reads. */
 static void run_info(struct call *call)
 {
     const struct model_switches *switches = &call->model->switches;
-    char text[80] = "";
-    if (switches->master == NULL && (call->argc == 1 || word_is_like(call, 1, "replication"))) {
-        (void)snprintf(text, sizeof text, "# Replication\r\nrole:%s\r\nconnected_slaves:%d\r\n",
-                       switches->read_only ? "slave" : "master", switches->replicas);
+    char text[256] = "";
+    int length = 0;
+    if (wants_section(call, "server")) {
+        const char *zeros = "0000000000000000000000000000000000000000";
+        /* A real server subtracts whole seconds, so its uptime can be almost 1 s too long. */
+        long long uptime = call->now_us / 1000000 - switches->started_us / 1000000;
+        length = snprintf(text, sizeof text,
+                          "# Server\r\nredis_mode:%s\r\nrun_id:%.40s\r\nuptime_in_seconds:%lld\r\n",
+                          switches->cluster != NULL ? "cluster" : "standalone",
+                          switches->run_id != NULL ? switches->run_id : zeros, uptime);
+    }
+    if (wants_section(call, "replication")) {
+        (void)snprintf(text + length, sizeof text - (size_t)length,
+                       "%s# Replication\r\nrole:%s\r\nconnected_slaves:%d\r\n",
+                       length > 0 ? "\r\n" : "", switches->read_only ? "slave" : "master",
+                       switches->replicas);
     }
     put_text(call->out, text);
 }
@@ -1451,33 +1715,47 @@ static void run_script_flush(struct call *call)
 
 /* --------------------------------------------------------------------------- which command */
 
+#include "tests/tools/model_cluster.h"
+
 /* Those that scripts use stand first. */
 static const struct command commands[] = {
-    {"get", 2, 0, run_get},
+    {"get", 2, KEYED, run_get},
     {"time", 1, 0, run_time},
-    {"exists", -2, 0, run_exists},
-    {"zadd", -4, WRITES | NEEDS_MEMORY, run_zadd},
-    {"pexpire", 3, WRITES, run_pexpire},
-    {"set", -3, WRITES | NEEDS_MEMORY, run_set},
-    {"del", -2, WRITES, run_del},
-    {"pttl", 2, 0, run_pttl},
-    {"zpopmin", -2, WRITES, run_zpopmin},
+    {"exists", -2, KEYED, run_exists},
+    {"zadd", -4, KEYED | WRITES | NEEDS_MEMORY, run_zadd},
+    {"pexpire", 3, KEYED | WRITES, run_pexpire},
+    {"set", -3, KEYED | WRITES | NEEDS_MEMORY, run_set},
+    {"del", -2, KEYED | WRITES, run_del},
+    {"pttl", 2, KEYED, run_pttl},
+    {"zpopmin", -2, KEYED | WRITES, run_zpopmin},
     {"pubsub|numsub", -2, 0, run_numsub},
     {"publish", 3, SENTINELS_TOO, run_publish},
-    {"zscore", 3, 0, run_zlook},
-    {"zrange", -4, 0, run_zrange},
-    {"zrank", 3, 0, run_zlook},
-    {"zrem", -3, WRITES, run_zrem},
-    {"zincrby", 4, WRITES | NEEDS_MEMORY, run_zincrby},
-    {"zcard", 2, 0, run_zcard},
+    {"zscore", 3, KEYED, run_zlook},
+    {"zrange", -4, KEYED, run_zrange},
+    {"zrank", 3, KEYED, run_zlook},
+    {"zrem", -3, KEYED | WRITES, run_zrem},
+    {"zincrby", 4, KEYED | WRITES | NEEDS_MEMORY, run_zincrby},
+    {"zcard", 2, KEYED, run_zcard},
+    {"zcount", 4, KEYED, run_zcount},
+    {"zmscore", -3, KEYED, run_zmscore},
+    {"zrangebyscore", -4, KEYED, run_zrangebyscore},
+    {"zremrangebyscore", 4, KEYED | WRITES, run_zcount},
+    {"pexpireat", 3, KEYED | WRITES, run_pexpire},
     {"evalsha", -3, NOT_IN_SCRIPTS, run_eval},
     {"eval", -3, NOT_IN_SCRIPTS, run_eval},
     {"ping", -1, WHILE_SUBSCRIBED | SENTINELS_TOO, run_ping},
     {"subscribe", -2, NOT_IN_SCRIPTS | WHILE_SUBSCRIBED | SENTINELS_TOO, run_subscribe},
     {"unsubscribe", -1, NOT_IN_SCRIPTS | WHILE_SUBSCRIBED | SENTINELS_TOO, run_unsubscribe},
-    {"type", 2, 0, run_type},
-    {"strlen", 2, 0, run_strlen},
-    {"getrange", 4, 0, run_getrange},
+    {"type", 2, KEYED, run_type},
+    {"strlen", 2, KEYED, run_strlen},
+    {"getrange", 4, KEYED, run_getrange},
+    {"hset", -4, KEYED | WRITES | NEEDS_MEMORY, run_hset},
+    {"hget", 3, KEYED, run_hget},
+    {"delifeq", 3, KEYED | WRITES, run_delifeq},
+    {"delex", 4, KEYED | WRITES, run_delex},
+    {"asking", 1, 0, run_asking},
+    {"cluster|slots", 2, 0, run_slots},
+    {"cluster|keyslot", 3, 0, run_keyslot},
     {"select", 2, 0, run_select},
     {"client|setname", 3, NOT_IN_SCRIPTS | SENTINELS_TOO, run_setname},
     {"script|load", 3, NOT_IN_SCRIPTS, run_script_load},
@@ -1504,6 +1782,13 @@ static bool command_is(const char *name, int argc, const char *const *argv, cons
                                 strncasecmp(name + first + 1, argv[1], lengths[1]) == 0);
 }
 
+static bool is_lacking(const struct model_switches *switches, void (*run)(struct call *))
+{
+    return (run == run_eval && switches->lacks_scripts) ||
+           (run == run_delifeq && !switches->has_delifeq) ||
+           (run == run_delex && !switches->has_delex);
+}
+
 /* NULL: no such command is known there. */
 static const struct command *command_find(const struct model *model, int argc,
                                           const char *const *argv, const size_t *lengths)
@@ -1514,7 +1799,7 @@ static const struct command *command_find(const struct model *model, int argc,
             bool known = model->switches.master != NULL
                              ? (flags & (SENTINELS_TOO | SENTINELS_ONLY)) != 0
                              : (flags & SENTINELS_ONLY) == 0;
-            return known ? &commands[i] : NULL;
+            return known && !is_lacking(&model->switches, commands[i].run) ? &commands[i] : NULL;
         }
     }
     return NULL;
@@ -1533,6 +1818,8 @@ static bool is_forbidden(const struct call *call)
     return (run == run_publish && switches->no_publish) ||
            (run == run_numsub && switches->no_pubsub) ||
            (run == run_subscribe && switches->no_subscribe) ||
+           (run == run_info && switches->no_info) ||
+           (run == run_slots && switches->no_cluster_slots) ||
            (run == run_master && switches->no_epoch) || (run == run_eval && switches->no_scripts);
 }
 
@@ -1545,9 +1832,9 @@ static bool is_forbidden_channel(const struct call *call)
 /* The first word is that of commands of two words? In lower case; NULL: no. */
 static const char *family_of(const struct call *call)
 {
-    static const char *const families[] = {"pubsub", "script", "client", "sentinel"};
+    static const char *const families[] = {"cluster", "pubsub", "script", "client", "sentinel"};
     bool is_sentinel = call->model->switches.master != NULL;   /* it has the last two only */
-    for (int i = is_sentinel ? 2 : 0; i < (is_sentinel ? 4 : 3); i++) {
+    for (int i = is_sentinel ? 3 : 0; i < (is_sentinel ? 5 : 4); i++) {
         if (word_is_like(call, 0, families[i])) {
             return families[i];
         }
@@ -1593,6 +1880,7 @@ void model_execute(struct model *model, struct model_client *client, int argc,
     struct call call = {model, client, NULL, client->database, argc, argv, lengths, now_us, out,
                         false, false,  NULL};
     const char *family;
+    struct route route;
     call.command = command_find(model, argc, argv, lengths);
     family = call.command == NULL ? family_of(&call) : NULL;
     if (family != NULL) {
@@ -1607,6 +1895,8 @@ void model_execute(struct model *model, struct model_client *client, int argc,
     } else if (is_forbidden_channel(&call)) {
         put_error(&call, "NOPERM this user has no permissions to access one of the channels used "
                          "as arguments");
+    } else if ((route = route_of(&call)).verdict != HERE) {
+        put_route(&call, route);
     } else if (model->switches.read_only && (call.command->flags & WRITES) != 0) {
         put_error(&call, "%s", read_only + 1);
     } else if (model->switches.out_of_memory && (call.command->flags & NEEDS_MEMORY) != 0) {
@@ -1620,6 +1910,7 @@ void model_execute(struct model *model, struct model_client *client, int argc,
         call.command->run(&call);
         client->database = call.database;
     }
+    client->asking = client->asking && word_is_like(&call, 0, "ASKING");
 }
 
 /* -------------------------------------------------------------------------- Lua: replies to it */
@@ -1684,7 +1975,7 @@ static const char *push_reply(lua_State *lua, const char *at)
 /* ---------------------------------------------------------------------- Lua: redis.call, pcall */
 
 /* May a script do this? NULL, or what it is told. */
-static const char *scripted_refusal(const struct call *call, const struct call *eval)
+static const char *scripted_refusal(struct call *call, const struct call *eval)
 {
     if (call->command == NULL && (call->argc > 1 || family_of(call) == NULL)) {
         return "Unknown Redis command called from script";
@@ -1708,6 +1999,9 @@ static const char *scripted_refusal(const struct call *call, const struct call *
     if (call->model->switches.out_of_memory && (call->command->flags & NEEDS_MEMORY) != 0 &&
         !eval->wrote) {
         return "-OOM command not allowed when used memory > 'maxmemory'.";
+    }
+    if (route_of(call).verdict != HERE) {
+        return "Script attempted to access a non local key in a cluster node";
     }
     return NULL;
 }

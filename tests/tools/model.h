@@ -3,13 +3,10 @@
  * goes to a server. It speaks RESP2 and words its errors as Redis 7.0 does; test_model.c compares
  * the two.
  *
- * Commands: PING SELECT SET GET DEL EXISTS STRLEN GETRANGE TYPE PTTL PEXPIRE TIME KEYS * FLUSHALL
- * ZADD ZINCRBY ZREM ZPOPMIN ZRANGE ZRANK ZSCORE ZCARD PUBLISH SUBSCRIBE UNSUBSCRIBE PUBSUB NUMSUB
- * EVAL EVALSHA SCRIPT LOAD|EXISTS|FLUSH CLIENT SETNAME INFO WAIT, which does not wait. AUTH is the
- * caller's business. Options that no script of ours uses are syntax errors.
+ * The table `commands` in model.c lists what it knows. WAIT does not wait, and KEYS takes only *.
+ * AUTH is the caller's business. Options that no script of ours uses are syntax errors.
  *
- * It can be a sentinel instead, with SENTINEL MASTER and GET-MASTER-ADDR-BY-NAME, and what both
- * have.
+ * Its switches can make it a sentinel, or a node of a cluster.
  *
  * There are no globals: models are independent of each other. Nothing is random, and nothing
  * depends on an address. But for replies no memory comes from malloc, so that a test may watch it,
@@ -34,21 +31,24 @@ struct model_reply {
 
 /* ----------------------------------------------------------------------------------- contents */
 
-/* One member of a sorted set. */
+/* One member of a sorted set, or one field of a hash. */
 struct model_member {
     double score;
     size_t length;
     char *bytes;
+    size_t value_length;            /* of a field                                           */
+    char *value;
 };
 
 /* One key with its value. Tests may look at all of it, and may set `ends`. */
 struct model_key {
     int database;
-    bool sorted;                    /* a sorted set, else a string                          */
+    bool sorted;                    /* a sorted set                                         */
+    bool hashed;                    /* a hash; if neither, a string                         */
     int64_t ends;                   /* ms by the model's clock; gone after it; MODEL_NEVER   */
     size_t length;                  /* of a string                                          */
     char *bytes;
-    size_t count;                   /* of a sorted set                                      */
+    size_t count;                   /* of a sorted set or a hash                            */
     size_t room;
     struct model_member *members;   /* by score, then by bytes                              */
     struct model_key *in_bucket;    /* from here on private, but for the key itself         */
@@ -83,6 +83,7 @@ struct model_client {
     int database;
     int channel_count;
     struct model_subscription *subscriptions;
+    bool asking;                    /* its last command was ASKING                          */
     void *user;                     /* the caller's                                         */
 };
 
@@ -104,6 +105,35 @@ struct model_master {
     int epoch;                      /* grows with each failover                             */
 };
 
+enum { MODEL_SLOTS = 16384 };
+
+struct model_node {
+    struct model *model;            /* NULL: messages do not reach it                       */
+    const char *host;               /* NULL: its endpoint is unknown                        */
+    int port;
+    const char *id;                 /* 40 hex digits                                        */
+    const struct model_node *master;   /* NULL, unless it is a replica                      */
+};
+
+struct model_slots {
+    int first;
+    int last;
+    const struct model_node *owner;      /* NULL: they are not served                       */
+    const struct model_node *importer;   /* NULL, unless they migrate to that node          */
+};
+
+/* A cluster as one node sees it, or all of them. The caller owns it, and may change it between
+ * commands. A message reaches the subscribers of all nodes; PUBLISH counts only the local ones. */
+struct model_cluster {
+    const struct model_node *nodes;
+    int node_count;
+    const struct model_slots *slots;   /* a later range overrides an earlier one            */
+    int slot_count;
+    bool down;                      /* commands with keys get CLUSTERDOWN                   */
+};
+
+int model_slot(const void *key, size_t length);
+
 /* What a server may forbid or lack. All zero at first. */
 struct model_switches {
     bool out_of_memory;             /* SET ZADD ZINCRBY, but behind a script's first write  */
@@ -114,6 +144,15 @@ struct model_switches {
     bool no_channels;               /* the right to any channel: PUBLISH, SUBSCRIBE         */
     bool no_scripts;                /* EVAL, EVALSHA                                        */
     bool no_epoch;                  /* SENTINEL MASTER                                      */
+    bool no_info;                   /* INFO                                                 */
+    bool no_cluster_slots;          /* CLUSTER SLOTS                                        */
+    bool lacks_scripts;             /* EVAL and EVALSHA are unknown commands                */
+    bool has_set_ifeq;              /* SET with IFEQ, as in Valkey 8.1 and Redis 8.4        */
+    bool has_delifeq;               /* DELIFEQ, as in Valkey 9.0                            */
+    bool has_delex;                 /* DELEX with IFEQ, as in Redis 8.4                     */
+    const char *run_id;             /* for INFO; NULL = 40 zeros                            */
+    int64_t started_us;             /* INFO counts the uptime from here                     */
+    const struct model_cluster *cluster;   /* NULL, unless it is a node of that cluster     */
     int databases;                  /* 0 = 16                                               */
     int monitors;                   /* subscribed to all channels by PSUBSCRIBE *: PUBLISH
                                        counts them, PUBSUB NUMSUB does not                  */
@@ -161,6 +200,12 @@ struct model_key *model_key_set(struct model *model, int database, const void *k
                                 const void *bytes, size_t count, int64_t ends);
 
 void model_key_delete(struct model *model, struct model_key *key);
+
+/* Copies a key to another model, with the same `ends`, and replaces what was there. */
+struct model_key *model_key_copy(struct model *to, const struct model_key *key);
+
+/* Copies and deletes it, as MIGRATE does. Returns the copy. */
+struct model_key *model_key_move(struct model *from, struct model *to, struct model_key *key);
 
 /* The score of a member of a sorted set; `otherwise` if there is none. */
 double model_key_score(const struct model_key *key, const void *member, size_t length,

@@ -418,6 +418,7 @@ static const char contents_script[] =
     " local value = false\n"
     " if type == 'string' then value = redis.call('GET', key) end\n"
     " if type == 'zset' then value = redis.call('ZRANGE', key, 0, -1, 'WITHSCORES') end\n"
+    " if type == 'hash' then value = redis.call('HGET', key, 'a') end\n"
     " out[i] = {type, redis.call('PTTL', key), value}\n"
     "end\n"
     "out[#KEYS + 1] = #redis.call('KEYS', '*')\n"
@@ -608,7 +609,7 @@ static int likely_holder(int lock)
         model_key_find(both.model, both.model_client.database, lock_names[lock],
                        strlen(lock_names[lock]), both.clock_us);
     int owner = pick(OWNERS);
-    for (int i = 0; key != NULL && !key->sorted && !one_in(4) && i < OWNERS; i++) {
+    for (int i = 0; key != NULL && key->length > 0 && !one_in(4) && i < OWNERS; i++) {
         char name[64];
         owner_name(i, name);
         owner = strcmp(key->bytes, name) == 0 ? i : owner;
@@ -780,6 +781,37 @@ static const char *const plain_commands[] = {
     "ZCARD Q",
     "ZCARD K",
     "ZCARD nothing",
+    "ZCOUNT Q -inf +inf",
+    "ZCOUNT Q (1 N",
+    "ZCOUNT K 1 (2",
+    "ZCOUNT K 2 1",
+    "ZCOUNT K (x 1",
+    "ZCOUNT K nan 1",
+    "ZMSCORE K a nothing b",
+    "ZMSCORE F f O",
+    "ZMSCORE K",
+    "ZRANGEBYSCORE Q N N",
+    "ZRANGEBYSCORE K (1 2 WITHSCORES",
+    "ZRANGEBYSCORE K 0 9 WITHSCORES LIMIT 0 1",
+    "ZRANGEBYSCORE K 0 9 LIMIT 1 -1",
+    "ZRANGEBYSCORE K 0 9 LIMIT -1 1",
+    "ZRANGEBYSCORE K 0 9 LIMIT 5 1",
+    "ZRANGEBYSCORE K 0 9 LIMIT x 1",
+    "ZRANGEBYSCORE K 0 9 LIMIT 1",
+    "ZREMRANGEBYSCORE K -inf (2",
+    "ZREMRANGEBYSCORE Q 0 N",
+    "ZREMRANGEBYSCORE K 0 x",
+    "HSET K a O",
+    "HSET K a 1 b 2 a 3",
+    "HSET K a 1 b",
+    "HGET K a",
+    "HGET K nothing",
+    "PEXPIREAT K 1",
+    "PEXPIREAT K x",
+    "SET K O NX GET PX L",
+    "SET K v GET",
+    "ASKING",
+    "CLUSTER SLOTS",
     "SET Q wrong PX L",
     "SET F wrong",
     "SET F 17 PX L",
@@ -1326,10 +1358,11 @@ static void it_does_so_with_the_clock_of_the_server(void **state)
 
 static void every_command_and_odd_script_is_compared_on_every_kind_of_key(void **state)
 {
-    static const char *const kinds[] = {"DEL K", "SET K O PX L", "SET K foreign", "ZADD K 1 a 2 b"};
+    static const char *const kinds[] = {"DEL K", "SET K O PX L", "SET K foreign", "ZADD K 1 a 2 b",
+                                        "HSET K a 1"};
     (void)state;
     both.tells = getenv("DLOCK_SEED") != NULL;
-    for (int kind = 0; kind < 4; kind++) {
+    for (size_t kind = 0; kind < COUNT(kinds); kind++) {
         sequence_begin(1, false);
         for (int i = 0; i < PLAIN_COMMANDS + odd_count(); i++) {
             const char *words = i < PLAIN_COMMANDS ? plain_commands[i] : kinds[kind];
@@ -1342,6 +1375,7 @@ static void every_command_and_odd_script_is_compared_on_every_kind_of_key(void *
                     break;
                 }
             }
+            do_both("DEL orders:42");
             ask_both(&make, NO_LEASE);
             if (i < PLAIN_COMMANDS && (both.is_7_0 || (strncmp(words, "ZRANK", 5) != 0 &&
                                                        strstr(words, "inf") == NULL))) {
@@ -1488,6 +1522,199 @@ static void info_says_who_is_the_master(void **state)
         flip(&model_switches(both.model)->read_only, "REPLICAOF NO ONE", "REPLICAOF 127.0.0.1 1");
     }
     sequence_end();
+}
+
+/* ------------------------------------------------------------------- compare, and set or delete */
+
+static bool real_knows(const char *command)
+{
+    redisReply *reply = server_command(&both.server, command);
+    bool known = reply->type != REDIS_REPLY_ERROR;
+    freeReplyObject(reply);
+    return known;
+}
+
+/* The model gets the commands that this server has. For the others, the errors are compared. */
+static void conditional_commands_answer_as_on_this_server(void **state)
+{
+    static const char *const before[] = {"DEL k", "SET k a PX 900000", "SET k b", "ZADD k 1 a"};
+    static const char *const commands[] = {"SET k a IFEQ a PX 500000", "SET k a IFEQ",
+                                           "DELIFEQ k a", "DELEX k IFEQ a"};
+    (void)state;
+    sequence_begin(1, false);
+    struct model_switches *switches = model_switches(both.model);
+    switches->has_set_ifeq = real_knows("SET k a IFEQ a");
+    switches->has_delifeq = real_knows("DELIFEQ k a");
+    switches->has_delex = real_knows("DELEX k IFEQ a");
+    print_message("SET IFEQ: %d, DELIFEQ: %d, DELEX: %d\n", switches->has_set_ifeq,
+                  switches->has_delifeq, switches->has_delex);
+    for (size_t i = 0; i < COUNT(before) * COUNT(commands); i++) {
+        const char *steps[] = {before[i % COUNT(before)], commands[i / COUNT(before)], "GET k",
+                               "PTTL k", "DEL k"};
+        for (size_t j = 0; j < COUNT(steps); j++) {
+            struct line line = {0};
+            line_words(&line, steps[j]);
+            ask_both(&line, ALL_OF_IT);
+        }
+    }
+    sequence_end();
+}
+
+/* ------------------------------------------------------------------------------------ a cluster */
+
+/* Node 0 serves all slots but the last, which no node serves. */
+static struct {
+    struct server real[2];
+    char ids[2][41];
+    char buses[2][12];
+    struct model_client clients[2];
+    struct model_node nodes[2];
+    struct model_slots slots[2];
+    struct model_cluster view;
+} pair;
+
+static void node_wait(int node, const char *command, const char *expected)
+{
+    char text[2048] = "";
+    while (strstr(text, expected) == NULL) {
+        pause_ms(20);
+        server_text(&pair.real[node], text, sizeof text, command);
+    }
+}
+
+static int pair_start(void **state)
+{
+    (void)state;
+    pair.slots[0] = (struct model_slots){0, MODEL_SLOTS - 2, &pair.nodes[0], NULL};
+    pair.view = (struct model_cluster){pair.nodes, 2, pair.slots, 1, false};
+    for (int i = 0; i < 2; i++) {
+        (void)snprintf(pair.buses[i], sizeof pair.buses[i], "%d", free_port());
+        server_start(&pair.real[i], true,
+                     (const char *[]){"--cluster-enabled", "yes", "--cluster-port", pair.buses[i],
+                                      "--cluster-announce-ip", "127.0.0.1",
+                                      "--cluster-require-full-coverage", "no", NULL});
+        server_text(&pair.real[i], pair.ids[i], sizeof pair.ids[i], "CLUSTER MYID");
+        server_do(&pair.real[i], "CLUSTER SET-CONFIG-EPOCH %d", i + 1);
+        pair.nodes[i] = (struct model_node){model_open(both.lua, keep_message, NULL), "127.0.0.1",
+                                            pair.real[i].port, pair.ids[i], NULL};
+        model_switches(pair.nodes[i].model)->cluster = &pair.view;
+    }
+    server_do(&pair.real[0], "CLUSTER ADDSLOTSRANGE 0 %d", MODEL_SLOTS - 2);
+    server_do(&pair.real[0], "CLUSTER MEET 127.0.0.1 %d %s", pair.real[1].port, pair.buses[1]);
+    for (int i = 0; i < 2; i++) {
+        node_wait(i, "CLUSTER NODES", pair.ids[1 - i]);
+        node_wait(i, "CLUSTER INFO", "cluster_state:ok");
+    }
+    return 0;
+}
+
+static int pair_stop(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        server_stop(&pair.real[i]);
+        model_close(pair.nodes[i].model);
+    }
+    return 0;
+}
+
+static void ask_node(int node, const char *words)
+{
+    struct line line = {0};
+    struct model_reply out = {0};
+    line_words(&line, words);
+    model_execute(pair.nodes[node].model, &pair.clients[node], line.argc, line.argv, line.lengths,
+                  0, &out);
+    must_agree(words, out.bytes, out.length, ask_real(pair.real[node].raw, &line), NO_LEASE);
+    free(out.bytes);
+}
+
+/* The key "hia" is in the last slot. */
+static void compare_nodes(void)
+{
+    static const char *const commands[] = {"GET k",
+                                           "GET {k}2",
+                                           "GET {k}3",
+                                           "GET other",
+                                           "GET hia",
+                                           "EXISTS k {k}2",
+                                           "EXISTS k {k}3",
+                                           "EXISTS {k}3 {k}3",
+                                           "EXISTS {k}3 {k}4",
+                                           "EXISTS k other",
+                                           "EVAL return(1) 0",
+                                           "EVAL return(1) 2 k {k}2",
+                                           "EVALSHA abc 1 k",
+                                           "EVAL return(redis.pcall('GET','{k}3')) 1 k",
+                                           "SELECT 0",
+                                           "SELECT 1",
+                                           "CLUSTER SLOTS",
+                                           "CLUSTER KEYSLOT a{}{b}",
+                                           "CLUSTER KEYSLOT }{{b}}",
+                                           "CLUSTER KEYSLOT a{b"};
+    for (size_t i = 0; i < 2 * COUNT(commands); i++) {
+        ask_node((int)(i % 2), "ASKING");
+        ask_node((int)(i % 2), commands[i / 2]);
+        ask_node((int)(i % 2), commands[i / 2]);
+    }
+}
+
+static void migrate(const char *key)
+{
+    struct model *from = pair.nodes[0].model;
+    server_do(&pair.real[0], "MIGRATE 127.0.0.1 %d %s 0 60000", pair.real[1].port, key);
+    model_key_move(from, pair.nodes[1].model, model_key_find(from, 0, key, strlen(key), 0));
+    compare_nodes();
+}
+
+static void compare_messages_of_nodes(void)
+{
+    struct line line = {0};
+    redisContext *inbox = server_connect(&pair.real[1]);
+    line_words(&line, "SUBSCRIBE c");
+    model_execute(pair.nodes[1].model, both.model_inboxes, line.argc, line.argv, line.lengths, 0,
+                  both.streams);
+    send_real(inbox, &line);
+    compare_stream("the subscription", both.streams, inbox);
+    for (int i = 0; i < 2; i++) {
+        ask_node(i, "PUBSUB NUMSUB c");
+        ask_node(i, "PUBLISH c hello");
+        assert_true(both.streams[0].length > 0);
+        compare_stream("the message", both.streams, inbox);
+    }
+    model_client_close(pair.nodes[1].model, both.model_inboxes);
+    redisFree(inbox);
+}
+
+static void nodes_answer_as_real_ones_at_each_stage_of_a_migration(void **state)
+{
+    int slot = model_slot("k", 1);
+    (void)state;
+    assert_int_equal(model_slot("hia", 3), MODEL_SLOTS - 1);
+    ask_node(0, "SET k v");
+    ask_node(0, "ZADD {k}2 1 a 2 b");
+    compare_nodes();
+    compare_messages_of_nodes();
+    server_do(&pair.real[1], "CLUSTER SETSLOT %d IMPORTING %s", slot, pair.ids[0]);
+    server_do(&pair.real[0], "CLUSTER SETSLOT %d MIGRATING %s", slot, pair.ids[1]);
+    pair.slots[pair.view.slot_count++] =
+        (struct model_slots){slot, slot, pair.nodes, pair.nodes + 1};
+    compare_nodes();
+    migrate("k");
+    migrate("{k}2");
+    for (int i = 1; i >= 0; i--) {
+        server_do(&pair.real[i], "CLUSTER SETSLOT %d NODE %s", slot, pair.ids[1]);
+    }
+    pair.slots[1] = (struct model_slots){slot, slot, &pair.nodes[1], NULL};
+    compare_nodes();
+    ask_node(1, "ZRANGE {k}2 0 -1 WITHSCORES");
+    for (int i = 0; i < 2; i++) {
+        server_do(&pair.real[i], "CONFIG SET cluster-require-full-coverage yes");
+        server_do(&pair.real[i], "CLUSTER SETSLOT %d STABLE", slot);   /* updates the state */
+        node_wait(i, "CLUSTER INFO", "cluster_state:fail");
+    }
+    pair.view.down = true;
+    compare_nodes();
 }
 
 /* ----------------------------------------------------------------------------------- a sentinel */
@@ -1744,6 +1971,9 @@ int main(void)
         cmocka_unit_test(without_a_right_to_channels_nothing_is_published_or_subscribed),
         cmocka_unit_test(who_subscribes_to_a_pattern_is_counted_by_publish),
         cmocka_unit_test(info_says_who_is_the_master),
+        cmocka_unit_test(conditional_commands_answer_as_on_this_server),
+        cmocka_unit_test_setup_teardown(nodes_answer_as_real_ones_at_each_stage_of_a_migration,
+                                        pair_start, pair_stop),
         cmocka_unit_test(a_sentinel_answers_as_a_real_one_does),
         cmocka_unit_test(sha1_is_that_of_the_server_at_every_length),
         cmocka_unit_test(models_that_share_a_lua_share_nothing_else),
