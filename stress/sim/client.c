@@ -197,6 +197,7 @@ static void hand_ask(struct hand *hand)
     } while (factory == NULL);
     hand->key = (int)pick(world, world->lock_count);
     hand->options = draw_options(hand);
+    hand->limit = 1;
     client->hurries = client->hurries || hand->options.expiry_ms < QUICK_MS;
     hand->refusals = 0;
     hand->asks_by = NEVER;
@@ -226,9 +227,9 @@ static void hand_ask(struct hand *hand)
          hand->options.no_fence ? ", no_fence" : "", hand->options.auto_renew ? ", auto_renew" : "",
          hand->options.fail_open ? ", fail_open" : "");
     if (client->blocks) {
-        hand_told(&hand->lock, dlock_acquire(factory, &hand->lock, key, &hand->options), hand);
-    } else if (!dlock_acquire_start(factory, &hand->lock, key, &hand->options, hand_done, hand)) {
-        find(world, "an acquire did not start: %s", dlock_why(&hand->lock)->text);
+        hand_told(hand->lock, dlock_acquire(factory, hand->lock, key, &hand->options), hand);
+    } else if (!dlock_acquire_start(factory, hand->lock, key, &hand->options, hand_done, hand)) {
+        find(world, "an acquire did not start: %s", dlock_why(hand->lock)->text);
     }
 }
 
@@ -240,9 +241,9 @@ static void hand_extend(struct hand *hand)
     hand->extended = true;
     tell(world, "client %d.%d: extend by %d", hand->client->number, hand->number, (int)expiry_ms);
     if (hand->client->blocks) {
-        hand_told(&hand->lock, dlock_extend(&hand->lock, expiry_ms), hand);
-    } else if (!dlock_extend_start(&hand->lock, expiry_ms, hand_done, hand)) {
-        hand_told(&hand->lock, false, hand);
+        hand_told(hand->lock, dlock_extend(hand->lock, expiry_ms), hand);
+    } else if (!dlock_extend_start(hand->lock, expiry_ms, hand_done, hand)) {
+        hand_told(hand->lock, false, hand);
     }
 }
 
@@ -257,16 +258,16 @@ static void hand_leave(struct hand *hand)
          may_forget ? "forget" : "release");
     if (may_forget) {
         judge_forgotten(hand);
-        dlock_forget(&hand->lock);
-        hand_told(&hand->lock, true, hand);
+        dlock_forget(hand->lock);
+        hand_told(hand->lock, true, hand);
     } else if (client->blocks) {
-        hand_told(&hand->lock, dlock_release(&hand->lock), hand);
+        hand_told(hand->lock, dlock_release(hand->lock), hand);
     } else if (one_in(world, 4)) {   /* it is handed in, and the handle is free */
-        (void)dlock_release_start(&hand->lock, NULL, NULL);
+        (void)dlock_release_start(hand->lock, NULL, NULL);
         hand->doing = IDLE;
         hand_rest(hand, 0, client->expiry_scale_ms * MS);
-    } else if (!dlock_release_start(&hand->lock, hand_done, hand)) {
-        hand_told(&hand->lock, false, hand);
+    } else if (!dlock_release_start(hand->lock, hand_done, hand)) {
+        hand_told(hand->lock, false, hand);
     }
 }
 
@@ -277,7 +278,7 @@ static void hand_act(struct hand *hand)
         hand_ask(hand);
     } else if (hand->doing == IDLE) {
         hand->acts_at = NEVER;
-    } else if (world->now < hand->leave_at && dlock_is_acquired(&hand->lock)) {
+    } else if (world->now < hand->leave_at && dlock_is_acquired(hand->lock)) {
         hand_extend(hand);
     } else {
         hand_leave(hand);
@@ -310,7 +311,7 @@ void client_dawdle(struct client *client, enum callback callback)
     client->busy += !processes;
     while (world->now < client->dawdles_until) {
         client_work(client, least(client->dawdles_until, world->now + step_us));
-        for (int i = 0; i < SERVERS && processes; i++) {
+        for (int i = 0; i < FACTORIES && processes; i++) {
             dlock_process(client->factories[i]);
         }
     }
@@ -335,7 +336,7 @@ static void client_close(struct client *client, bool home)
 {
     struct world *world = client->world;
     client->busy++;
-    for (int i = 0; i < SERVERS; i++) {
+    for (int i = 0; i < FACTORIES; i++) {
         if (client->factories[i] != NULL) {
             if (home) {
                 memcpy(world->home_ids[world->home_count++], factory_id(client->factories[i]), 17);
@@ -442,6 +443,7 @@ void client_begin(struct world *world, int number)
         struct hand *hand = &client->hands[i];
         memset(hand, 0, sizeof *hand);
         hand->client = client;
+        hand->lock = memset(&client->locks[i], 0, sizeof *hand->lock);
         hand->number = i;
         hand->cancel_at = NEVER;
         hand_rest(hand, 0, client->expiry_scale_ms * MS);

@@ -274,21 +274,19 @@ static void delete_key(struct world *world, struct server *server)
 {
     int lock = (int)pick(world, world->lock_count);
     char key[32];
-    char holder[OWNER_LENGTH + 1];
     const char *const words[] = {"DEL", key};
-    struct hand *hand;
-    holder_of(world, server, lock, holder);
-    hand = hand_of(world, holder);
+    struct holders holders;
+    holders_read(world, server, lock, &holders);
     if (one_in(world, 3)) {
         (void)snprintf(key, sizeof key, "{lock%d}:queue", lock);
     } else {
-        (void)snprintf(key, sizeof key, "lock%d", lock);
-        if (hand != NULL) {
-            judge_strike_hand(hand);
-        }
+        (void)snprintf(key, sizeof key,
+                       holders.shared && one_in(world, 4) ? "{lock%d}:fence" : "lock%d", lock);
+        judge_strike_holders(world, &holders, false);
     }
     tell(world, "server %d: DEL %s", server->number, key);
     server_obey(world, server, 2, words);
+    judge_fences(world, server);
     judge_free(world, server, lock);
 }
 

@@ -166,20 +166,21 @@ void server_recall(struct world *world, struct server *server)
 
 struct model_key *server_key(struct world *world, struct server *server, int key, const char *name)
 {
-    char text[32];
-    int length = name != NULL ? snprintf(text, sizeof text, "{lock%d}:%s", key, name)
-                              : snprintf(text, sizeof text, "lock%d", key);
-    return model_key_find(server->model, 0, text, (size_t)length, server_clock(server, world->now));
+    char text[32] = "{lock0}:";
+    text[5] = (char)('0' + key);
+    if (name != NULL) {
+        strcat(text, name);
+    }
+    return model_key_find(server->model, 0, text + (name == NULL), name != NULL ? strlen(text) : 5,
+                          server_clock(server, world->now));
 }
 
-int64_t server_lapses_at(const struct world *world, const struct server *server,
-                         const struct model_key *key)
+int64_t server_true_time(const struct world *world, const struct server *server, int64_t clock_us)
 {
-    int64_t left_us;
-    if (key->ends == MODEL_NEVER) {
+    int64_t left_us = clock_us - server_clock(server, world->now);
+    if (clock_us == NEVER) {
         return NEVER;
     }
-    left_us = (key->ends + 1) * MS - server_clock(server, world->now);
     return world->now + (int64_t)((double)left_us * 1e6 / (1e6 + server->drift_ppm));
 }
 
@@ -191,9 +192,11 @@ static void deliver(void *user, struct model_client *to, const char *bytes, size
     struct world *world = (struct world *)user;
     struct socket *socket = (struct socket *)to->user;
     char text[128];
+    const char *grant;
     (void)snprintf(text, sizeof text, "%.*s", (int)length, bytes);
-    tell(world, "server %d -> client %d: %s", socket->server, socket->client,
-         strstr(text, "\r\ng dl1-") != NULL ? "grant" : "message");
+    grant = strstr(text, "\r\ng dl1-");
+    tell(world, "server %d -> client %d: %s %.4s", socket->server, socket->client,
+         grant != NULL ? "grant" : "message", grant != NULL ? grant + OWNER_LENGTH : "");
     net_reply(world, socket, bytes, length);
     if (socket->server >= SENTINEL) {
         news_send(socket, world->fleet.says);
@@ -222,12 +225,8 @@ static void tell_command(struct world *world, const struct socket *socket,
          machine == 3 ? 0 : socket->server, machines[machine], socket->client,
          is_other ? (int)request->lengths[0] : 8,
          is_other ? request->words[0] : names[order->command],
-         word_is(request, 0, "EVAL") ? " (whole)" : "", order->key,
-         order->owner[0] != 0 ? order->owner + OWNER_LENGTH - 4 : "",
-         order->command == COMMAND_ASK && request->count > 8 && request->lengths[8] > 0
-             ? " with a ticket"
-             : "",
-         text);
+         word_is(request, 0, "EVAL") ? " (whole)" : "", order->key, owner_tail(order->owner),
+         order->has_ticket ? " with a ticket" : "", text);
 }
 
 static void server_execute(struct world *world, struct server *server, struct socket *socket,

@@ -18,22 +18,32 @@
 
 enum {
     SECONDS = 60,
-    LED = 4,           /* of so many seeds one has a life with sentinels besides */
     BROKEN_MAX = 10,   /* lives; then it is given up                 */
     TAIL = 60,         /* lines of the trace of the first of them    */
     LINE = 256
+};
+
+/* Unless one kind is chosen, every n-th seed runs a life of each further kind. */
+static const struct {
+    const char *name;
+    const char *option;
+    unsigned every;
+} kinds[KINDS] = {
+    [KIND_PLAIN] = {"", "", 1},
+    [KIND_SENTINELS] = {"sentinels", " --sentinels", 4},
 };
 
 static struct settings {
     int64_t seed;      /* -1: none was given, as for the others */
     int64_t seeds;
     int64_t seconds;
-    bool led;
+    bool wanted[KINDS];
+    enum kind kind;
     bool trials;
     bool first;
     const char *faults;
     bool chosen[FAULT_COUNT];
-} settings = {-1, -1, -1, false, false, false, "all", {false}};
+} settings = {.seed = -1, .seeds = -1, .seconds = -1, .faults = "all"};
 
 static const char usage[] =
     "usage: sim [options]\n"
@@ -83,11 +93,15 @@ static void list_faults(FILE *out)
 }
 
 static const struct setting options[] = {
-    {"seconds", .number = &settings.seconds, 1}, {"seeds", .number = &settings.seeds, 1},
+    {"seconds", .number = &settings.seconds, 1},
+    {"seeds", .number = &settings.seeds, 1},
     {"seed", .number = &settings.seed, 0},   /* the only one that is told */
-    {"sentinels", .given = &settings.led},       {"faults", .text = &settings.faults},
-    {"list-faults", .list = list_faults},        {"check-judge", .given = &settings.trials},
-    {"first", .given = &settings.first},         {NULL},
+    {"sentinels", .given = &settings.wanted[KIND_SENTINELS]},
+    {"faults", .text = &settings.faults},
+    {"list-faults", .list = list_faults},
+    {"check-judge", .given = &settings.trials},
+    {"first", .given = &settings.first},
+    {NULL},
 };
 
 static bool choose_faults(const char *list)
@@ -126,6 +140,7 @@ static bool read_settings(int argc, char **argv, int *status)
         complain("--seconds, --seeds and --seed exclude each other; see sim --help");
         return false;
     }
+    settings.kind = settings.wanted[KIND_SENTINELS] ? KIND_SENTINELS : KIND_PLAIN;
     return choose_faults(settings.faults);
 }
 
@@ -136,6 +151,7 @@ static struct run {
     struct world *world;
     uint64_t first;       /* seed */
     uint64_t next;
+    uint64_t lives;
     int64_t began_ms;
     int64_t shown_ms;
     int broken;           /* lives */
@@ -167,13 +183,13 @@ static void show_progress(void)
     fprintf(stderr,
             "%s%4" PRId64 " s: %" PRIu64 " lives, %.0f simulated hours, %" PRIu64
             " grants; broken: %d%s",
-            terminal ? "\r" : "", (now - run.began_ms) / 1000,
-            run.counts.lives + run.counts.led_lives, (double)run.counts.simulated_us / 3.6e9,
-            run.counts.grants, run.broken, terminal ? "  " : "\n");
+            terminal ? "\r" : "", (now - run.began_ms) / 1000, run.lives,
+            (double)run.counts.simulated_us / 3.6e9, run.counts.grants, run.broken,
+            terminal ? "  " : "\n");
 }
 
 /* Lives it again, and shows how it ended. */
-static void show_end(uint64_t seed, bool led)
+static void show_end(uint64_t seed, enum kind kind)
 {
     static char lines[TAIL][LINE];
     struct counts kept = run.counts;
@@ -182,7 +198,7 @@ static void show_end(uint64_t seed, bool led)
     if (trace == NULL) {
         return;
     }
-    (void)world_live(run.world, seed, led, trace);
+    (void)world_live(run.world, seed, kind, trace);
     run.counts = kept;
     rewind(trace);
     while (fgets(lines[count % TAIL], LINE, trace) != NULL) {
@@ -194,17 +210,18 @@ static void show_end(uint64_t seed, bool led)
     (void)fclose(trace);
 }
 
-static void live(uint64_t seed, bool led)
+static void live(uint64_t seed, enum kind kind)
 {
-    const char *option = led ? " --sentinels" : "";
-    if (world_live(run.world, seed, led, NULL)) {
+    const char *option = kinds[kind].option;
+    run.lives++;
+    if (world_live(run.world, seed, kind, NULL)) {
         return;
     }
     run.broken++;
     clear_progress();
     printf("FAILED seed %" PRIu64 "%s: %s\n", seed, option, run.world->finding);
     if (run.broken == 1) {
-        show_end(seed, led);
+        show_end(seed, kind);
         printf("all of it: sim --seed %" PRIu64 "%s\n\n", seed, option);
     }
     fflush(stdout);
@@ -223,11 +240,11 @@ static void live_all(void)
         if (settings.seeds < 0 ? now_ms() >= ends_ms : run.next > (uint64_t)settings.seeds) {
             break;
         }
-        if (!settings.led) {
-            live(run.next, false);
-        }
-        if (settings.led || run.next % LED == 0) {
-            live(run.next, true);
+        for (enum kind kind = 0; kind < KINDS && run.broken < broken_max; kind++) {
+            if (settings.kind == KIND_PLAIN ? run.next % kinds[kind].every == 0
+                                            : kind == settings.kind) {
+                live(run.next, kind);
+            }
         }
         show_progress();
     }
@@ -272,12 +289,12 @@ static void print_table(void)
     }
     printf("%" PRIu64 " lives, seeds %" PRIu64 " to %" PRIu64 ", %.1f s: %.1f simulated hours, "
            "%" PRIu64 " commands, digest %016" PRIx64 "\n",
-           settings.led ? counts->led_lives : counts->lives, run.first, run.next - 1,
+           counts->lives[settings.kind], run.first, run.next - 1,
            (double)(now_ms() - run.began_ms) / 1000, (double)counts->simulated_us / 3.6e9,
-           counts->commands, settings.led ? counts->led_digest : counts->digest);
-    if (!settings.led) {
-        printf("sentinels  %" PRIu64 " more lives with them, digest %016" PRIx64 "\n",
-               counts->led_lives, counts->led_digest);
+           counts->commands, counts->digests[settings.kind]);
+    for (int i = KIND_PLAIN + 1; i < KINDS && settings.kind == KIND_PLAIN; i++) {
+        printf("%-10s %" PRIu64 " more lives with them, digest %016" PRIx64 "\n", kinds[i].name,
+               counts->lives[i], counts->digests[i]);
     }
     printf("grants     %" PRIu64 ", of which %" PRIu64 " were handed over\n", counts->grants,
            counts->handed_over);
@@ -308,7 +325,7 @@ static int say_verdict(void)
 /* Tells one life. */
 static int replay(void)
 {
-    bool good = world_live(run.world, (uint64_t)settings.seed, settings.led, stdout);
+    bool good = world_live(run.world, (uint64_t)settings.seed, settings.kind, stdout);
     printf("seed %" PRId64 ", digest %016" PRIx64 ": %s\n", settings.seed, run.world->digest,
            good ? "no rule was broken" : run.world->finding);
     return good ? GOOD : VIOLATED;

@@ -214,7 +214,7 @@ bool trials_run(struct world *world, FILE *out)
     for (size_t i = 0; i < sizeof trials / sizeof *trials; i++) {
         bool right = true;
         for (int excuse = 0; excuse < 2; excuse++) {
-            life_begin(world, 1, true);
+            life_begin(world, 1, KIND_SENTINELS);
             world->now = 10 * SECOND;
             world->clients[0].replicas = 0;
             world->clients[0].no_epoch = false;

@@ -2,10 +2,7 @@
  * command. The rules here are those of the queue, and that what was undone is not done. */
 #include "stress/sim/world.h"
 
-#include <stdlib.h>
 #include <string.h>
-
-enum { SCORE = 9 };   /* the place in line, among the words of an ask */
 
 /* ------------------------------------------------------------------------------------ who is it */
 
@@ -16,7 +13,7 @@ struct hand *hand_of(struct world *world, const char *owner)
         struct client *client = &world->clients[i];
         for (int j = 0; j < client->hand_count && client->alive; j++) {
             struct hand *hand = &client->hands[j];
-            if (hand->doing != IDLE && strcmp(hand->lock._owner, owner) == 0) {
+            if (hand->doing != IDLE && strcmp(hand->lock->_owner, owner) == 0) {
                 return hand;
             }
         }
@@ -24,51 +21,13 @@ struct hand *hand_of(struct world *world, const char *owner)
     return NULL;
 }
 
-void holder_of(struct world *world, struct server *server, int lock, char *holder)
+void judge_strike_holders(struct world *world, const struct holders *holders, bool breaks)
 {
-    const struct model_key *key = server_key(world, server, lock, NULL);
-    holder[0] = 0;
-    if (key != NULL && !key->sorted) {
-        (void)snprintf(holder, OWNER_LENGTH + 1, "%s", key->bytes);
-    }
-}
-
-/* His place in line, counted from 1; 0: he has none. */
-static int place_in_line(const struct model_key *queue, const char *owner)
-{
-    for (size_t i = 0; queue != NULL && queue->sorted && i < queue->count; i++) {
-        if (strncmp(queue->members[i].bytes, owner, OWNER_LENGTH) == 0) {
-            return (int)i + 1;
-        }
-    }
-    return 0;
-}
-
-/* Does his factory's inbox stand on the server itself? */
-static bool is_heard(struct server *server, const char *owner)
-{
-    char inbox[32];
-    (void)snprintf(inbox, sizeof inbox, "dlock:%.16s", owner + 4);
-    return model_subscribers(server->model, inbox, 22) > 0;
-}
-
-/* The first in line who lives: he is connected, or it is he who asks. Who is leaving is none. */
-static void first_in_line(struct server *server, const struct model_key *queue,
-                          const struct order *order, char *first)
-{
-    first[0] = 0;
-    for (size_t i = 0; queue != NULL && queue->sorted && i < queue->count; i++) {
-        const char *ticket = queue->members[i].bytes;
-        bool asks = strncmp(ticket, order->owner, OWNER_LENGTH) == 0;
-        long long expiry;
-        char kind;
-        if (sscanf(ticket, "dl1-%*32[0-9a-fA-F] %lld %c", &expiry, &kind) != 2 ||
-            (asks && order->command == COMMAND_GIVE_BACK)) {
-            continue;
-        }
-        if (asks || is_heard(server, ticket)) {
-            (void)snprintf(first, OWNER_LENGTH + 1, "%s", ticket);
-            return;
+    for (int i = 0; i < holders->count; i++) {
+        struct hand *hand = hand_of(world, holders->all[i].owner);
+        if (hand != NULL) {
+            judge_strike_hand(hand);
+            hand->ousted = hand->ousted || breaks;
         }
     }
 }
@@ -95,7 +54,6 @@ static struct undone *undone_add(struct world *world, const char *owner)
     }
     undone->late = false;
     undone->redone = false;
-    undone->left = false;
     return undone;
 }
 
@@ -110,13 +68,21 @@ void judge_recall(struct world *world, struct server *server)
 void judge_forgotten(struct hand *hand)
 {
     struct world *world = hand->client->world;
-    const char *owner = dlock_owner(&hand->lock);
+    const char *owner = dlock_owner(hand->lock);
     if (owner[0] != 0) {
-        (void)snprintf(world->servers[hand->server].places[hand->key].forgotten, OWNER_LENGTH + 1,
-                       "%s", owner);
+        memcpy(world->left[world->left_count++ % UNDONE], owner, OWNER_LENGTH + 1);
         undone_add(world, owner)->late = true;
-        undone_find(world, owner)->left = true;
     }
+}
+
+bool was_left(const struct world *world, const char *owner)
+{
+    for (int i = 0; i < least(world->left_count, UNDONE); i++) {
+        if (strcmp(world->left[i], owner) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* --------------------------------------------------------------------------------------- fences */
@@ -126,8 +92,7 @@ void judge_fences(struct world *world, struct server *server)
 {
     for (int i = 0; i < LOCKS; i++) {
         struct place *place = &server->places[i];
-        double stored = model_key_score(server_key(world, server, i, "fence"), "f", 1, 0);
-        if (stored < (double)place->given &&
+        if (fence_stored(world, server, i) < place->given &&
             server_clock(server, world->now) <= (int64_t)place->given) {
             place->may_repeat = true;
         }
@@ -139,71 +104,89 @@ void judge_fences(struct world *world, struct server *server)
 void judge_before(struct world *world, struct server *server, const struct order *order,
                   struct scene *scene)
 {
+    const struct model_switches *switches = model_switches(server->model);
     const struct model_key *queue;
-    struct hand *hand;
     scene->place = order->key >= 0 && order->key < LOCKS ? &server->places[order->key] : NULL;
     if (scene->place == NULL) {
         return;
     }
     queue = server_key(world, server, order->key, "queue");
     scene->in_line = place_in_line(queue, order->owner) > 0;
-    first_in_line(server, queue, order, scene->first);
-    holder_of(world, server, order->key, scene->holder);
-    hand = order->command == COMMAND_BREAK ? hand_of(world, scene->holder) : NULL;
-    if (hand != NULL) {
-        judge_strike_hand(hand);
-        hand->ousted = true;
+    scene->can_serve = !switches->out_of_memory && !switches->read_only && !switches->no_publish &&
+                       !switches->no_pubsub;
+    line_read(server, queue, order, &scene->line);
+    holders_read(world, server, order->key, &scene->before);
+    if (order->command == COMMAND_BREAK) {
+        judge_strike_holders(world, &scene->before, true);
     }
 }
 
 /* ------------------------------------------------------------------------------------- after it */
 
 /* Who had waited for long was given it for a moment only, and if that is missed keeps the place. */
-static bool is_brief(struct world *world, struct server *server, int lock, const struct hand *hand)
+static bool is_brief(const struct server *server, const struct holder *holder,
+                     const struct hand *hand)
 {
-    const struct model_key *key = server_key(world, server, lock, NULL);
-    int64_t lease_ms = key->ends - server_clock(server, world->now) / MS;
-    return hand->options.expiry_ms > 2 * BRIEF_MS && lease_ms <= BRIEF_MS;
+    int64_t lease_us = holder->ends_us - server_clock(server, hand->client->world->now);
+    return hand->options.expiry_ms > 2 * BRIEF_MS && lease_us <= (BRIEF_MS + 1) * MS;
 }
 
-/* The lock has another holder than before the command, or none. */
-static void judge_change(struct world *world, struct server *server, const struct socket *socket,
-                         const struct order *order, const struct scene *scene, const char *holder)
+/* The waiter has had its turn: if it misses the grant, it queues at the end. */
+static void note_turn(struct hand *hand, const char *owner)
 {
-    const struct model_switches *switches = model_switches(server->model);
-    bool free = !switches->out_of_memory && !switches->read_only && !switches->no_publish &&
-                !switches->no_pubsub;
-    struct hand *before = hand_of(world, scene->holder);
-    struct hand *after = hand_of(world, holder);
-    uint64_t stored =
-        (uint64_t)model_key_score(server_key(world, server, order->key, "fence"), "f", 1, 0);
-    if (holder[0] == 'd') {
-        world->counts->grants++;
-        world->counts->handed_over += strcmp(holder, order->owner) != 0;
-        scene->place->given = stored > scene->place->given ? stored : scene->place->given;
+    hand->score = 0;
+    memcpy(hand->granted, owner, sizeof hand->granted);
+}
+
+static void note_fence(struct place *place, uint64_t stored)
+{
+    place->given = stored > place->given ? stored : place->given;
+}
+
+static void judge_departures(struct world *world, const struct socket *socket,
+                             const struct order *order, const struct scene *scene)
+{
+    bool any = false;
+    for (int i = 0; i < scene->before.count; i++) {
+        const char *owner = scene->before.all[i].owner;
+        const struct holder *known = holder_find(&scene->place->holders, owner);
+        bool gone = holder_find(&scene->after, owner) == NULL;
+        const struct hand *hand = gone ? hand_of(world, owner) : NULL;
+        any = any || gone;
+        if (hand != NULL && hand->doing == ASKING && !hand->struck && known != NULL &&
+            known->granted_at >= world->strict_at) {
+            find(world, "client %d.%d never noticed that it had been given lock%d",
+                 hand->client->number, hand->number, order->key);
+        }
     }
-    /* With one attempt and no fence it is a plain SET, which knows of no queue. */
-    if (free && scene->first[0] != 0 && order->command != COMMAND_SET &&
-        strcmp(holder, scene->first) != 0) {
-        find(world, "lock%d of server %d %s although %s was first in line", order->key,
-             server->number, holder[0] == 0 ? "is free" : "was given to somebody else",
-             scene->first + OWNER_LENGTH - 4);
-    }
-    if (before != NULL && before->doing == ASKING && !before->struck &&
-        scene->place->granted_at >= world->strict_at) {
-        find(world, "client %d.%d never noticed that it had been given lock%d",
-             before->client->number, before->number, order->key);
-    }
-    if (order->command == COMMAND_BREAK && !socket->is_past &&
+    if (any && order->command == COMMAND_BREAK && !socket->is_past &&
         ++world->clients[socket->client].broken > 1) {
         find(world, "one dlock_break of client %d took lock%d from two holders", socket->client,
              order->key);
     }
-    if (after != NULL && !is_brief(world, server, order->key, after)) {
-        after->score = 0;
-        memcpy(after->granted, holder, sizeof after->granted);
+}
+
+static void note_grants(struct world *world, struct server *server, const struct order *order,
+                        struct scene *scene)
+{
+    for (int i = 0; i < scene->after.count; i++) {
+        struct holder *holder = &scene->after.all[i];
+        const struct holder *known = holder_find(&scene->place->holders, holder->owner);
+        struct hand *hand;
+        if (holder_find(&scene->before, holder->owner) != NULL) {
+            holder->granted_at = known != NULL ? known->granted_at : 0;
+            continue;
+        }
+        hand = hand_of(world, holder->owner);
+        holder->granted_at = world->now;
+        world->counts->grants++;
+        world->counts->handed_over += strcmp(holder->owner, order->owner) != 0;
+        note_fence(scene->place, fence_stored(world, server, order->key));
+        if (hand != NULL && !is_brief(server, holder, hand)) {
+            note_turn(hand, holder->owner);
+        }
     }
-    scene->place->granted_at = world->now;
+    scene->place->holders = scene->after;
 }
 
 /* What the old master of a fleet gives will be forgotten: only replicas could tell in time. */
@@ -227,32 +210,29 @@ void judge_switch(struct world *world, struct server *server)
 
 void judge_astray(struct world *world, struct server *server, const struct order *order)
 {
-    char holder[OWNER_LENGTH + 1];
+    struct holders holders;
     struct hand *hand = hand_of(world, order->owner);
-    struct hand *given;
     if (order->key < 0) {
         return;
     }
-    holder_of(world, server, order->key, holder);
-    given = hand_of(world, holder);
-    judge_forgetting(given);
-    judge_forgetting(hand);
-    if (given != NULL && given->doing == ASKING) {
-        given->score = 0;
-        memcpy(given->granted, holder, sizeof given->granted);
+    holders_read(world, server, order->key, &holders);
+    for (int i = 0; i < holders.count; i++) {
+        struct hand *given = hand_of(world, holders.all[i].owner);
+        judge_forgetting(given);
+        if (given != NULL && given->doing == ASKING) {
+            note_turn(given, holders.all[i].owner);
+        }
     }
-    if (hand != NULL && hand != given) {
+    judge_forgetting(hand);
+    if (hand != NULL && holder_find(&holders, order->owner) == NULL) {
         hand->refusals++;
         hand->refused_at = world->now;
         hand->lined_up = true;
         hand->ticket[0] = 0;
         judge_first(world, hand, false);
     }
-    if (holder[0] == 'd') {   /* the clock of the new master may be behind that */
-        const struct model_key *fence = server_key(world, server, order->key, "fence");
-        struct place *place = &world->servers[0].places[order->key];
-        uint64_t stored = (uint64_t)model_key_score(fence, "f", 1, 0);
-        place->given = stored > place->given ? stored : place->given;
+    if (holders.count > 0) {   /* the clock of the new master may be behind that */
+        note_fence(&world->servers[0].places[order->key], fence_stored(world, server, order->key));
         judge_fences(world, &world->servers[0]);
     }
     if (order->command == COMMAND_GIVE_BACK) {
@@ -299,9 +279,8 @@ static void judge_late(struct world *world, const struct socket *socket, const s
 static void judge_place(struct world *world, struct hand *hand, const struct socket *socket,
                         const struct order *order)
 {
-    double score = order->request.count > SCORE ? strtod(order->request.words[SCORE], NULL) : 0;
-    if (order->request.count < SCORE || order->request.lengths[SCORE - 1] == 0 || !socket->open ||
-        strcmp(order->owner, hand->granted) == 0) {
+    double score = order->score;
+    if (!order->has_ticket || !socket->open || strcmp(order->owner, hand->granted) == 0) {
         return;   /* it does not want to line up now; or that was long ago */
     }
     if (hand->score > 0 && (score == 0 || score > hand->score)) {
@@ -312,18 +291,19 @@ static void judge_place(struct world *world, struct hand *hand, const struct soc
 }
 
 static void judge_ask(struct world *world, struct server *server, const struct socket *socket,
-                      const struct order *order, const struct scene *scene, const char *holder)
+                      const struct order *order, const struct scene *scene)
 {
     const struct model_key *queue = server_key(world, server, order->key, "queue");
     struct hand *hand = hand_of(world, order->owner);
     int place = place_in_line(queue, order->owner);
     bool lines_up = !scene->in_line && place > 0;
+    bool holds = holder_find(&scene->after, order->owner) != NULL;
     follow(world, socket);
     if (socket->given_up_at != 0 && socket->arrived_at > socket->given_up_at) {
         find(world, "client %d gave up a connection, and what it had asked there came in later",
              socket->client);
     }
-    if ((strcmp(holder, order->owner) == 0 && strcmp(scene->holder, holder) != 0) || lines_up) {
+    if ((holds && holder_find(&scene->before, order->owner) == NULL) || lines_up) {
         judge_late(world, socket, order);
         if (came_late(socket)) {
             undone_add(world, order->owner)->late = true;
@@ -338,16 +318,16 @@ static void judge_ask(struct world *world, struct server *server, const struct s
     hand->rests_until = 0;
     judge_first(world, hand, place == 1 && server->reply.bytes[0] != '-');
     hand->misled = hand->misled || socket->model.machine != MODEL_SERVER;
-    if (holder[0] != 0 && strcmp(holder, order->owner) != 0 && server->reply.bytes[0] != '-') {
-        const struct model_key *key = server_key(world, server, order->key, NULL);
-        if (strcmp(hand->own, holder) != 0 && strncmp(holder + 4, order->owner + 4, 16) == 0 &&
-            hand_of(world, holder) == NULL) {
+    if (scene->after.ends_us != 0 && !holds && server->reply.bytes[0] != '-') {
+        const char *holder = scene->after.all[0].owner;
+        if (!scene->after.shared && strcmp(hand->own, holder) != 0 &&
+            strncmp(holder + 4, order->owner + 4, 16) == 0 && hand_of(world, holder) == NULL) {
             memcpy(hand->own, holder, sizeof hand->own);
             hand->own_at = world->now;
         }
         hand->refusals++;
         hand->refused_at = world->now;
-        judge_pause(world, server, hand, key, place);
+        judge_pause(world, server, hand, &scene->after, place);
     }
     if (lines_up && !hand->lined_up &&
         strncmp(queue->members[queue->count - 1].bytes, order->owner, OWNER_LENGTH) != 0) {
@@ -371,22 +351,21 @@ static void judge_ask(struct world *world, struct server *server, const struct s
 }
 
 void judge_after(struct world *world, struct server *server, const struct socket *socket,
-                 const struct order *order, const struct scene *scene)
+                 const struct order *order, struct scene *scene)
 {
-    char holder[OWNER_LENGTH + 1];
     if (scene->place == NULL) {
         return;
     }
-    holder_of(world, server, order->key, holder);
-    if (strcmp(holder, scene->holder) != 0) {
-        judge_change(world, server, socket, order, scene, holder);
-    }
+    holders_read(world, server, order->key, &scene->after);
+    scene->can_serve = scene->can_serve && server->reply.bytes[0] != '-';
+    judge_admission(world, order, scene);
+    judge_departures(world, socket, order, scene);
+    note_grants(world, server, order, scene);
     if (order->command == COMMAND_ASK || order->command == COMMAND_SET) {
-        judge_ask(world, server, socket, order, scene, holder);
+        judge_ask(world, server, socket, order, scene);
     } else if (order->command == COMMAND_GIVE_BACK && server->reply.bytes[0] == ':') {
         undone_add(world, order->owner)->connected_at = socket->connects_at;
     }
-    memcpy(scene->place->holder, holder, sizeof holder);
     judge_believers(world, server, order->key);
     judge_free(world, server, order->key);
 }

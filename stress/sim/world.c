@@ -84,8 +84,9 @@ static int32_t draw_drift_ppm(struct world *world)
     return world->pace_us[FAULT_DRIFT] != 0 ? (int32_t)between(world, -4900, 4900) : 0;
 }
 
-void life_begin(struct world *world, uint64_t seed, bool led)
+void life_begin(struct world *world, uint64_t seed, enum kind kind)
 {
+    bool led = kind == KIND_SENTINELS;
     int scale_ms;
     int64_t longest_us;
     world->seed = seed;
@@ -98,11 +99,12 @@ void life_begin(struct world *world, uint64_t seed, bool led)
     world->broken = false;
     world->calm = false;
     world->home_count = 0;
+    world->left_count = 0;
     memset(world->undone, 0, sizeof world->undone);
     world->last_pid = 0;
     world->socket_count = 0;
     world->client_count = (int)between(world, 2, CLIENTS);
-    world->server_count = !led && one_in(world, 3) ? (int)between(world, 2, SERVERS) : 1;
+    world->server_count = !led && one_in(world, 3) ? (int)between(world, 2, FACTORIES) : 1;
     world->machine_count = led ? MACHINES : world->server_count;
     world->lock_count = one_in(world, 2) ? 1 : (int)between(world, 2, LOCKS);
     scale_ms = draw_scale_ms(world);
@@ -200,7 +202,7 @@ static void cancel(struct hand *hand)
 {
     tell(hand->client->world, "client %d.%d: cancel", hand->client->number, hand->number);
     hand->cancel_at = NEVER;
-    dlock_cancel(&hand->lock);
+    dlock_cancel(hand->lock);
     client_look(hand->client);
 }
 
@@ -223,11 +225,11 @@ static void take_turn(struct world *world, const struct turn *turn)
     }
 }
 
-bool world_live(struct world *world, uint64_t seed, bool led, FILE *trace)
+bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
 {
     int steps = 0;
     world->trace = trace;
-    life_begin(world, seed, led);
+    life_begin(world, seed, kind);
     while (!world->broken && !all_are_home(world)) {
         struct turn turn = next_turn(world);
         if (turn.at == NEVER || ++steps > STEPS_MAX) {
@@ -242,8 +244,8 @@ bool world_live(struct world *world, uint64_t seed, bool led, FILE *trace)
         judge_end(world);
     }
     digest(world, &world->now, sizeof world->now);
-    *(led ? &world->counts->led_digest : &world->counts->digest) ^= world->digest;
-    *(led ? &world->counts->led_lives : &world->counts->lives) += 1;
+    world->counts->digests[kind] ^= world->digest;
+    world->counts->lives[kind]++;
     life_end(world);
     return !world->broken;
 }
