@@ -108,7 +108,9 @@ export CC CXX HIREDIS_CFLAGS HIREDIS_LIBS TLS_LIBS
 # What all tests are linked with, and what the programs of several files are made of.
 SHARED := tests/tools/support.o tests/tools/model.o
 OBJECTS_IN = $(patsubst %.c,%.o,$(wildcard $(1:%=%/*.c)))
-MUTEX := $(call OBJECTS_IN,stress stress/mutex) tests/tools/fleet.o
+FLEET := tests/tools/fleet.o tests/tools/members.o
+NODES := tests/tools/nodes.o tests/tools/members.o
+MUTEX := $(call OBJECTS_IN,stress stress/mutex) $(FLEET) $(NODES)
 NETWORK := $(call OBJECTS_IN,stress stress/network)
 SIM := $(call OBJECTS_IN,stress/sim) stress/program.o tests/tools/model.o
 COMMAND := $(call OBJECTS_IN,examples/dlock)
@@ -130,7 +132,9 @@ build/$(1)/%.o: %.c | deps
 	    $$(CPPFLAGS) $$(CFLAGS) -c -o $$@ $$<
 build/$(1)/test_%: build/$(1)/test_%.o $(SHARED:%=build/$(1)/%)
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
-$(addprefix build/$(1)/,sentinels $(call TESTS_WITH,tools/fleet.h)): build/$(1)/tests/tools/fleet.o
+$(addprefix build/$(1)/,sentinels $(call TESTS_WITH,tools/fleet.h)): $(FLEET:%=build/$(1)/%)
+$(addprefix build/$(1)/,nodes $(call TESTS_WITH,tools/nodes.h)): $(NODES:%=build/$(1)/%)
+build/$(1)/nodes: build/$(1)/tests/tools/nodes_main.o
 build/$(1)/sentinels: build/$(1)/tests/tools/sentinels.o
 $(patsubst %,build/$(1)/%,$(call TESTS_IN,stress)): \
     $(patsubst %,build/$(1)/%,$(filter-out %/mutex.o,$(MUTEX)))
@@ -139,7 +143,7 @@ build/$(1)/network: $(NETWORK:%=build/$(1)/%)
 build/$(1)/sim: $(SIM:%=build/$(1)/%)
 build/$(1)/dlock: $(COMMAND:%=build/$(1)/%)
 build/$(1)/neighbour: build/$(1)/tests/live/neighbours/neighbour.o
-$(addprefix build/$(1)/,mutex network sim dlock sentinels neighbour):
+$(addprefix build/$(1)/,mutex network sim dlock sentinels nodes neighbour):
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
 build/$(1)/replay_%: build/$(1)/fuzz/%.o build/$(1)/fuzz/replay.o
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
@@ -174,7 +178,7 @@ WHOLE = 'tests/examples/test_dinner.sh build/$(1)/dinner' \
     'tests/examples/test_examples.sh build/$(1)/' \
     $(patsubst %,'% build/$(1)/mutex',$(wildcard tests/stress/test_mutex*.sh)) \
     $(patsubst %,'% build/$(1)/dlock',$(wildcard tests/examples/test_command*.sh))
-UNNAMED = $(addprefix build/$(1)/,$(EXAMPLES) sentinels)
+UNNAMED = $(addprefix build/$(1)/,$(EXAMPLES) sentinels nodes)
 # Tests of random schedules; DLOCK_SEEDS sets their number.
 SEEDED := $(filter-out test_model,$(call TESTS_WITH,DLOCK_SEEDS))
 

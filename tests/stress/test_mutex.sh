@@ -194,7 +194,8 @@ builds() {
 }
 
 mkdir "$work/broken" "$work/objects"
-for source in stress/*.c stress/mutex/*.c tests/tools/fleet.c; do
+for source in stress/*.c stress/mutex/*.c tests/tools/fleet.c tests/tools/members.c \
+    tests/tools/nodes.c; do
     [ "$source" = stress/link.c ] ||
         check "$source: compiles" compile -c -o "$work/objects/$(basename "$source").o" "$source"
 done

@@ -7,20 +7,17 @@
 #ifndef FLEET_H
 #define FLEET_H
 
-#include <hiredis/hiredis.h>
-#include <stdbool.h>
-#include <sys/types.h>
+#include "tests/tools/members.h"
 
 enum {
     FLEET_SERVERS = 3,          /* the first of them begins as the master */
     FLEET_SENTINELS = 3,
     FLEET_MEMBERS = FLEET_SERVERS + FLEET_SENTINELS,
-    FLEET_PATH_MAX = 96,
     FLEET_URL_MAX = 512
 };
 
 #define FLEET_NAME "mymaster"   /* of the master, in the sentinels */
-#define FLEET_USER "locker"     /* who has the passwords, besides the default user */
+#define FLEET_USER MEMBER_USER
 
 struct fleet_plan {
     bool tls;                       /* `authority` signed the certificate of all                  */
@@ -29,24 +26,13 @@ struct fleet_plan {
     int down_after_ms;              /* so long silent is dead, for a sentinel; 0 = 2000           */
 };
 
-struct member {
-    pid_t pid;                      /* 0 = does not run                                           */
-    int port;                       /* of 127.0.0.1; TLS only, if the fleet has it                */
-    bool frozen;                    /* by member_freeze                                           */
-    char directory[FLEET_PATH_MAX]; /* holds its log                                              */
-    char socket[FLEET_PATH_MAX];    /* never TLS                                                  */
-};
-
 struct fleet {
     struct fleet_plan plan;
     struct member members[FLEET_MEMBERS];   /* the servers, then the sentinels                    */
-    char directory[FLEET_PATH_MAX];         /* "" = there is none                                 */
-    char authority[FLEET_PATH_MAX];         /* the file of its certificate; "" without TLS        */
+    char authority[MEMBER_PATH_MAX];        /* the file of its certificate; "" without TLS        */
     char url[FLEET_URL_MAX];                /* redis+sentinel://..., with the servers' password   */
-    char why[256];                          /* the last thing that failed                         */
-    pid_t caretaker;                        /* removes the directory in the end, when told so     */
-    int lifeline;
-    int reservation;                        /* of its ports                                       */
+    char why[MEMBER_WHY_MAX];               /* the last thing that failed                         */
+    struct site site;
 };
 
 /* Starts them all; true: the sentinels know everybody, and the replicas follow. NULL is a plan of
@@ -69,20 +55,14 @@ int fleet_settle(struct fleet *fleet, int except, int timeout_ms);
 /* Orders a failover, and does not wait for it. False: the sentinel refused. */
 bool fleet_failover(struct fleet *fleet);
 
-/* SIGKILL, gone on return; and again on the same port, with what it had on disk. */
-void member_kill(struct member *member);
+/* Starts a killed member again on the same port, with what it had on disk. */
 bool member_begin(struct fleet *fleet, struct member *member);
-
-/* SIGSTOP and SIGCONT. */
-void member_freeze(struct member *member);
-void member_thaw(struct member *member);
 
 /* A connection past AUTH, over the socket. NULL: it does not answer within a second. */
 redisContext *member_connect(const struct fleet *fleet, const struct member *member);
 
-/* One command on a connection of its own: the answer as text, an integer in digits, an array with a
- * blank between its parts, "" for nil. False: it is an error, or there is none. */
+/* member_command on a connection of its own. */
 bool member_ask(const struct fleet *fleet, const struct member *member, char *text, size_t size,
-                const char *command);
+                const char *command, ...);
 
 #endif /* FLEET_H */

@@ -103,7 +103,7 @@ static inline int port_bind(int kind, unsigned port)
 }
 
 /* Returns a free loopback port, or 0. It is below the ports of outgoing connections, which could
- * take it before the server listens, and below those of fleet.c. */
+ * take it before the server listens, and below those of members.c. */
 static inline int port_find(void)
 {
     for (int i = 0; i < 1000; i++) {
