@@ -69,6 +69,16 @@ next_is_alone() {
     timeout 20 "$dlock" "$key" sh -c 'date +%s%N >"$work/next"' && { silent || sleep 0.3; } &&
         [ "$(cat "$work/next")" -gt "$(last_tick)" ]
 }
+# A stopped dlock cannot renew its lock, so the guard must end the command.
+check_stopped_dlock() {
+    key=stopped
+    tick : --lease 2
+    kill -s STOP "$running"
+    check 'dlock stopped: the command has ended before the next one begins' next_is_alone
+    kill -s CONT "$running"
+    ends
+    check 'dlock stopped: status 75' is "$status" 75
+}
 # The same as `run`, while a program from `start` is still running.
 run_beside() {
     timeout 20 "$@" >"$out" 2>&1

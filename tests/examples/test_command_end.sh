@@ -91,13 +91,7 @@ finish
 check 'the group of dlock killed: the command is told to end' until_true 20 [ -s "$told" ]
 check 'the group of dlock killed: nothing goes on' until_true 20 silent
 
-key=stopped
-tick : --lease 2
-kill -s STOP "$running"
-check 'dlock stopped: the command has ended before the next one begins' next_is_alone
-kill -s CONT "$running"
-ends
-check 'dlock stopped: status 75' is "$status" 75
+check_stopped_dlock
 
 # As far as these processes can tell, the machine is asleep.
 key=asleep

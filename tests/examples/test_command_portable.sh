@@ -48,12 +48,7 @@ check 'the command exits: its status passes, and its children go on' \
     eval 'is "$status" 3 && sleep 0.2 && ! has_exited "$(cat "$work/left")"'
 kill "$(cat "$work/left")"
 
-key=stopped
-tick : --lease 2
-kill -s STOP "$running"
-check 'dlock stopped: the command has ended before the next one begins' next_is_alone
-kill -s CONT "$running"
-ends
+check_stopped_dlock
 
 run 20 bash -c 'ulimit -n 1100 && for fd in {3..1030}; do eval "exec $fd</dev/null"; done &&
     exec "$dlock" high true'
