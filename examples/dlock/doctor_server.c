@@ -1,0 +1,271 @@
+/* Judges one server's INFO, settings, clock and replicas. */
+#include "doctor.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { CLOCK_MS = 1000, KEEPALIVE_S = 60, FULL_PERCENT = 90 };
+
+/* A healthy replica acknowledges once a second, and INFO counts whole seconds. */
+enum { HEALTHY_LAG_S = 2, RECOMMENDED_MAX_LAG_S = 10 };
+
+static long long number(const struct report *report, const char *name)
+{
+    return atoll(server_info(&report->server, name).text);
+}
+
+/* -1: this user may not read the setting, or the server does not have it. */
+static long long setting(struct report *report, const char *name)
+{
+    struct value value = server_setting(&report->server, name);
+    return value.text[0] != '\0' ? atoll(value.text) : -1;
+}
+
+static void check_version(struct report *report)
+{
+    bool is_valkey = server_info(&report->server, "valkey_version").text[0] != '\0';
+    int major = 0;
+    int minor = 0;
+    char version[32];
+    snprintf(version, sizeof version, "%.31s",
+             server_info(&report->server, is_valkey ? "valkey_version" : "redis_version").text);
+    sscanf(server_info(&report->server, "redis_version").text, "%d.%d", &major, &minor);
+    bool old = major < 6 || (major == 6 && minor < 2);
+    say(report, old ? LEVEL_PROBLEM : LEVEL_OK, "version", "%s %s%s",
+        is_valkey ? "Valkey" : "Redis", version, old ? ": 6.2 or later is needed" : "");
+}
+
+static void check_role(struct report *report)
+{
+    if (strcmp(server_info(&report->server, "role").text, "master") != 0) {
+        say(report, LEVEL_PROBLEM, "role", "a replica grants no locks: use its master's URL");
+    } else if (number(report, "cluster_enabled") != 0) {
+        say(report, LEVEL_WARNING, "role", "a cluster node grants only the keys of its own slots");
+    } else {
+        say(report, LEVEL_OK, "role", "master");
+    }
+}
+
+static void check_memory(struct report *report)
+{
+    long long most = number(report, "maxmemory");
+    long long used = number(report, "used_memory");
+    struct value value = server_info(&report->server, "maxmemory_policy");
+    const char *policy = value.text;
+    if (strcmp(policy, "noeviction") != 0 && most > 0) {
+        say(report, LEVEL_PROBLEM, "eviction",
+            "%s may remove a lock that is held: set maxmemory-policy noeviction", policy);
+    } else if (strcmp(policy, "noeviction") != 0) {
+        say(report, LEVEL_WARNING, "eviction",
+            "%s will remove locks once maxmemory is set: set maxmemory-policy noeviction", policy);
+    } else {
+        say(report, LEVEL_OK, "eviction", "noeviction");
+    }
+    if (most > 0 && used > most / 100 * FULL_PERCENT) {
+        say(report, LEVEL_WARNING, "memory",
+            "%lld of %lld bytes are used; a full server grants no locks", used, most);
+    }
+}
+
+static void check_persistence(struct report *report)
+{
+    bool always = strcmp(server_setting(&report->server, "appendfsync").text, "always") == 0;
+    if (number(report, "aof_enabled") == 0) {
+        say(report, LEVEL_WARNING, "persistence",
+            "a restart frees locks that are held: set appendonly yes");
+    } else {
+        say(report, LEVEL_OK, "persistence", "%s",
+            always ? "a restart loses no lock"
+                   : "a host that crashes loses the locks of about the last second");
+    }
+}
+
+static void check_clients(struct report *report)
+{
+    long long there = number(report, "connected_clients");
+    long long most = number(report, "maxclients");
+    long long idle = setting(report, "timeout");
+    long long keepalive = setting(report, "tcp-keepalive");
+    bool full = most > 0 && there > most / 100 * FULL_PERCENT;
+    say(report, full ? LEVEL_WARNING : LEVEL_OK, "clients", "%lld connected, %lld allowed%s", there,
+        most > 0 ? most : setting(report, "maxclients"),
+        full ? ": raise maxclients, because a full server refuses new clients" : "");
+    if (idle < 0 || keepalive < 0) {
+        say(report, LEVEL_WARNING, "settings",
+            "not checked: CONFIG GET failed (it needs +config|get); make sure that "
+            "tcp-keepalive is 10");
+        return;
+    }
+    say(report, LEVEL_OK, "idle clients",
+        idle > 0 ? "closed after %lld s; the next call connects again" : "stay connected", idle);
+    if (keepalive == 0 || keepalive > KEEPALIVE_S) {
+        say(report, LEVEL_WARNING, "dead clients",
+            "a host that dies stays in the queue for minutes: set tcp-keepalive 10");
+    } else {
+        say(report, LEVEL_OK, "dead clients", "noticed after about %lld s", 2 * keepalive);
+    }
+}
+
+static void check_clock(struct report *report)
+{
+    report->has_clock = server_read_clock(&report->server, &report->clock);
+    if (!report->has_clock) {
+        say(report, LEVEL_WARNING, "clock", "not checked: %s", report->server.error.text);
+        return;
+    }
+    bool apart = llabs(report->clock.ahead_ms) > CLOCK_MS + report->clock.error_ms;
+    say(report, apart ? LEVEL_WARNING : LEVEL_OK, "clock", "%+.3f s from this host's clock%s",
+        (double)report->clock.ahead_ms / 1000,
+        apart ? ": one clock is wrong; when the server's is corrected, locks expire early or late"
+              : "");
+}
+
+/* ------------------------------------------------------------------------------------ replicas */
+
+/* The master enforces the two settings only if neither is 0. */
+static void check_replicas(struct report *report)
+{
+    long long connected = number(report, "connected_slaves");
+    long long wanted = setting(report, "min-replicas-to-write");
+    long long max_lag = wanted < 0 ? -1 : setting(report, "min-replicas-max-lag");
+    long long good = number(report, "min_slaves_good_slaves");
+    if (max_lag > 0 && good < wanted) {
+        say(report, LEVEL_PROBLEM, "replicas",
+            "%lld up to date, but the master grants locks only with %lld (min-replicas-to-write)",
+            good, wanted);
+    } else if (connected > 0) {
+        say(report, LEVEL_WARNING, "replicas",
+            "%lld connected: a failover can lose the newest locks, so use the fence", connected);
+    } else {
+        say(report, LEVEL_OK, "replicas", "none, so no failover can lose a lock");
+    }
+    if (connected <= 0) {
+        return;
+    }
+    if (max_lag < 0) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "not checked: cannot read min-replicas-to-write and min-replicas-max-lag: %s",
+            report->server.error.text);
+    } else if (wanted == 0 || max_lag == 0) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose minutes of locks: set min-replicas-to-write 1 and "
+            "min-replicas-max-lag %d",
+            RECOMMENDED_MAX_LAG_S);
+    } else if (max_lag > RECOMMENDED_MAX_LAG_S) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose the locks of the last %lld s: set min-replicas-max-lag %d",
+            max_lag, RECOMMENDED_MAX_LAG_S);
+    } else {
+        say(report, LEVEL_OK, "min replicas",
+            "min-replicas-to-write %lld, min-replicas-max-lag %lld", wanted, max_lag);
+    }
+}
+
+static void check_replica_lag(struct report *report, const char *name, const char *fields)
+{
+    struct value state = list_field(fields, "state");
+    long long lag = atoll(list_field(fields, "lag").text);
+    if (strcmp(state.text, "online") != 0) {
+        say(report, LEVEL_WARNING, "replica lag", "%s: not synchronized yet (%s)", name,
+            state.text);
+    } else if (lag > HEALTHY_LAG_S) {
+        say(report, LEVEL_WARNING, "replica lag",
+            "%s: %lld s; a failover to this replica can lose the locks of that time", name, lag);
+    } else {
+        say(report, LEVEL_OK, "replica lag", "%s: %lld s", name, lag);
+    }
+}
+
+/* A replica can announce any text as its address. */
+static bool is_host(const char *text)
+{
+    const char *c = text;
+    while (isalnum((unsigned char)*c) || (*c != '\0' && strchr(".:-_%", *c) != NULL)) {
+        c++;
+    }
+    return c != text && *c == '\0';
+}
+
+/* Returns NULL, or the reason why the clock cannot be read. The caller closes replica->factory. */
+static const char *read_replica_clock(const struct report *report, const char *fields,
+                                      struct server *replica, struct clock_offset *clock)
+{
+    struct value host = list_field(fields, "ip");
+    long port = strtol(list_field(fields, "port").text, NULL, 10);
+    if (!report->has_clock) {
+        return "The master's clock is unknown.";
+    }
+    if (!is_host(host.text) || port < 1 || port > 65535) {
+        return "The master reports no valid address for this replica.";
+    }
+    dlock_config config = {.host = host.text, .port = (int)port};
+    replica->factory = dlock_open(report->url, &config, &replica->error);
+    if (replica->factory == NULL || !server_read_info(replica)) {
+        return replica->error.text;
+    }
+    /* The address is the one that the master sees. With NAT it may mean another server here. */
+    if (strcmp(server_info(replica, "role").text, "master") == 0 ||
+        strcmp(server_info(replica, "master_replid").text,
+               server_info(&report->server, "master_replid").text) != 0) {
+        return "The server at this address is not a synchronized replica of this master.";
+    }
+    return server_read_clock(replica, clock) ? NULL : replica->error.text;
+}
+
+/* Expiries are replicated as absolute times, so the clocks of master and replica must agree. */
+static void check_replica_clock(struct report *report, const char *name, const char *fields)
+{
+    struct server replica = {.factory = NULL};
+    struct clock_offset clock = {0, 0};
+    const char *failure = read_replica_clock(report, fields, &replica, &clock);
+    dlock_close(replica.factory);
+    if (failure != NULL) {
+        say(report, LEVEL_WARNING, "replica time", "%s: clock not checked: %s", name, failure);
+        return;
+    }
+    int64_t ahead_ms = clock.ahead_ms - report->clock.ahead_ms;
+    bool apart = llabs(ahead_ms) > CLOCK_MS + clock.error_ms + report->clock.error_ms;
+    say(report, apart ? LEVEL_WARNING : LEVEL_OK, "replica time",
+        "%s: clock is %+.3f s from the master's%s", name, (double)ahead_ms / 1000,
+        apart ? "; after a failover locks expire early or late: synchronize the clocks" : "");
+}
+
+static void check_each_replica(struct report *report)
+{
+    for (int i = 0;; i++) {
+        char name[300];
+        snprintf(name, sizeof name, "slave%d", i);
+        struct value fields = server_info(&report->server, name);
+        if (fields.text[0] == '\0') {
+            return;
+        }
+        struct value host = list_field(fields.text, "ip");
+        snprintf(name, sizeof name,
+                 strchr(host.text, ':') != NULL ? "[%.255s]:%.9s" : "%.255s:%.9s", host.text,
+                 list_field(fields.text, "port").text);
+        check_replica_lag(report, name, fields.text);
+        check_replica_clock(report, name, fields.text);
+    }
+}
+
+/* ---------------------------------------------------------------------------------- all checks */
+
+void check_server(struct report *report)
+{
+    if (!server_read_info(&report->server)) {
+        say(report, LEVEL_WARNING, "info",
+            "settings, replicas and clocks not checked: INFO failed (it needs +info): %s",
+            report->server.error.text);
+        return;
+    }
+    check_version(report);
+    check_role(report);
+    check_memory(report);
+    check_persistence(report);
+    check_replicas(report);
+    check_clients(report);
+    check_clock(report);
+    check_each_replica(report);
+}
