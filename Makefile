@@ -206,6 +206,8 @@ THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
 PARSING := $(call TESTS_IN,unit engine) test_live_acquire \
     test_live_queue
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
+# Those that also run on servers with DELEX and DELIFEQ.
+NEWEST := test_live_scripts
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
 PORTS := musl armhf s390x
 
@@ -228,7 +230,7 @@ NEEDS_sim := $(NEEDS_cc) lua5.1/lua.h=liblua5.1-0-dev
 NEEDS_fuzz-replay := $(NEEDS_sim) $(NEEDS_command) cmocka.h=libcmocka-dev
 NEEDS_fuzz := $(NEEDS_fuzz-replay) $(NEEDS_clang_rt)
 NEEDS_suites := $(NEEDS_fuzz-replay) $(NEEDS_demo)
-NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) npm=npm openssl=openssl xz=xz-utils \
+NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) openssl=openssl xz=xz-utils \
     $(shell sh tests/ports/linux.sh --needs $(PORTS))
 NEEDS_test := $(NEEDS_suites) $(NEEDS_cxx)
 NEEDS_tsan := $(NEEDS_suites) $(NEEDS_sanitizers) openssl=openssl
@@ -280,9 +282,10 @@ asan: $(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan)  ## run the tests unde
 tsan: $(THREADED:%=build/tsan/%)  ## run the tests that use threads under ThreadSanitizer
 	@DLOCK_SEEDS=1000 $(RUNNER) build/tsan/log $^
 
-matrix: $(PARSING:%=build/hiredis/%) $(SERVED:%=build/debug/%)  ## test other versions and systems
-	@DLOCK_SEEDS=1000 PORTS='$(PORTS)' sh tests/tools/matrix.sh run build/matrix \
-	    $(PARSING) with $(SERVED)
+matrix: $(addprefix build/debug/,$(SERVED) $(NEWEST))
+matrix: $(PARSING:%=build/hiredis/%)  ## test other versions and systems
+	@DLOCK_SEEDS=1000 PARSING='$(PARSING)' SERVED='$(SERVED)' NEWEST='$(NEWEST)' \
+	    PORTS='$(PORTS)' sh tests/tools/matrix.sh run build/matrix
 
 build/matrix/ready: tests/tools/matrix.sh | deps
 	@sh tests/tools/matrix.sh fetch build/matrix

@@ -1,13 +1,17 @@
 #!/bin/sh
-# The tests against other versions of what they stand on: hiredis, Redis and Valkey of Debian 13.
+# Runs tests against other versions of hiredis, Redis and Valkey, and for other systems.
 #
-#     matrix.sh fetch DIRECTORY           downloads and unpacks them there; installs nothing
-#     matrix.sh run DIRECTORY TEST... with TEST...
+#     matrix.sh fetch DIRECTORY     downloads and unpacks Debian 13's versions; installs nothing
+#     matrix.sh run DIRECTORY       prints one line for each combination
 #
-# The first tests run with the other hiredis, those behind "with" with each of the other servers;
-# one line for each. Then the scripts of tests/ports run, linux.sh once for each system in PORTS.
+# The Makefile passes these lists in the environment:
 #
-# The packages come from the same mirrors as the machine's own packages: a second list of sources
+#     PARSING     suites that run with Debian 13's hiredis
+#     SERVED      suites that run with its Redis and its Valkey
+#     NEWEST      suites that run with conda-forge's Redis (has DELEX) and Valkey (has DELIFEQ)
+#     PORTS       systems for tests/ports/linux.sh
+#
+# Debian's packages come from the same mirrors as the machine's own: a second list of sources
 # is made of the machine's own by replacing the name of the release. apt keeps all that belongs to
 # it in DIRECTORY and knows of no installed package, so that it also fetches the libraries. The
 # servers run with the C library and the loader they were built for.
@@ -131,27 +135,34 @@ port() {
     report "$(echo "$said" | sed "s/^/$1: /")"
 }
 
-# run TEST... with TEST...: the first with another hiredis, the others with other servers.
+# with_server PROGRAM SUITES
+with_server() {
+    export DLOCK_TEST_SERVER="$1"
+    # shellcheck disable=SC2086 # words
+    combination debug "hiredis $(hiredis_version -I.), $(server_version "$1")" $2
+    unset DLOCK_TEST_SERVER
+}
+
+# with_newest PROGRAM VERSION: a server that cannot be fetched counts as a failure.
+with_newest() {
+    if server=$(sh tests/tools/conda.sh "$1" "$2"); then
+        with_server "$server" "$NEWEST"
+    else
+        report "$1 $2 is missing: 0 passed, 1 failed"
+    fi
+}
+
 run() {
-    ours=$(hiredis_version -I.)
     LD_LIBRARY_PATH=$(dirname "$here"/hiredis/usr/lib/*/libhiredis.so)
     export LD_LIBRARY_PATH
     title="hiredis $(hiredis_version "-I$here/hiredis/usr/include"), $(server_version redis-server)"
-    parsing=
-    while [ "$1" != with ]; do
-        parsing="$parsing $1"
-        shift
-    done
-    shift
     # shellcheck disable=SC2086 # words
-    combination hiredis "$title" $parsing
+    combination hiredis "$title" $PARSING
     unset LD_LIBRARY_PATH
-    for server in redis-server valkey-server; do
-        DLOCK_TEST_SERVER=$here/$server
-        export DLOCK_TEST_SERVER
-        combination debug "hiredis $ours, $(server_version "$DLOCK_TEST_SERVER")" "$@"
-    done
-    unset DLOCK_TEST_SERVER
+    with_server "$here/redis-server" "$SERVED"
+    with_server "$here/valkey-server" "$SERVED"
+    with_newest redis-server 8.8.0
+    with_newest valkey-server 9.1.0
     for system in $PORTS; do
         port "$system" linux.sh "$system"
     done
@@ -161,9 +172,7 @@ run() {
     [ "$failed" -eq 0 ]
 }
 
-command=$1
-shift 2
-case $command in
-fetch | run) $command "$@" ;;
-*) fail "fetch or run, not '$command'" ;;
+case $1 in
+fetch | run) $1 ;;
+*) fail "fetch or run, not '$1'" ;;
 esac
