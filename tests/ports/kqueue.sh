@@ -25,7 +25,7 @@ build() {
 }
 
 objects=
-for name in support fleet kqueue/kqueue; do
+for name in support fleet members nodes kqueue/kqueue; do
     build -c -o "$directory/${name#*/}.o" tests/tools/$name.c
     objects="$objects $directory/${name#*/}.o"
 done

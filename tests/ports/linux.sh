@@ -59,7 +59,7 @@ build_shared_objects() {
         STRSIGNAL SIGLONGJMP GCC_THREAD_LOCAL_STORAGE)" $sources/cmocka/src/cmocka.c
     library lua "-include stdio.h -DLUA_USE_POSIX -I$sources/lua5.1/src -Dmain=lua_main" \
         $sources/lua5.1/etc/all.c
-    for name in tools/support tools/model tools/fleet ports/leave_out; do
+    for name in tools/support tools/model tools/fleet tools/members tools/nodes ports/leave_out; do
         build -c -o "$directory/${name#*/}.o" tests/$name.c
         objects="$objects $directory/${name#*/}.o"
     done

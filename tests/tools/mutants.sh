@@ -186,7 +186,8 @@ trap tidy EXIT
 # The suites that there are, from the cheapest to the dearest.
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
-        sentinels "$here"/tests/live/*.c kqueue replay mutex compile standards; do
+        sentinels sim_shared sim_cluster sim_quorum "$here"/tests/live/*.c \
+        kqueue replay mutex compile standards; do
         suite=$(basename "$file" .c)
         echo "${suite#test_}"
     done
@@ -198,7 +199,7 @@ source_of() (
     case $1 in
     guard) echo tests/building/compile/calls.cc ;;
     sim | mutex) echo "stress/$1/$1.c" ;;
-    sentinels) echo stress/sim/sim.c ;;
+    sentinels | sim_*) echo stress/sim/sim.c ;;
     kqueue) echo tests/ports/kqueue.sh ;;
     replay) echo fuzz/replay.c ;;
     *) echo tests/*/"test_$1".* ;;
@@ -260,11 +261,13 @@ build() (
             script "$2" "exec out/stress --processes 8 --keys 2 --seconds 5"
         ;;
     stress/sim/*)
+        case $2 in
+        sim) setup= ;;
+        sim_quorum) setup='--quorum 5' ;;
+        *) setup=--${2#sim_} ;;
+        esac
         link out/simulator stress/sim/*.c stress/program.c &&
-            case $2 in
-            sim) script sim 'exec out/simulator --first --seeds 1000' ;;
-            *) script "$2" 'exec out/simulator --first --seeds 1000 --sentinels' ;;
-            esac
+            script "$2" "exec out/simulator --first --seeds 1000 $setup"
         ;;
     *) link "out/$2" "$file" ;;
     esac
@@ -428,7 +431,7 @@ mkdir "$work/claims" "$work/of" "$work/taken"
 place "$work/base" <"$header"
 (
     cd "$work/base" || exit 1
-    for part in support model fleet; do
+    for part in support model fleet members nodes; do
         compile -O2 -c -o "$work/$part.o" "tests/tools/$part.c" || exit 1
     done
 ) || exit 1
