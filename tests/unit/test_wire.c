@@ -568,7 +568,7 @@ static const wire_case wire_cases[] = {
      "array 'a' 2 'c' 4 'e' 'f'"},
 
     /* well-formed, and of a shape that nothing we ask for has */
-    {IN("*7\r\n:1\r\n"), "broken"},
+    {IN("*8\r\n:1\r\n"), "broken"},
     {IN("*8\r\n:1\r\n"), "broken"},
     {IN("*1000000\r\n"), "broken"},
     {IN("*2147483647\r\n"), "broken"},
@@ -750,8 +750,8 @@ static void resp3_is_no_answer(void **state)
 /* 1 was ours, 2 the ticket went, 4 handed over, 8 could not notify: only these together. */
 static void a_release_answers_what_its_script_can_say(void **state)
 {
-    static const bool possible[16] = {true,  true, true,  true, false, true,  false, true,
-                                      false, true, false, true, false, false, false, false};
+    static const bool possible[16] = {true,  true, true, true, false, true,  true,  true,
+                                      false, true, true, true, false, false, false, false};
     int flags;
     (void)state;
     for (flags = -1; flags <= 16; flags++) {
@@ -784,7 +784,7 @@ static void a_strange_shape_is_marked(void **state)
 {
     outcome is;
     (void)state;
-    is = read_whole("*7\r\n", 4);
+    is = read_whole("*8\r\n", 4);
     assert_true(is.strange);
     is = read_whole("*1\r\n+a\r\n", 8);
     assert_true(is.strange);
@@ -1030,7 +1030,7 @@ static const ask_case ask_cases[] = {
     {"*4\r\n:1\r\n:5\r\n:30000\r\n:-1\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
     /* wrong sizes */
     {"*3\r\n:1\r\n:5\r\n:30000\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
-    {"*5\r\n:1\r\n:5\r\n:30000\r\n:4\r\n:0\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
+    {"*5\r\n:1\r\n:5\r\n:30000\r\n:4\r\n:-2\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
     {"*6\r\n:1\r\n:5\r\n:30000\r\n:4\r\n:0\r\n:0\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
     {"*1\r\n:1\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
     {"*0\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
@@ -1372,7 +1372,7 @@ static const struct {
     {IN("g " OWNER " 0x1 1"), DLOCKI_MESSAGE_HEARSAY, 0, 0},
     {IN("g " OWNER " x 1"), DLOCKI_MESSAGE_HEARSAY, 0, 0},
     {IN("g " OWNER " 1 1 "), DLOCKI_MESSAGE_HEARSAY, 0, 0},
-    {IN("g " OWNER " 1 1 1"), DLOCKI_MESSAGE_HEARSAY, 0, 0},
+    {IN("g " OWNER " 1 1 1 1"), DLOCKI_MESSAGE_HEARSAY, 0, 0},
     {IN("g " OWNER " 1 1\0"), DLOCKI_MESSAGE_HEARSAY, 0, 0},
     {IN("g " OWNER " 1\0 1"), DLOCKI_MESSAGE_HEARSAY, 0, 0},
     {IN("g " OWNER " 1 1\n"), DLOCKI_MESSAGE_HEARSAY, 0, 0},
@@ -1932,10 +1932,10 @@ static void check_any_verdict(const dlocki_reply *reply)
         bool error = reply->type == REDIS_REPLY_ERROR;
         assert_in_range(is.kind, DLOCKI_VERDICT_GRANTED, DLOCKI_VERDICT_GARBAGE);
         if (is.kind == DLOCKI_VERDICT_GRANTED || is.kind == DLOCKI_VERDICT_HELD) {
-            assert_true(kind == DLOCKI_COMMAND_ASK || kind == DLOCKI_COMMAND_SET);
+            assert_in_range(kind, DLOCKI_COMMAND_SET, DLOCKI_COMMAND_ADOPT);
             assert_true(is.lease_ms >= -1);
             assert_int_equal(is.fence > 0, is.kind == DLOCKI_VERDICT_GRANTED && fenced &&
-                                               kind == DLOCKI_COMMAND_ASK);
+                                               kind != DLOCKI_COMMAND_SET);
             assert_true(is.fence < UINT64_C(9007199254740992));
             assert_true(is.score >= 0 && is.place >= 0 && is.now_us >= 0);
         }
@@ -1946,7 +1946,8 @@ static void check_any_verdict(const dlocki_reply *reply)
         }
         if (is.kind == DLOCKI_VERDICT_FLAGS) {
             assert_true(kind == DLOCKI_COMMAND_EXTEND || kind == DLOCKI_COMMAND_RELEASE ||
-                        kind == DLOCKI_COMMAND_BREAK);
+                        kind == DLOCKI_COMMAND_BREAK ||
+                        (kind == DLOCKI_COMMAND_ADOPT && is.flags == 0));
             assert_in_range(is.flags, 0, 15);
         }
         if (is.kind == DLOCKI_VERDICT_LATER || is.kind == DLOCKI_VERDICT_NOSCRIPT ||
