@@ -104,23 +104,40 @@ static inline const struct script *request_script(const struct request *request)
     return NULL;
 }
 
-/* One of enum dlocki_command_kind; -1: the library has no such command. */
+/* Kinds that the tests tell apart, whichever kind the library gives them. */
+enum { REQUEST_ASKING = 100, REQUEST_SLOTS, REQUEST_INFO_SERVER, REQUEST_DELETE_IF };
+
+/* One of those, or of enum dlocki_command_kind; -1: the library has no such command. */
 static inline int request_kind(const struct request *request)
 {
     static const struct {
         const char *name;
+        const char *second;   /* NULL = any */
         int kind;
-    } plain[] = {{"AUTH", DLOCKI_COMMAND_AUTH},           {"SELECT", DLOCKI_COMMAND_SELECT},
-                 {"CLIENT", DLOCKI_COMMAND_SETNAME},      {"PING", DLOCKI_COMMAND_PING},
-                 {"SUBSCRIBE", DLOCKI_COMMAND_SUBSCRIBE}, {"UNSUBSCRIBE", DLOCKI_COMMAND_SUBSCRIBE},
-                 {"SENTINEL", DLOCKI_COMMAND_SEEK},       {"INFO", DLOCKI_COMMAND_ROLE},
-                 {"WAIT", DLOCKI_COMMAND_WAIT},           {"SET", DLOCKI_COMMAND_SET}};
+    } plain[] = {
+        {"AUTH", NULL, DLOCKI_COMMAND_AUTH},
+        {"SELECT", NULL, DLOCKI_COMMAND_SELECT},
+        {"CLIENT", NULL, DLOCKI_COMMAND_SETNAME},
+        {"PING", NULL, DLOCKI_COMMAND_PING},
+        {"SUBSCRIBE", NULL, DLOCKI_COMMAND_SUBSCRIBE},
+        {"UNSUBSCRIBE", NULL, DLOCKI_COMMAND_SUBSCRIBE},
+        {"SENTINEL", "MASTER", DLOCKI_COMMAND_EPOCH},
+        {"SENTINEL", NULL, DLOCKI_COMMAND_SEEK},
+        {"INFO", "server", REQUEST_INFO_SERVER},
+        {"INFO", NULL, DLOCKI_COMMAND_ROLE},
+        {"WAIT", NULL, DLOCKI_COMMAND_WAIT},
+        {"SET", NULL, DLOCKI_COMMAND_SET},
+        {"ASKING", NULL, REQUEST_ASKING},
+        {"CLUSTER", "SLOTS", REQUEST_SLOTS},
+        {"DELEX", NULL, REQUEST_DELETE_IF},
+        {"DELIFEQ", NULL, REQUEST_DELETE_IF},
+        {"DEL", NULL, DLOCKI_COMMAND_QUERY},
+        {"TIME", NULL, DLOCKI_COMMAND_QUERY},
+    };
     const struct script *script = request_script(request);
-    if (word_is(request, 0, "SENTINEL") && word_is(request, 1, "MASTER")) {
-        return DLOCKI_COMMAND_EPOCH;
-    }
-    for (size_t i = 0; i < sizeof plain / sizeof plain[0]; i++) {
-        if (word_is(request, 0, plain[i].name)) {
+    for (size_t i = 0; i < sizeof plain / sizeof plain[0] && script == NULL; i++) {
+        if (word_is(request, 0, plain[i].name) &&
+            (plain[i].second == NULL || word_is(request, 1, plain[i].second))) {
             return plain[i].kind;
         }
     }
