@@ -11,7 +11,7 @@
 enum { SECONDS_MAX = 1000000000, LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS = 5000 };
 
 /* Long options without a letter. */
-enum { OPTION_LEASE = 256, OPTION_GRACE, OPTION_ON_LOST, OPTION_JSON, OPTION_KEEP };
+enum { OPTION_LEASE = 256, OPTION_GRACE, OPTION_ON_LOST, OPTION_JSON, OPTION_KEEP, OPTION_HOLDERS };
 
 /* '+' stops at the first word that is not an option. ':' reports a missing value differently from
  * an unknown option. */
@@ -31,6 +31,7 @@ static const struct option names[] = {
     {"close", no_argument, NULL, 'o'},
     {"shared", no_argument, NULL, 's'},
     {"no-fork", no_argument, NULL, 'F'},
+    {"holders", required_argument, NULL, OPTION_HOLDERS},
     {"lease", required_argument, NULL, OPTION_LEASE},
     {"ttl", required_argument, NULL, OPTION_LEASE},
     {"keep", required_argument, NULL, OPTION_KEEP},
@@ -45,8 +46,9 @@ static const char help[] =
     "       dlock [OPTION...] hold KEY | status KEY | break KEY | doctor [PREFIX]\n"
     "Runs COMMAND while holding the lock KEY, shared by all hosts that use one Redis.\n"
     "  -u, --url URL       the Redis server (default: $DLOCK_URL, then $REDIS_URL)\n"
-    "  -n, --nonblock      do not wait if the lock is held\n"
-    "  -w, --wait SECONDS  wait at most this long (default: no limit)\n"
+    "  -w, --wait SECONDS  wait at most this long;  -n, --nonblock: do not wait\n"
+    "  -s, --shared        lock for reading;  -x, --exclusive: for writing (default)\n"
+    "      --holders N     allow N holders at a time, each with a seat from 0 to N-1\n"
     "  -E CODE             exit status if the lock is held (default: 1)\n"
     "      --lease SECONDS the lock expires this soon if the host dies (default: 30)\n"
     "      --keep SECONDS  for cron on many hosts: implies -n; if COMMAND succeeds,\n"
@@ -55,10 +57,10 @@ static const char help[] =
     "      --grace SECONDS time from TERM to KILL (default: 1/4 lease, at most 5)\n"
     "  -v, --verbose;  -h, --help;  -V, --version;  --json (for status and doctor)\n"
     "hold    holds the lock until standard input (a pipe or terminal) ends\n"
-    "status  shows the holder; exit status 0 if the lock is held, 1 if it is free\n"
-    "break   takes the lock from its holder; exit status 1 if it was free\n"
+    "status  shows the holders; exit status 0 if the lock is held, 1 if it is free\n"
+    "break   takes the lock from its holders; exit status 1 if it was free\n"
     "doctor  checks the server; exit status 0 if fine, 1 for warnings, 2 for problems\n"
-    "COMMAND gets DLOCK_KEY, DLOCK_FENCE and DLOCK_OWNER in its environment.\n"
+    "COMMAND gets $DLOCK_KEY, $DLOCK_FENCE, $DLOCK_OWNER and $DLOCK_SEAT.\n"
     "Exit status: COMMAND's, or 1 lock is held, 64 usage, 69 no server, 71 system\n"
     "error, 75 lock lost, 77 refused, 126 or 127 cannot run COMMAND, 128+n signal n.\n"
     "If the lock is lost or dlock is killed, COMMAND and its descendants are ended.\n"
@@ -105,14 +107,14 @@ static int64_t read_seconds(const char *option, const char *text, int64_t least_
     return (double)ms < seconds * 1000 ? ms + 1 : ms;
 }
 
-static int read_status(const char *text)
+static int read_number(const char *demand, const char *text, int least, int most)
 {
     char *end;
-    long status = strtol(text, &end, 10);
-    if (*text < '0' || *text > '9' || *end != '\0' || status > 255) {
-        usage("-E needs an exit status from 0 to 255");
+    long number = strtol(text, &end, 10);
+    if (*text < '0' || *text > '9' || *end != '\0' || number < least || number > most) {
+        usage("%s from %d to %d", demand, least, most);
     }
-    return (int)status;
+    return (int)number;
 }
 
 static enum on_lost read_on_lost(const char *text)
@@ -141,27 +143,11 @@ static char *move_secret(char *argument)
     return copy;
 }
 
-static void read_option(struct settings *settings, int option, char **argv, char **line)
+static void read_long_option(struct settings *settings, int option, char **argv)
 {
     switch (option) {
-    case 'n':
-        settings->wait_ms = 0;
-        break;
-    case 'w':
-        settings->wait_ms = read_seconds("-w", optarg, 0);
-        break;
-    case 'E':
-        settings->busy_status = read_status(optarg);
-        break;
-    case 'c':
-        *line = optarg;
-        break;
-    case 'u':
-        free(settings->url);
-        settings->url = move_secret(optarg);
-        break;
-    case 'v':
-        settings->verbose = true;
+    case OPTION_HOLDERS:
+        settings->seats = read_number("--holders needs a number", optarg, 1, DLOCK_HOLDERS_MAX);
         break;
     case OPTION_LEASE:
         settings->lease_ms = read_seconds("--lease", optarg, LEASE_MIN_MS);
@@ -178,22 +164,52 @@ static void read_option(struct settings *settings, int option, char **argv, char
     case OPTION_JSON:
         settings->json = true;
         break;
+    default:
+        refuse_option(option, argv);
+    }
+}
+
+static void read_option(struct settings *settings, int option, char **argv, char **line)
+{
+    switch (option) {
+    case 'n':
+        settings->wait_ms = 0;
+        break;
+    case 'w':
+        settings->wait_ms = read_seconds("-w", optarg, 0);
+        break;
+    case 'E':
+        settings->busy_status = read_number("-E needs an exit status", optarg, 0, 255);
+        break;
+    case 'c':
+        *line = optarg;
+        break;
+    case 'u':
+        free(settings->url);
+        settings->url = move_secret(optarg);
+        break;
+    case 'v':
+        settings->verbose = true;
+        break;
     case 'h':
         fputs(help, stdout);
         exit(STATUS_FINE);
     case 'V':
         printf("dlock %d.%d.%d\n", DLOCK_VERSION_MAJOR, DLOCK_VERSION_MINOR, DLOCK_VERSION_PATCH);
         exit(STATUS_FINE);
-    case 'e':   /* options of flock(1) for what dlock does anyway */
-    case 'x':
-    case 'o':
-        break;
     case 's':
-        usage("shared locks are not supported");
+        settings->mode = MODE_SHARED;
+        break;
+    case 'e':
+    case 'x':
+        settings->mode = MODE_EXCLUSIVE;
+        break;
+    case 'o':   /* an option of flock(1) for what dlock does anyway */
+        break;
     case 'F':
         usage("--no-fork is not supported: dlock must keep running to renew the lock");
     default:
-        refuse_option(option, argv);
+        read_long_option(settings, option, argv);
     }
 }
 
@@ -282,6 +298,17 @@ static void read_command(struct settings *settings, char **rest, char *line)
     settings->command = rest;
 }
 
+static void check_holders(const struct settings *settings)
+{
+    if (settings->seats > 0 && settings->mode != MODE_NOT_GIVEN) {
+        usage("--holders cannot be combined with -s or -x");
+    }
+    if ((settings->seats > 0 || settings->mode == MODE_SHARED) &&
+        (settings->action == ACTION_STATUS || settings->action == ACTION_BREAK)) {
+        usage("status and break apply to all holders, so they take neither -s nor --holders");
+    }
+}
+
 /* A host that waited for a kept lock would run the job again. */
 static void check_keep(struct settings *settings)
 {
@@ -358,6 +385,7 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     if (settings->action == ACTION_RUN) {
         read_command(settings, argv + optind, line);
     }
+    check_holders(settings);
     check_keep(settings);
     if (settings->grace_ms < 0) {
         settings->grace_ms = settings->lease_ms / 4 < GRACE_MS ? settings->lease_ms / 4 : GRACE_MS;

@@ -3,10 +3,10 @@
  *   holder       acquires, renews, releases     run        runs the command under the lock
  *   guard        ends the command in time       relay      passes TERM on once
  *   descendants  finds the command's processes  terminal   sets the foreground group
- *   signals      blocks and reads signals       tools      status, break, hold
+ *   signals      blocks and reads signals       tools      break, hold
  *   doctor       checks the server              server     reads INFO, settings and clocks
  *   processes    lists all processes            system     what differs between systems
- *   library      compiles dlock.h */
+ *   library      compiles dlock.h               status     shows the holders */
 #ifndef COMMAND_H
 #define COMMAND_H
 
@@ -35,6 +35,9 @@ enum action { ACTION_RUN, ACTION_HOLD, ACTION_STATUS, ACTION_BREAK, ACTION_DOCTO
 /* What happens to the user's command when the lock is lost. */
 enum on_lost { ON_LOST_TERM, ON_LOST_KILL, ON_LOST_IGNORE };
 
+/* The last of -s and -x. */
+enum mode { MODE_NOT_GIVEN, MODE_SHARED, MODE_EXCLUSIVE };
+
 struct settings {
     enum action action;
     enum on_lost on_lost;
@@ -45,6 +48,8 @@ struct settings {
     int64_t lease_ms;
     int64_t keep_ms;      /* --keep; 0 = release the lock when the command ends                 */
     int64_t grace_ms;     /* from TERM to KILL                                                  */
+    int32_t seats;        /* --holders; 0 = not given                                           */
+    enum mode mode;
     int busy_status;
     bool verbose;
     bool json;
@@ -52,11 +57,20 @@ struct settings {
     size_t title_size;
 };
 
+/* The value for dlock_options.holders. */
+static inline int32_t holders_of(const struct settings *settings)
+{
+    return settings->mode == MODE_SHARED ? DLOCK_SHARED : settings->seats;
+}
+
 /* Prints one line on standard error, with the program's name. */
 void complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* The exit status for an enum dlock_code. */
 int status_of(const struct settings *settings, int code);
+
+/* Exits if the URL is invalid. */
+dlock_factory *open_factory(const struct settings *settings);
 
 /* Prints the text as a JSON string on standard output. */
 void print_json_string(const char *text);

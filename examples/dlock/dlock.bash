@@ -4,14 +4,15 @@ _dlock()
 {
     local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} first
     local options='--url --nonblock --wait --conflict-exit-code --command --lease --keep --on-lost
-        --grace --json --verbose --help --version -u -n -w -E -c -v -h -V'
+        --grace --shared --exclusive --holders --json --verbose --help --version
+        -u -n -w -E -c -s -x -v -h -V'
     [[ $word != = ]] || word=
     [[ $before != = ]] || before=${COMP_WORDS[COMP_CWORD - 2]}
     # The first word that is neither an option nor the value of one. "=" is a word, too.
     for ((first = 1; first < COMP_CWORD; first++)); do
         case ${COMP_WORDS[first]} in
         -[uwEc] | --url | --wait | --conflict-exit-code | --command | --lease | --keep | \
-            --on-lost | --grace)
+            --on-lost | --grace | --holders)
             [[ ${COMP_WORDS[first + 1]} != = ]] || ((first++))
             ((first++))
             ;;

@@ -62,13 +62,13 @@ static bool hand_over(dlock_factory *factory, const char *key, dlock_error *why)
     return fine;
 }
 
-static void check_lock(struct report *report, const char *key)
+static bool check_lock(struct report *report, const char *key)
 {
     dlock_error why;
     int64_t took[TRIES];
     if (!hand_over(report->server.factory, key, &why)) {
         say(report, LEVEL_PROBLEM, "lock", "%s", why.text);
-        return;
+        return false;
     }
     for (int i = 0; i < TRIES; i++) {
         dlock_lock lock = DLOCK_INIT;
@@ -87,17 +87,63 @@ static void check_lock(struct report *report, const char *key)
     } else {
         say(report, LEVEL_OK, "rights", "this user has every right that a lock needs");
     }
+    return true;
 }
 
-/* The test lock's fence would stay for a day. It has the second name if the key has a hash tag. */
-static void delete_fence(dlock_factory *factory, const char *key)
+/* Uses every right that several holders need: acquires two seats, lengthens a lease, and reads a
+ * label back. */
+static bool share(dlock_factory *factory, const char *key, dlock_error *why)
 {
+    DLOCK_SCOPED(first);
+    DLOCK_SCOPED(second);
+    dlock_options options = {.holders = 2, .label = "dlock doctor"};
+    dlock_info info;
+    if (!dlock_acquire(factory, &first, key, &options) ||
+        !dlock_acquire(factory, &second, key, &options) ||
+        !dlock_extend(&second, 2 * DLOCK_DEFAULT_EXPIRY_MS)) {
+        *why = *dlock_why(dlock_is_acquired(&first) ? &second : &first);
+        return false;
+    }
+    if (dlock_inspect_seat(factory, key, 0, 1, &info, why) && info.label[0] != '\0') {
+        return true;
+    }
+    if (why->code == DLOCK_OK) {
+        *why = (dlock_error){.code = DLOCK_REFUSED, .text = "A seat's label cannot be read back."};
+    }
+    return false;
+}
+
+/* A user who needs only exclusive locks may lack these rights on purpose. */
+static void check_sharing(struct report *report, const char *key)
+{
+    static const char rights[] =
+        "+zcount +zmscore +zrangebyscore +zremrangebyscore +pexpireat +hset +hget";
+    bool wanted = report->settings->mode == MODE_SHARED || report->settings->seats > 1;
+    dlock_error why;
+    if (share(report->server.factory, key, &why)) {
+        say(report, LEVEL_OK, "sharing", "several clients can hold a lock together");
+    } else if (wanted) {
+        say(report, LEVEL_PROBLEM, "sharing", "needs %s: %s", rights, why.text);
+    } else if (why.code == DLOCK_UNREACHABLE) {
+        say(report, LEVEL_WARNING, "sharing", "not checked: %s", why.text);
+    } else {
+        say(report, LEVEL_OK, "sharing", "exclusive locks only: allow %s for several holders",
+            rights);
+    }
+}
+
+/* The fence would stay for a day. The names have the second form if the key has a hash tag. */
+static void delete_keys(dlock_factory *factory, const char *key)
+{
+    static const char *const parts[] = {"fence", "label"};
     char name[DLOCK_KEY_MAX + 32];
-    char reply[32];
-    snprintf(name, sizeof name, "{%s}:fence", key);
-    dlock_server_command(factory, "DEL", name, reply, sizeof reply, NULL);
-    snprintf(name, sizeof name, "%s:dlock:fence", key);
-    dlock_server_command(factory, "DEL", name, reply, sizeof reply, NULL);
+    dlock_server_command(factory, "DEL", key, NULL, 0, NULL);
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        snprintf(name, sizeof name, "{%s}:%s", key, parts[i]);
+        dlock_server_command(factory, "DEL", name, NULL, 0, NULL);
+        snprintf(name, sizeof name, "%s:dlock:%s", key, parts[i]);
+        dlock_server_command(factory, "DEL", name, NULL, 0, NULL);
+    }
 }
 
 void make_test_key(const struct report *report, char key[DLOCK_KEY_MAX + 1])
@@ -109,6 +155,8 @@ void make_test_key(const struct report *report, char key[DLOCK_KEY_MAX + 1])
 
 void check_locks(struct report *report, const char *key)
 {
-    check_lock(report, key);
-    delete_fence(report->server.factory, key);
+    if (check_lock(report, key)) {
+        check_sharing(report, key);
+    }
+    delete_keys(report->server.factory, key);
 }

@@ -74,7 +74,8 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signa
                              .auto_renew = true,
                              .on_lost = on_lost,
                              .user = holder,
-                             .label = label};
+                             .label = label,
+                             .holders = holders_of(holder->settings)};
     holder->asked_at = clock_ms();
     if (!dlock_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options, done,
                              NULL)) {
@@ -114,6 +115,16 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal)
     return (wait_ms <= 0 && wait_ms != DLOCK_FOREVER) || acquire(holder, wait_ms, signal);
 }
 
+static void tell_acquired(const struct holder *holder, int64_t took_ms)
+{
+    char seat[24] = "";
+    if (holder->settings->seats > 0) {
+        snprintf(seat, sizeof seat, ", seat %" PRId32, dlock_seat(&holder->lock));
+    }
+    complain("acquired %s after %.3f s, fence %" PRIu64 "%s", holder->settings->key,
+             (double)took_ms / 1000, dlock_fence(&holder->lock), seat);
+}
+
 bool holder_open(struct holder *holder, const struct settings *settings, int *status)
 {
     struct signal signal;
@@ -137,8 +148,7 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
     bool ended = !acquire_in_time(holder, &signal);
     if (!ended && dlock_is_acquired(&holder->lock)) {
         if (settings->verbose) {
-            complain("acquired %s after %.3f s, fence %" PRIu64, settings->key,
-                     (double)(clock_ms() - began) / 1000, dlock_fence(&holder->lock));
+            tell_acquired(holder, clock_ms() - began);
         }
         return true;
     }

@@ -56,6 +56,27 @@ int status_of(const struct settings *settings, int code)
     }
 }
 
+dlock_factory *open_factory(const struct settings *settings)
+{
+    dlock_error error;
+    dlock_factory *factory = dlock_open(settings->url, NULL, &error);
+    if (factory == NULL) {
+        complain("%s", error.text);
+        exit(status_of(settings, error.code));
+    }
+    return factory;
+}
+
+void print_json_string(const char *text)
+{
+    putchar('"');
+    for (const char *c = text; *c != '\0'; c++) {
+        bool plain = (unsigned char)*c >= ' ' && *c != '"' && *c != '\\' && *c != 127;
+        printf(plain ? "%c" : "\\u%04x", (unsigned char)*c);
+    }
+    putchar('"');
+}
+
 /* If descriptor 0, 1 or 2 is closed, keeps a connection from getting that number. The user's
  * command still finds the descriptor closed. */
 static void occupy_standard_descriptors(void)

@@ -57,13 +57,21 @@ static void become_command(void *user)
     _exit(is_missing ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN);
 }
 
+/* A number below `least` means that this lock has none. The command must then not inherit the
+ * variable from an outer dlock. */
+static bool set_number(const char *variable, int64_t number, int64_t least)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%" PRId64, number);
+    return (number >= least ? setenv(variable, text, 1) : unsetenv(variable)) == 0;
+}
+
 static bool set_environment(const struct holder *holder)
 {
-    char fence[24];
-    snprintf(fence, sizeof fence, "%" PRIu64, dlock_fence(&holder->lock));
     return setenv("DLOCK_KEY", holder->settings->key, 1) == 0 &&
            setenv("DLOCK_OWNER", dlock_owner(&holder->lock), 1) == 0 &&
-           setenv("DLOCK_FENCE", fence, 1) == 0;
+           set_number("DLOCK_FENCE", (int64_t)dlock_fence(&holder->lock), 1) &&
+           set_number("DLOCK_SEAT", dlock_seat(&holder->lock), 0);
 }
 
 /* In `dlock KEY COMMAND | less`, less needs the terminal first. The command gets the terminal as

@@ -1,83 +1,11 @@
-/* The actions status, break and hold. */
+/* The actions break and hold. */
 #include "holder.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/select.h>
 #include <unistd.h>
-
-static dlock_factory *open_factory(const struct settings *settings)
-{
-    dlock_error error;
-    dlock_factory *factory = dlock_open(settings->url, NULL, &error);
-    if (factory == NULL) {
-        complain("%s", error.text);
-        exit(status_of(settings, error.code));
-    }
-    return factory;
-}
-
-void print_json_string(const char *text)
-{
-    putchar('"');
-    for (const char *c = text; *c != '\0'; c++) {
-        bool plain = (unsigned char)*c >= ' ' && *c != '"' && *c != '\\' && *c != 127;
-        printf(plain ? "%c" : "\\u%04x", (unsigned char)*c);
-    }
-    putchar('"');
-}
-
-static void print_json(const struct settings *settings, const dlock_info *info)
-{
-    fputs("{\"key\": ", stdout);
-    print_json_string(settings->key);
-    printf(", \"held\": %s, \"foreign\": %s, \"owner\": ", info->held ? "true" : "false",
-           info->foreign ? "true" : "false");
-    print_json_string(info->owner);
-    fputs(", \"label\": ", stdout);
-    print_json_string(info->label);
-    printf(", \"remaining_ms\": %" PRId64 ", \"fence\": %" PRIu64 ", \"waiters\": %" PRId64 "}\n",
-           info->remaining_ms, info->fence, info->waiters);
-}
-
-static void print_text(const struct settings *settings, const dlock_info *info)
-{
-    if (!info->held) {
-        printf("%s: free\n", settings->key);
-    } else {
-        printf("%s: held\n", settings->key);
-        if (info->label[0] != '\0') {
-            printf("  by       %s\n", info->label);
-        }
-        printf("  owner    %s%s\n", info->owner, info->foreign ? " (not set by dlock)" : "");
-        if (info->remaining_ms < 0) {
-            printf("  for      ever, unless it is released\n");
-        } else {
-            printf("  for      %.3f s, unless it is renewed\n", (double)info->remaining_ms / 1000);
-        }
-    }
-    if (info->fence != 0) {
-        printf("  fence    %" PRIu64 "\n", info->fence);
-    }
-    printf("  waiting  %" PRId64 "\n", info->waiters);
-}
-
-int show_status(const struct settings *settings)
-{
-    dlock_factory *factory = open_factory(settings);
-    dlock_info info;
-    dlock_error error;
-    bool held = dlock_inspect(factory, settings->key, 0, &info, &error);
-    dlock_close(factory);
-    if (!held && error.code != DLOCK_OK) {
-        complain("%s", error.text);
-        return status_of(settings, error.code);
-    }
-    (settings->json ? print_json : print_text)(settings, &info);
-    return held ? STATUS_FINE : STATUS_FREE;
-}
 
 int break_lock(const struct settings *settings)
 {
@@ -140,7 +68,11 @@ int hold_lock(const struct settings *settings)
         return STATUS_USAGE;
     }
     signals_exclude(SIGTTIN);   /* if blocked, a background read would fail and end the hold */
-    printf("%" PRIu64 "\n", dlock_fence(&holder.lock));
+    printf("%" PRIu64, dlock_fence(&holder.lock));
+    if (settings->seats > 0) {
+        printf(" %" PRId32, dlock_seat(&holder.lock));
+    }
+    putchar('\n');
     fflush(stdout);
     while (!ended && !signalled && !holder.lost) {
         signals_wait(dlock_fd(holder.factory), STDIN_FILENO, NEVER);

@@ -144,10 +144,13 @@ for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
             echo '{ dlock_lock lock = DLOCK_INIT; dlock_options options = {}; {'
             grep -v '^#' "$work/block"
             echo '} }'
-            echo 'int main() { return 0; }'
+            echo 'int main(int argc, char **argv) {'
+            echo 'dlock_factory *factory = dlock_open(argv[argc - 1], NULL, NULL);'
+            echo 'sample(factory, "key"); dlock_close(factory); }'
         fi
     } >"$file"
     compiles "$block" "$file" "$work/dlock.o"
+    mv "$work/program" "$file.program"
 done
 same 'the pages have blocks of code' "$([ $blocks -gt 0 ] && echo yes)" yes
 
@@ -163,6 +166,12 @@ said=$(cd "$work" && sh -e ./command 2>&1)
 same "README.md's command compiles its first block" "$?$said$(wc -l <"$work/command")" 01
 run 20 "$work/a.out"
 check 'the first program of README.md acquires' says 'acquired, fence 1'
+
+# Each of these prints a line once it holds its lock.
+for program in "$work"/holders-*.program; do
+    run 20 "$program" "unix://$socket"
+    check "$(basename "$program" .program) acquires" is "$status $(grep -c . "$out")" '0 1'
+done
 
 # --- the connection strings
 
@@ -306,7 +315,7 @@ commands=$(awk '
         print substr($0, RSTART + 6, RLENGTH - 7); $0 = substr($0, RSTART + RLENGTH) } }
     ' $pages | sort -u)
 for target in $commands; do
-    same "make $target exists" "$(sed -n "s/^\($target\):.*/\1/p" Makefile)" "$target"
+    same "make $target exists" "$(sed -n "s/^\($target\):.*  ## .*/\1/p" Makefile)" "$target"
 done
 same 'README.md names make test' "$(sed -n 's/^make \(test\)\>.*/\1/p' README.md)" test
 
@@ -344,6 +353,8 @@ here "$work/shell" >"$work/shell.sh"
 run 60 sh -e "$work/shell.sh"
 check 'docs/command.md: the lines for a shell end well' is "$status" 0
 check 'docs/command.md: both commands ran' is "$(grep -c . "$out")" 2
+run 60 sh -ec "$(shown sh docs/holders.md | here -)"
+check 'docs/holders.md: the command gets a seat' says 'training on GPU 0'
 
 # --- the pages about each other, and about the header ---
 

@@ -84,3 +84,25 @@ run_beside() {
     timeout 20 "$@" >"$out" 2>&1
     status=$?
 }
+
+# client NAME OPTION...: in the background, acquires $key and holds it until `leaves NAME`.
+client() {
+    mark=$work/client.$1
+    shift
+    "$dlock" "$@" "$key" sh -c 'echo "${DLOCK_FENCE-none} ${DLOCK_SEAT-none}" >"$0"
+        while [ -e "$0" ] && [ ! -e "$0.end" ]; do sleep 0.1; done' "$mark" <&- >"$mark.out" 2>&1 &
+    echo $! >"$mark.pid"
+    children="$children $!"
+}
+pid_of() { cat "$work/client.$1.pid"; }
+fence_of() { cut -d ' ' -f 1 "$work/client.$1"; }
+# holds NAME [SEAT]
+holds() { until_true 30 [ -s "$work/client.$1" ] && grep -q " ${2-.*}\$" "$work/client.$1"; }
+# exits NAME STATUS
+exits() {
+    until_true 60 has_exited "$(pid_of "$1")" || return
+    cat "$work/client.$1.out" >"$out"
+    wait "$(pid_of "$1")"
+    is $? "$2"
+}
+leaves() { : >"$work/client.$1.end" && exits "$1" 0; }

@@ -138,9 +138,11 @@ run 20 "$dlock" -u "unix://guest:x@$socket" "$key" true
 check 'a user without rights: status 77' is "$status" 77
 for arguments in '' 'k' '-n' '-w' '-w x k true' '-w -1 k true' '-w 1e3 k true' '-E 256 k true' \
     '-E x k true' '-z k true' '--what k true' '--json=1 k true' 'k -n true' 'k -c' 'k -c a b' \
-    '-c a k b' '--on-lost x k true' '--lease 0 k true' '--lease 10 --grace 6 k true' '-s k true' \
+    '-c a k b' '--on-lost x k true' '--lease 0 k true' '--lease 10 --grace 6 k true' '-F k true' \
     'hold' 'status' 'status k true' 'break' '--keep 0 k true' '--keep 9 -w 1 k true' \
-    '--keep 9 hold k' '--keep 2592001 k true'; do
+    '--keep 9 hold k' '--keep 2592001 k true' '--holders 0 k true' '--holders -1 k true' \
+    '--holders 2.5 k true' '--holders 1048577 k true' '--holders k true' '-s --holders 2 k true' \
+    '--holders 2 -x k true' '-s break k' '--holders 2 status k'; do
     # shellcheck disable=SC2086 # words
     run 20 "$dlock" $arguments
     check "dlock $arguments: status 64" is "$status" 64
@@ -275,7 +277,7 @@ END
 }
 check 'completion: options' completes dlock -n --wa --wait
 check 'completion: values' completes dlock --on-lost = k kill
-check 'completion: actions' completes dlock --lease 5 sta status
+check 'completion: actions' completes dlock --lease 5 --holders 2 sta status
 check 'completion: the command' completes dlock -w 5 --lease = 10 key -- redis-cl redis-cli
 check 'completion: no command after status' completes dlock status key redis-cl ''
 

@@ -2,6 +2,7 @@
 # examples/loop_poll, loop_libuv, loop_libevent: many locks that wait at once, in one thread, on two
 # connections. What they say is compared with what their server saw. examples/leader: one at a time.
 # examples/job: a command that many start and one runs. examples/service: threads that wait or work.
+# examples/pool: jobs that share a few GPUs.
 #
 #     sh tests/examples/test_examples.sh build/debug
 #
@@ -276,6 +277,28 @@ check 'service: the others go on' is "$(grep -c ends "$out")" 1
 end INT
 check 'service, SIGINT: status 0' is "$status" 0
 check 'service, SIGINT: no lock is left' is "$(redis exists service:0 service:1 service:3)" 0
+
+# --------------------------------------------------------------- pool: no GPU has two jobs at once
+
+key=gpus
+someone_holds_it 600000
+# shellcheck disable=SC2016 # for that shell
+start timeout "$(stretched 120)" sh -c '"$@" & "$@" && wait $!' sh "$build/pool" "$url" 3
+check 'pool: the jobs of two processes wait' until_true 30 waiting 16
+redis del gpus >/dev/null
+finish
+check 'pool: all jobs are done' is "$status $(grep -c ends "$out")" '0 16'
+check 'pool: they use all three GPUs' is "$(cut -d ' ' -f 2 "$out" | sort -u | xargs)" '0: 1: 2:'
+check 'pool: on each GPU a job ends before the next one begins' \
+    is "$(awk 'last[$2] == $5; { last[$2] = $5 }' "$out")" ''
+redis rpush gpus 'not a lock' >/dev/null
+run 20 "$build/pool" "$url" 3
+check 'pool, a key that is no lock: status 1' is "$status" 1
+for arguments in '' "$url 0" "$url 3x" 'what://is/this 3'; do
+    # shellcheck disable=SC2086 # words
+    run 20 "$build/pool" $arguments
+    check "pool $arguments: status 64" is "$status" 64
+done
 
 # ------------------------------------------------- ten thousand each, at a server of their own
 
