@@ -19,7 +19,7 @@
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
-#include "support.h"
+#include "crowds.h"
 
 #include <climits>
 #include <cmath>
@@ -36,15 +36,13 @@ enum {
     TIMED_SECONDS = 5,
     CONTENDERS = 4,
     WAITING = 5000,    /* handles beside the one that is counted                          */
-    ANSWER_MS = 10000  /* longer than any pause that other programs force upon a server   */
+    SHARERS = 64
 };
 
 const char USAGE[] =
     "usage: quick LIMITS\n"
     "Has a change made the lock dearer? Exit status 1 if a figure is worse than its limit.\n"
     "LIMITS is a file; in each line a name, what was measured, the limit, and what it is.\n";
-
-std::string failure;
 
 /* ---------------------------------------------------------------------------------- the figures */
 
@@ -59,6 +57,8 @@ enum {
     SERVER_INSTRUCTIONS_EXTEND,
     SERVER_TIME,
     SERVER_TIME_CONTENDED,
+    SHARED_INSTRUCTIONS, /* one figure for each of SHARINGS */
+    READERS_SERVED = SHARED_INSTRUCTIONS + SHARINGS,
     FIGURES
 };
 
@@ -82,6 +82,10 @@ figure figures[FIGURES] = {
     {"server_instructions_extend", 0, NAN, "", "", ""},
     {"server_time", 2, NAN, "", "", ""},
     {"server_time_contended", 2, NAN, "", "", ""},
+    {"server_instructions_reader", 2, NAN, "", "", ""},
+    {"server_instructions_seat", 2, NAN, "", "", ""},
+    {"server_instructions_gap", 2, NAN, "", "", ""},
+    {"readers_served", 0, NAN, "", "", ""},
 };
 
 bool is_number(const char *text)
@@ -154,34 +158,6 @@ int print_figures(const char *path)
 }
 
 /* ---------------------------------------------------------------------------- nobody else there */
-
-dlock_factory *open_factory(const char *url, void (*on_event)(const dlock_event *, void *),
-                            void *user)
-{
-    dlock_config config = dlock_config();
-    dlock_error error = dlock_error();
-    config.connect_timeout_ms = ANSWER_MS;
-    config.command_timeout_ms = ANSWER_MS;
-    config.on_event = on_event;
-    config.user = user;
-    dlock_factory *factory = dlock_open(url, &config, &error);
-    if (factory == nullptr) {
-        failure = std::string("dlock: ") + error.text;
-    }
-    return factory;
-}
-
-bool run_pairs(dlock_factory *factory, const char *key, const dlock_options *options, int count)
-{
-    for (int i = 0; i < count; i++) {
-        dlock_lock lock = DLOCK_INIT;
-        if (!dlock_acquire(factory, &lock, key, options) || !dlock_release(&lock)) {
-            failure = std::string("dlock: ") + dlock_why(&lock)->text;
-            return false;
-        }
-    }
-    return true;
-}
 
 /* Each lengthens the lease, however quickly one follows the other. */
 bool run_extends(dlock_factory *factory, int count)
@@ -346,8 +322,7 @@ class scene {
 public:
     explicit scene(const bench::server &server)
         : context_(bench::connect_url(server.url().c_str(), &failure)),
-          floor_(context_, "orders:41"),
-          factory_(open_factory(server.url().c_str(), nullptr, nullptr)),
+          floor_(context_, "orders:41"), factory_(open_factory(server.url().c_str())),
           circle_(server.url().c_str())
     {
     }
@@ -456,29 +431,14 @@ namespace {
 /* How this program calls itself. */
 const char *const CLIENTS[] = {"--default", "--no-fence", "--crowded"};
 
-/* Very many handles of the factory want one lock, and one of them has it. The others do not ask
- * again while something is counted. */
-bool crowd(dlock_factory *factory, size_t *waiting, std::vector<dlock_lock> *handles)
+/* One of the handles holds the lock. The others do not retry while instructions are counted. */
+bool fill(crowd *handles)
 {
     dlock_options options = dlock_options();
-    options.expiry_ms = 600000;
+    options.expiry_ms = FOR_LONG_MS;
     options.no_queue = true;
-    options.wait_ms = DLOCK_FOREVER;
-    options.retry_delay_ms = 600000;
-    for (dlock_lock &each : *handles) {
-        if (!dlock_acquire_start(
-                factory, &each, "orders:46", &options, [](dlock_lock *, bool, void *) {},
-                nullptr)) {
-            failure = std::string("dlock: ") + dlock_why(&each)->text;
-            return false;
-        }
-    }
-    while (*waiting < handles->size() - 1) {
-        pollfd look = {dlock_fd(factory), POLLIN, 0};
-        poll(&look, 1, 1000);
-        dlock_process(factory);
-    }
-    return true;
+    options.retry_delay_ms = FOR_LONG_MS;
+    return handles->start("orders:46", options, WAITING - 1);
 }
 
 /* This program under callgrind. The exit status. */
@@ -488,19 +448,13 @@ int be_counted(const std::string &way, const char *url)
     dlock_options options = dlock_options();
     options.no_fence = way == CLIENTS[1];
     const char *key = crowded ? "orders:47" : options.no_fence ? "orders:45" : "orders:44";
-    size_t waiting = 0;
-    std::vector<dlock_lock> handles(crowded ? WAITING : 0);
-    auto count = [](const dlock_event *event, void *all) {
-        *static_cast<size_t *>(all) += event->kind == DLOCK_EVENT_WAITING ? 1 : 0;
-    };
-    dlock_factory *factory =
-        crowded ? open_factory(url, count, &waiting) : open_factory(url, nullptr, nullptr);
-    bool good = factory != nullptr && (!crowded || crowd(factory, &waiting, &handles)) &&
+    crowd handles(url, crowded ? WAITING : 0);
+    dlock_factory *factory = handles.factory();
+    bool good = factory != nullptr && (!crowded || fill(&handles)) &&
                 run_pairs(factory, key, &options, WARM_UP) && quick_counted(factory, key, &options);
     if (!good) {
         fprintf(stderr, "%s\n", failure.c_str());
     }
-    dlock_close(factory);
     return good ? 0 : 1;
 }
 
@@ -550,18 +504,27 @@ bool count_server(const std::string &directory)
         return false;
     }
     scene all(server);
-    bool good = all.warm_up();
-    for (int way : {ALONE, CONTENDED, EXTENDED}) {
+    int dumps = 0;
+    auto count = [&](const batch &run) {
         freeReplyObject(redisCommand(all.context(), "ECHO begin"));
-        good = good && all.run(way, SERVED);
+        bool good = failure.empty() && run(SERVED);
         freeReplyObject(redisCommand(all.context(), "ECHO end"));
+        dumps += 2;
+        return good ? counted_in(file + "." + std::to_string(dumps)) / SERVED : NAN;
+    };
+    if (!all.warm_up()) {
+        return false;
     }
-    if (good) { /* the odd ones are the warming up, and what is between the others */
-        figures[SERVER_INSTRUCTIONS].now = counted_in(file + ".2") / SERVED;
-        figures[SERVER_INSTRUCTIONS_CONTENDED].now = counted_in(file + ".4") / SERVED;
-        figures[SERVER_INSTRUCTIONS_EXTEND].now = counted_in(file + ".6") / SERVED;
+    int figure = SERVER_INSTRUCTIONS;
+    for (int way : {ALONE, CONTENDED, EXTENDED}) {
+        figures[figure++].now = count([&](int pairs) { return all.run(way, pairs); });
     }
-    return good && failure.empty();
+    sharers others(server.url().c_str(), SHARERS);
+    figure = SHARED_INSTRUCTIONS;
+    for (const batch &run : others.batches()) {
+        figures[figure++].now = count(run) / figures[SERVER_INSTRUCTIONS].now;
+    }
+    return failure.empty();
 }
 
 /* ------------------------------------------------------------------ allocations, commands, time */
@@ -636,6 +599,38 @@ bool measure_server(scene *all)
     return true;
 }
 
+/* Pins this process and a new server to one processor, so that a pair takes the sum of their work
+ * and does not depend on where the scheduler puts them. The ratios depend on what a system call
+ * costs on this machine, so a missed target is printed, and only the instructions have limits. */
+bool print_sharing_times()
+{
+    bench::pin();
+    bench::server server;
+    if (!server.start(false)) {
+        failure = server.error();
+        return false;
+    }
+    const double targets[SHARINGS] = {1.3, 1.3, 1.45};
+    printf("\ntime of a shared pair; exclusive = 1\n%7s %12s  %-19s  %-19s  %s\n", "holders",
+           "exclusive", "a reader", "the last seat", "a gap among the seats");
+    for (int32_t holders : {4, 64, 1000}) {
+        sharers others(server.url().c_str(), holders);
+        std::vector<batch> batches = others.batches();
+        batches.push_back(others.pairs("orders:42", 0));
+        std::vector<series> us = time_in_turns(batches, 4 * BATCH, 0.5);
+        if (!failure.empty()) {
+            return false;
+        }
+        printf("%7d %9.1f us", holders, bench::median(us.back()));
+        for (size_t i = 0; i < SHARINGS; i++) {
+            double ratio = bench::ratio_of(us[i], us.back()).middle;
+            printf("  %.2f <= %.2f %-6s", ratio, targets[i], ratio > targets[i] ? "MISSED" : "met");
+        }
+        printf("\n");
+    }
+    return true;
+}
+
 /* ---------------------------------------------------------------------------------- the program */
 
 bool measure_all()
@@ -650,7 +645,9 @@ bool measure_all()
         bench::show_facts(bench::settings(), all.context(), "nothing is pinned");
     }
     return all.warm_up() && count_allocations(all.factory()) && measure_server(&all) &&
-           count_client(server) && count_server(server.directory());
+           count_client(server) && count_server(server.directory()) &&
+           count_readers_served(server.url().c_str(), &figures[READERS_SERVED].now) &&
+           print_sharing_times();
 }
 
 }  // namespace

@@ -425,6 +425,10 @@ inline sent sent_to(redisContext *context, const char *besides = "")
     return all;
 }
 
+const char COMPARE_AND_DELETE[] =
+    "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) "
+    "else return 0 end";
+
 /* The least that a lock can do: SET key owner NX PX n, and EVALSHA of compare-and-delete. As fast
  * as blocking hiredis goes: argument vectors, not format strings, which cost another 4 %. The owner
  * is as long and as random to the eye as ours, but drawn by a cheap generator. */
@@ -435,10 +439,8 @@ public:
         if (context == nullptr) {
             return; /* whoever made it knows why */
         }
-        redisReply *reply = static_cast<redisReply *>(redisCommand(
-            context, "SCRIPT LOAD %s",
-            "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) "
-            "else return 0 end"));
+        redisReply *reply =
+            static_cast<redisReply *>(redisCommand(context, "SCRIPT LOAD %s", COMPARE_AND_DELETE));
         if (reply != nullptr && reply->type == REDIS_REPLY_STRING) {
             sha_.assign(reply->str, reply->len);
         }
