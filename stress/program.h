@@ -1,4 +1,4 @@
-/* What mutex, network and sim have in common as programs: options, complaints, and how they end. */
+/* What the stress programs have in common: options, complaints, and how they end. */
 #ifndef PROGRAM_H
 #define PROGRAM_H
 

@@ -33,7 +33,7 @@ bool server_begin(struct server *server)
         "--dir", server->directory, "--logfile", "/dev/null", NULL};
     /* clang-format on */
     snprintf(port, sizeof port, "%d", server->port);
-    server->pid = redis_start(server->directory, NULL, arguments);
+    server->pid = redis_start(server->directory, server->under, arguments);
     if (server->pid == 0) {
         snprintf(server->why, sizeof server->why, "no process for a server: %s", strerror(errno));
     }
@@ -57,15 +57,8 @@ bool server_ended(struct server *server)
     return server->pid == 0;
 }
 
-bool server_open(struct server *server)
+static bool server_launch(struct server *server)
 {
-    return server_open_at(server, 0);
-}
-
-bool server_open_at(struct server *server, int port)
-{
-    memset(server, 0, sizeof *server);
-    server->port = port;
     if (!scratch_open("mutex", server->directory, server->socket, server->url, server->why) ||
         !server_begin(server)) {
         return false;
@@ -77,6 +70,23 @@ bool server_open_at(struct server *server, int port)
              "no redis-server could be started; install it (Debian: apt install redis-server), or "
              "name a server with --url");
     return false;
+}
+
+bool server_open(struct server *server)
+{
+    return server_open_at(server, 0);
+}
+
+bool server_open_at(struct server *server, int port)
+{
+    *server = (struct server){.port = port};
+    return server_launch(server);
+}
+
+bool server_open_under(struct server *server, const char *const *under)
+{
+    *server = (struct server){.under = under};
+    return server_launch(server);
 }
 
 void server_crash(struct server *server)

@@ -16,6 +16,7 @@ struct server {
     char why[SERVER_PATH_MAX];            /* the last thing that failed                         */
     int probe;                            /* the connection of server_answers; 0 = none         */
     int port;                             /* of the network of who starts it; 0 = none          */
+    const char *const *under;             /* a command that runs it, such as env; NULL = none   */
 };
 
 /* Makes the directory in TMPDIR and starts a server that keeps on disk all that it acknowledged;
@@ -25,6 +26,9 @@ bool server_open(struct server *server);
 
 /* The same, and whoever can reach this port reaches the server, too. */
 bool server_open_at(struct server *server, int port);
+
+/* The same as server_open, under a command. The list ends with NULL and must outlive the server. */
+bool server_open_under(struct server *server, const char *const *under);
 
 /* Ends what runs and removes what was made. All zero is nothing. */
 void server_close(struct server *server);
