@@ -35,7 +35,7 @@ Q := $(if $(V),,@)
 VERSION := $(shell sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
 SOURCES := $(sort $(shell find dlock.h tests fuzz stress examples bench \
     -name '*.[ch]' -o -name '*.cc'))
-SCRIPTS := $(wildcard tests/*/*.sh fuzz/*.sh .ci/run)
+SCRIPTS := $(wildcard tests/*/*.sh stress/any/workers/*.sh fuzz/*.sh .ci/run)
 # $(call TESTS_IN,folders): the programs with tests that stand there. Each is built as build/*/NAME.
 TESTS_IN = $(basename $(notdir $(wildcard $(1:%=tests/%/test_*.c))))
 # $(call TESTS_WITH,text): those whose source contains the text.
@@ -113,6 +113,7 @@ NODES := tests/tools/nodes.o tests/tools/members.o
 MUTEX := $(call OBJECTS_IN,stress stress/mutex) $(FLEET) $(NODES)
 NETWORK := $(call OBJECTS_IN,stress stress/network)
 SIM := $(call OBJECTS_IN,stress/sim) stress/program.o tests/tools/model.o
+ANY := $(call OBJECTS_IN,stress/any) $(addprefix stress/,program.o relay.o server.o)
 COMMAND := $(call OBJECTS_IN,examples/dlock)
 
 # $(call LINK,configuration,libraries) makes $@ of the objects $^.
@@ -141,9 +142,12 @@ $(patsubst %,build/$(1)/%,$(call TESTS_IN,stress)): \
 build/$(1)/mutex: $(MUTEX:%=build/$(1)/%)
 build/$(1)/network: $(NETWORK:%=build/$(1)/%)
 build/$(1)/sim: $(SIM:%=build/$(1)/%)
+build/$(1)/any: $(ANY:%=build/$(1)/%) | build/$(1)/any-clock.so
+build/$(1)/any-dlock: build/$(1)/stress/any/workers/dlock.o
+build/$(1)/test_any_judge: build/$(1)/stress/any/judge.o
 build/$(1)/dlock: $(COMMAND:%=build/$(1)/%)
 build/$(1)/neighbour: build/$(1)/tests/live/neighbours/neighbour.o
-$(addprefix build/$(1)/,mutex network sim dlock sentinels nodes neighbour):
+$(addprefix build/$(1)/,any any-dlock mutex network sim dlock sentinels nodes neighbour):
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
 build/$(1)/replay_%: build/$(1)/fuzz/%.o build/$(1)/fuzz/replay.o
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
@@ -160,6 +164,10 @@ build/$(1)/%: build/$(1)/examples/%.o
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1),$$(EXAMPLE_LIBS))
 endef
 $(foreach name,$(CONFIGURATIONS),$(eval $(call CONFIGURATION,$(name))))
+# redis-server loads it, so it gets no sanitizer.
+build/%/any-clock.so: stress/any/preload/clock.c | deps
+	@mkdir -p $(@D); echo '  CC   $@'
+	$(Q)$(CC) -std=gnu11 -Wall -Wextra -O2 -shared -fPIC -o $@ $<
 -include $(foreach name,$(CONFIGURATIONS) lint,$(wildcard \
     $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d)))
 
@@ -186,11 +194,14 @@ SEEDED := $(filter-out test_model,$(call TESTS_WITH,DLOCK_SEEDS))
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
     $(call TESTS_IN,engine unit)
 CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh rooms.sh)
-CORE := $(CORE_TESTS:%=build/debug/%) $(CORE_SCRIPTS) \
+CORE := 'tests/stress/test_any_short.sh build/debug/any build/debug/any-dlock' \
+    $(CORE_TESTS:%=build/debug/%) $(CORE_SCRIPTS) \
     'tests/stress/test_sim_short.sh build/debug/sim 60' $(call REPLAY,debug,--mutations 20)
 # make test-rest
 REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_sim.sh build/release/sim' $(call WHOLE,debug) \
+    'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
+    'tests/stress/test_any_usage.sh build/debug/any' \
     'tests/stress/test_network.sh build/debug/network' \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(TESTS))) \
     'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
@@ -199,6 +210,7 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
 ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS)
 SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' $(call WHOLE,asan) \
     $(addprefix build/asan/,$(call TESTS_IN,stress live tools engine unit)) \
+    'tests/stress/test_any_short.sh build/asan/any build/asan/any-dlock' \
     $(call REPLAY,asan,--mutations 50)
 # Tests in which a process has several threads.
 THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
@@ -245,6 +257,8 @@ NEEDS_test-all := $(NEEDS_mutants) $(NEEDS_loops) $(NEEDS_neighbours) $(NEEDS_di
 NEEDS_test-rest := $(NEEDS_test-all)
 NEEDS_lint := $(NEEDS_fuzz-replay) $(NEEDS_loops) $(NEEDS_compilers) clang-format=clang-format \
     benchmark/benchmark.h=libbenchmark-dev
+NEEDS_stress-any := $(NEEDS_demo)
+NEEDS_stress-peers := $(NEEDS_demo) $(NEEDS_neighbours)
 NEEDS_stress-network := $(NEEDS_command) $(NEEDS_demo)
 # With --url it starts no server.
 NEEDS_stress := $(NEEDS_command) $(if $(filter --url%,$(STRESS_FLAGS)),,$(NEEDS_demo))
@@ -303,6 +317,15 @@ stress: build/release/mutex  ## test many processes under real faults (STRESS_FL
 
 stress-network: build/release/network  ## test under network faults; needs root (STRESS_FLAGS)
 	@build/release/network $(STRESS_FLAGS)
+
+# The command goes through the environment, so that it can contain quotes and dollar signs.
+stress-any: export ANY_LOCK := $(value LOCK)
+stress-any: build/release/any  ## test any lock, in any language: LOCK='./my-worker' (STRESS_FLAGS)
+	@build/release/any --lock "$$ANY_LOCK" $(STRESS_FLAGS)
+
+stress-peers: build/release/any build/release/any-dlock  ## tabulate popular locks under faults
+	@sh tests/tools/npm.sh >&2
+	@/usr/bin/python3 stress/any/peers.py $^ $(STRESS_FLAGS)
 
 sim: build/release/sim  ## simulate clients, servers and faults (SIM_FLAGS)
 	@build/release/sim $(SIM_FLAGS)

@@ -1,0 +1,303 @@
+#include "stress/any/backend.h"
+
+#include "tests/tools/servers.h"
+
+#include <hiredis/hiredis.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <sys/time.h>
+
+enum { TIMEOUT_S = 60, PAUSE = 5 * MS, PAUSES_MAX = TIMEOUT_S * 1000 * MS / PAUSE };
+
+/* ------------------------------------------------------------------------------------- commands */
+
+static redisContext *connect_to(struct backend *backend, const struct server *server)
+{
+    struct timeval timeout = {.tv_sec = TIMEOUT_S};
+    if (server->pid == 0 || backend->stopped) {
+        timeline_end(backend->timeline, END_FATAL, "the story needs a %s that is running",
+                     server == &backend->master ? "server" : "replica");
+        return NULL;
+    }
+    redisContext *context = redisConnectUnix(server->socket);
+    if (context == NULL || context->err != 0 || redisSetTimeout(context, timeout) != REDIS_OK) {
+        timeline_end(backend->timeline, END_FATAL, "cannot connect to the server: %s",
+                     context != NULL ? context->errstr : "out of memory");
+        redisFree(context);
+        return NULL;
+    }
+    return context;
+}
+
+/* Returns an integer reply, 0 for any other reply, and -1 after a failure. */
+static long long command(struct backend *backend, const struct server *server, const char *format,
+                         ...)
+{
+    redisContext *context = connect_to(backend, server);
+    if (context == NULL) {
+        return -1;
+    }
+    va_list arguments;
+    va_start(arguments, format);
+    redisReply *reply = redisvCommand(context, format, arguments);
+    va_end(arguments);
+    long long result = -1;
+    if (reply == NULL || reply->type == REDIS_REPLY_ERROR) {
+        timeline_end(backend->timeline, END_FATAL, "the server did not run %s: %s", format,
+                     reply != NULL ? reply->str : context->errstr);
+    } else {
+        result = reply->type == REDIS_REPLY_INTEGER ? reply->integer : 0;
+    }
+    freeReplyObject(reply);
+    redisFree(context);
+    return result;
+}
+
+static bool configure(struct backend *backend, const char *name, const char *value)
+{
+    return command(backend, &backend->master, "CONFIG SET %s %s", name, value) >= 0;
+}
+
+static bool start_monitor(struct backend *backend)
+{
+    redisContext *context = connect_to(backend, &backend->master);
+    if (context == NULL) {
+        return false;
+    }
+    freeReplyObject(redisCommand(context, "MONITOR"));
+    int fd = redisFreeKeepFd(context);
+    fcntl(fd, F_SETFD, FD_CLOEXEC);
+    lines_close(&backend->monitor);
+    lines_open(&backend->monitor, fd);
+    return true;
+}
+
+/* A line of MONITOR is: +TIME [DATABASE CLIENT] "WORD" "WORD" */
+static void on_monitor(void *user, const char *line)
+{
+    struct backend *backend = user;
+    const char *words = strstr(line, "] \"");
+    if (words != NULL) {
+        timeline_add(backend->timeline, SERVER_RAN, NO_WORKER, "%s%s",
+                     strstr(line, " lua] ") != NULL ? "  script:" : "runs", words + 1);
+    }
+}
+
+void backend_run(struct backend *backend)
+{
+    lines_read(&backend->monitor, on_monitor, backend);
+    gate_run(&backend->replication);
+    if (backend->master.pid != 0 && server_ended(&backend->master)) {
+        timeline_end(backend->timeline, END_BROKEN, "%s", backend->master.why);
+    }
+}
+
+static void note_loss(struct backend *backend, const char *text)
+{
+    timeline_add(backend->timeline, SERVER_FORGOT, NO_WORKER, "%s", text);
+}
+
+/* ------------------------------------------------------------------------------------ the clock */
+
+static bool write_clock(struct backend *backend)
+{
+    int fd = open(backend->clock_file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    bool good = fd >= 0 && write(fd, &backend->clock_shift, sizeof(int64_t)) == sizeof(int64_t);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return good || timeline_end(backend->timeline, END_FATAL, "cannot write %s: %s",
+                                backend->clock_file, strerror(errno));
+}
+
+/* The library lies beside this program. It is loaded through a link, because LD_PRELOAD cannot name
+ * a path with spaces. */
+static bool prepare_clock(struct backend *backend, const char *directory)
+{
+    static const char suffix[] = "-clock.so";
+    char library[PATH_MAX] = "";
+    char link[SERVER_PATH_MAX];
+    (void)!readlink("/proc/self/exe", library, sizeof library - sizeof suffix);
+    strcat(library, suffix);
+    snprintf(link, sizeof link, "%s/.clock.so", directory);
+    if (access(library, R_OK) != 0 || symlink(library, link) != 0) {
+        return timeline_end(backend->timeline, END_BROKEN, "%s: %s", library, strerror(errno));
+    }
+    snprintf(backend->clock_file, sizeof backend->clock_file, "%s/.clock", directory);
+    snprintf(backend->environment[0], sizeof backend->environment[0], "LD_PRELOAD=%s", link);
+    snprintf(backend->environment[1], sizeof backend->environment[1], "ANY_CLOCK=%s/.clock",
+             directory);
+    backend->under[0] = "env";
+    backend->under[1] = backend->environment[0];
+    backend->under[2] = backend->environment[1];
+    return write_clock(backend);
+}
+
+static int64_t time_of_day(void)
+{
+    struct timeval now;
+    gettimeofday(&now, NULL);
+    return (int64_t)now.tv_sec * 1000000 + now.tv_usec;
+}
+
+bool backend_shift_clock(struct backend *backend, int64_t jump)
+{
+    if (jump > 0) {
+        note_loss(backend, "ends its leases early");
+    }
+    backend->clock_shift += jump;
+    if (!write_clock(backend)) {
+        return false;
+    }
+    int64_t before = time_of_day();
+    int64_t shown = command(backend, &backend->master, "EVAL %s 0",
+                            "local t = redis.call('TIME') return t[1] * 1e6 + t[2]");
+    int64_t unshifted = shown - backend->clock_shift;
+    return (unshifted >= before - MS && unshifted <= time_of_day() + MS) ||
+           timeline_end(backend->timeline, END_SKIPPED, "this server's clock cannot be shifted");
+}
+
+/* ----------------------------------------------------------------------------------- the master */
+
+static bool launch(struct backend *backend, struct server *server)
+{
+    return server_open_under(server, backend->under) ||
+           timeline_end(backend->timeline, END_FATAL,
+                        "cannot start redis-server; install it, or name it in DLOCK_TEST_SERVER");
+}
+
+bool backend_open(struct backend *backend, struct timeline *timeline, const char *clock_directory)
+{
+    *backend = (struct backend){.timeline = timeline};
+    return (clock_directory == NULL || prepare_clock(backend, clock_directory)) &&
+           launch(backend, &backend->master) && start_monitor(backend);
+}
+
+void backend_close(struct backend *backend)
+{
+    lines_close(&backend->monitor);
+    gate_close(&backend->replication);
+    server_close(&backend->replica);
+    server_close(&backend->master);
+}
+
+bool backend_is_up(const struct backend *backend)
+{
+    return backend->master.pid != 0 && !backend->stopped && !backend->full;
+}
+
+static bool restart(struct backend *backend)
+{
+    struct server *master = &backend->master;
+    bool begun = server_begin(master);
+    for (int i = 0; begun && i < PAUSES_MAX && !server_ended(master); i++) {
+        if (server_answers(master)) {
+            return start_monitor(backend);
+        }
+        usleep(PAUSE);
+    }
+    return timeline_end(backend->timeline, END_FATAL, "the server did not restart. %s",
+                        master->why);
+}
+
+bool backend_restore(struct backend *backend)
+{
+    bool was_full = backend->full;
+    backend->stopped = backend->full = false;
+    if (backend->master.pid == 0) {
+        return restart(backend);
+    }
+    server_thaw(&backend->master);
+    return !was_full || configure(backend, "maxmemory", "0");
+}
+
+bool backend_stop(struct backend *backend)
+{
+    server_freeze(&backend->master);
+    backend->stopped = true;
+    return true;
+}
+
+bool backend_kill(struct backend *backend)
+{
+    server_crash(&backend->master);
+    return true;
+}
+
+bool backend_restart_empty(struct backend *backend)
+{
+    note_loss(backend, "loses all keys");
+    server_crash(&backend->master);
+    server_forget(&backend->master);
+    return backend_restore(backend);
+}
+
+bool backend_flush_scripts(struct backend *backend)
+{
+    return command(backend, &backend->master, "SCRIPT FLUSH") >= 0;
+}
+
+bool backend_fill(struct backend *backend)
+{
+    backend->full = true;
+    return configure(backend, "maxmemory", "1");
+}
+
+/* A full server evicts before it runs its next command. */
+bool backend_evict(struct backend *backend)
+{
+    note_loss(backend, "evicts the keys that have an expiry");
+    return configure(backend, "maxmemory-policy", "volatile-lru") && backend_fill(backend) &&
+           configure(backend, "maxmemory-policy", "noeviction") && backend_restore(backend);
+}
+
+/* ---------------------------------------------------------------------------------- the replica */
+
+/* Writes arrive in order, so the replica has them all when it has a new marker. */
+static bool await_replica(struct backend *backend)
+{
+    long long marker = timeline_now(backend->timeline);
+    long long found = command(backend, &backend->master, "SET marker:%lld 1", marker);
+    for (int i = 0; found == 0 && i < PAUSES_MAX; i++) {
+        gate_run(&backend->replication);
+        usleep(PAUSE);
+        found = command(backend, &backend->replica, "EXISTS marker:%lld", marker);
+    }
+    return found > 0 || timeline_end(backend->timeline, END_SLOW, "the replica did not catch up");
+}
+
+bool backend_add_replica(struct backend *backend)
+{
+    struct gate *gate = &backend->replication;
+    if (backend->replica.pid != 0) {
+        return timeline_end(backend->timeline, END_FATAL, "the server has a replica already");
+    }
+    /* The first marker comes with the snapshot. The second shows that later writes follow. */
+    return configure(backend, "repl-diskless-sync", "no") && launch(backend, &backend->replica) &&
+           gate_open(gate, backend->timeline, NO_WORKER, backend->master.socket) &&
+           command(backend, &backend->replica, "REPLICAOF 127.0.0.1 %d", gate->port) >= 0 &&
+           await_replica(backend) && await_replica(backend);
+}
+
+bool backend_cut_replica_off(struct backend *backend)
+{
+    backend->replication.cut_off = true;
+    return true;
+}
+
+bool backend_fail_over(struct backend *backend)
+{
+    if (backend->replication.cut_off) {
+        note_loss(backend, "is replaced by a replica that lacks the last writes");
+    } else if (!await_replica(backend)) {
+        return false;
+    }
+    if (command(backend, &backend->replica, "REPLICAOF NO ONE") < 0) {
+        return false;
+    }
+    gate_close(&backend->replication);
+    server_close(&backend->master);
+    backend->master = backend->replica;
+    backend->replica = (struct server){0};
+    return start_monitor(backend);
+}

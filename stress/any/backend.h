@@ -1,0 +1,50 @@
+/* The private Redis server of one run, its replica, and their faults. These calls block, so workers
+ * are not served meanwhile. A call that returns false has ended the timeline. */
+#ifndef ANY_BACKEND_H
+#define ANY_BACKEND_H
+
+#include "stress/any/gate.h"
+#include "stress/any/lines.h"
+#include "stress/server.h"
+
+struct backend {
+    struct timeline *timeline;
+    struct server master;
+    struct server replica;
+    struct gate replication;   /* the replica reaches the master through it */
+    struct lines monitor;
+    bool stopped;
+    bool full;
+    int64_t clock_shift;
+    char clock_file[SERVER_PATH_MAX];
+    char environment[2][SERVER_PATH_MAX + 16];
+    const char *under[4];
+};
+
+/* With a `clock_directory` for its files, the server gets a clock that can jump. */
+bool backend_open(struct backend *backend, struct timeline *timeline, const char *clock_directory);
+void backend_close(struct backend *backend);
+
+/* Records the commands that the server has run, and keeps the replica supplied. */
+void backend_run(struct backend *backend);
+
+bool backend_is_up(const struct backend *backend);
+
+/* Ends every fault: the server runs, and has memory. */
+bool backend_restore(struct backend *backend);
+
+bool backend_stop(struct backend *backend);
+bool backend_kill(struct backend *backend);
+bool backend_restart_empty(struct backend *backend);
+bool backend_flush_scripts(struct backend *backend);
+bool backend_fill(struct backend *backend);
+bool backend_evict(struct backend *backend);
+bool backend_shift_clock(struct backend *backend, int64_t jump);
+
+bool backend_add_replica(struct backend *backend);
+bool backend_cut_replica_off(struct backend *backend);
+
+/* Kills the master, and promotes the replica, which has all writes unless it was cut off. */
+bool backend_fail_over(struct backend *backend);
+
+#endif /* ANY_BACKEND_H */

@@ -1,0 +1,42 @@
+/* The proxy between one client and the server. It runs in this process, so that its events have an
+ * exact order in the timeline, and it strikes one chosen request or reply. */
+#ifndef ANY_GATE_H
+#define ANY_GATE_H
+
+#include "stress/any/timeline.h"
+#include "stress/relay.h"
+
+/* Each applies once: to the next request that names the key, or to its reply. */
+enum trap { TRAP_NONE, TRAP_LOSE_REQUEST, TRAP_LOSE_REPLY, TRAP_CUT_REPLY, TRAP_DELAY_REPLY };
+
+struct gate {
+    struct relay relay;
+    struct timeline *timeline;
+    int worker;
+    int port;          /* on 127.0.0.1; 0 = the gate is closed                    */
+    const char *key;   /* "" matches every request, and NULL none                 */
+    enum trap trap;
+    bool cut_off;      /* drop all bytes, and leave the connections open          */
+    bool used;         /* the client has sent something                           */
+    int64_t replies;   /* to requests that name the key                           */
+};
+
+/* `path` is the unix socket of the server. A failure ends the timeline. */
+bool gate_open(struct gate *gate, struct timeline *timeline, int worker, const char *path);
+void gate_close(struct gate *gate);
+
+/* For poll: when it is readable, call gate_run. */
+int gate_fd(const struct gate *gate);
+void gate_run(struct gate *gate);
+
+/* Closes all connections. New ones lead to this server. */
+void gate_redirect(struct gate *gate, const char *path);
+void gate_disconnect(struct gate *gate);
+
+/* Ends all faults: delivers a delayed reply, and closes the connections that have lost bytes. */
+void gate_restore(struct gate *gate);
+
+/* Does a fault keep the client from learning what the server has done? */
+bool gate_withholds(const struct gate *gate);
+
+#endif /* ANY_GATE_H */

@@ -1,0 +1,40 @@
+/* Reads a timeline, and finds what the lock did wrong. It knows nothing about scenarios. */
+#ifndef ANY_JUDGE_H
+#define ANY_JUDGE_H
+
+#include "stress/any/timeline.h"
+
+enum rule {
+    RULE_OVERLAP,
+    RULE_EXPIRED,
+    RULE_FOREIGN_RELEASE,
+    RULE_STUCK,
+    RULE_STARVED,
+    RULE_FALSE_BUSY,
+    RULE_FALSE_ERROR,
+    RULE_DATA_LOSS,
+    RULE_FALSE_LOST,
+    RULE_OLD_FENCE,
+    RULES
+};
+
+enum weight { WEIGHT_NOTE, WEIGHT_UNAVOIDABLE, WEIGHT_VIOLATION };
+
+extern const struct rule_info {
+    const char *name;
+    enum weight weight;
+} judge_rules[RULES];
+
+/* It points into the timeline. */
+struct ruling {
+    struct breach {
+        const struct event *event;   /* the first that broke the rule; NULL = none did */
+        char text[TEXT_MAX];
+    } breaches[RULES];
+    const char *doubt;            /* why a rule could not be decided; NULL = all were */
+    int64_t sure_until[WORKERS];  /* each worker's last hold lasts at least this long */
+};
+
+void judge_timeline(const struct timeline *timeline, struct ruling *ruling);
+
+#endif /* ANY_JUDGE_H */

@@ -1,0 +1,80 @@
+"""Runs the scenarios with popular lock libraries, and prints the table of docs/any-lock.md.
+
+usage: peers.py ANY DLOCK_WORKER [OPTION OF ANY...]
+
+Run it as `make stress-peers`. The full reports stay in build/peers.
+"""
+import collections
+import json
+import os
+import pathlib
+import subprocess
+import sys
+
+REPORTS = pathlib.Path("build/peers")
+WORKERS = "stress/any/workers"
+
+
+def commands(dlock):
+    return {
+        "redis-py": f"{sys.executable} {WORKERS}/redis_py.py",
+        "redlock": f"node {WORKERS}/redlocks.js redlock",
+        "redlock5": f"node {WORKERS}/redlocks.js redlock5",
+        "redis-semaphore": f"node {WORKERS}/semaphore.js",
+        "redlock-universal": f"node {WORKERS}/redlocks.js redlock-universal",
+        "dlock": dlock,
+        "dlock-waiting": f"{dlock} waiting",
+    }
+
+
+def measure(program, name, command, options):
+    log, results = REPORTS / f"{name}.txt", REPORTS / f"{name}.json"
+    print(f"{name}: writing {log}", file=sys.stderr)
+    results.unlink(missing_ok=True)
+    with log.open("w") as out:
+        arguments = [program, "--lock", command, "--json", results, *options]
+        # Unlike run(), this does not kill the program on Ctrl-C, so it can clean up.
+        subprocess.Popen(arguments, stdout=out).wait()
+    report = json.loads(results.read_text()) if results.exists() else {}
+    if not report.get("complete"):
+        sys.exit(f"{log.read_text()}peers.py: the run with {name} did not finish")
+    return report
+
+
+def labels(run):
+    styles = {"violation": "**{}**", "unavoidable": "{}", "note": "({})"}
+    found = [styles[finding["kind"]].format(finding["name"]) for finding in run["findings"]]
+    return found + [run["result"]] if run["result"] in ("skipped", "not proven") else found
+
+
+def cell(report, scenario):
+    runs = [run for run in report["runs"] if run["scenario"] == scenario]
+    counts = collections.Counter(label for run in runs for label in labels(run))
+    texts = [label if n == len(runs) else f"{label} {n}/{len(runs)}" for label, n in counts.items()]
+    return ", ".join(texts) or "ok"
+
+
+def print_table(reports):
+    scenarios = dict.fromkeys(run["scenario"] for run in reports[0]["runs"])
+    rows = [[f"`{name}`", *(cell(report, name) for report in reports)] for name in scenarios]
+    shown = [row for row in rows if set(row[1:]) != {"ok"}]
+    if len(shown) < len(rows):
+        shown.append([f"the other {len(rows) - len(shown)}", *["ok"] * len(reports)])
+    head = ["scenario", *(report["lock"] for report in reports)]
+    for row in [head, ["---"] * len(head), *shown]:
+        print("|", " | ".join(row), "|")
+
+
+def main(program, dlock, *options):
+    os.environ["NODE_PATH"] = os.path.abspath("build/neighbours/node_modules")
+    REPORTS.mkdir(parents=True, exist_ok=True)
+    print_table([measure(program, *lock, options) for lock in commands(dlock).items()])
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    try:
+        main(*sys.argv[1:])
+    except KeyboardInterrupt:
+        sys.exit(130)

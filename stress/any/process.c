@@ -1,0 +1,142 @@
+#define _GNU_SOURCE
+#include "stress/any/process.h"
+
+#include "tests/tools/servers.h"
+
+#include <dirent.h>
+
+enum { INPUT, OUTPUT, ERRORS, LIFELINE, PIPES };
+enum { READ_END, WRITE_END };
+
+/* PR_SET_PDEATHSIG would reach only the shell. Instead, the kernel kills the whole group when the
+ * parent's end of this pipe closes. Scripts reuse low descriptors, so it gets a high one. */
+static void die_with_parent(int lifeline)
+{
+    int fd = fcntl(lifeline, F_DUPFD, 100);
+    fcntl(fd, F_SETOWN, -getpid());
+    fcntl(fd, F_SETSIG, SIGKILL);
+    fcntl(fd, F_SETFL, O_ASYNC);
+}
+
+static _Noreturn void become(const char *command, int pipes[PIPES][2])
+{
+    setsid();
+    signal(SIGPIPE, SIG_DFL);
+    die_with_parent(pipes[LIFELINE][READ_END]);
+    dup2(pipes[INPUT][READ_END], STDIN_FILENO);
+    dup2(pipes[OUTPUT][WRITE_END], STDOUT_FILENO);
+    dup2(pipes[ERRORS][WRITE_END], STDERR_FILENO);
+    execl("/bin/sh", "sh", "-c", command, (char *)NULL);
+    _exit(127);
+}
+
+bool process_start(struct process *process, const char *command)
+{
+    int pipes[PIPES][2];
+    int made = 0;
+    while (made < PIPES && pipe2(pipes[made], O_CLOEXEC) == 0) {
+        made++;
+    }
+    prctl(PR_SET_CHILD_SUBREAPER, 1UL, 0UL, 0UL, 0UL);   /* so that process_end can wait for all */
+    pid_t pid = made == PIPES ? fork() : -1;
+    if (pid == 0) {
+        become(command, pipes);
+    }
+    for (int i = 0; i < made; i++) {
+        bool child_writes = i == OUTPUT || i == ERRORS;
+        close(pipes[i][child_writes ? WRITE_END : READ_END]);
+        if (pid < 0) {
+            close(pipes[i][child_writes ? READ_END : WRITE_END]);
+        }
+    }
+    if (pid < 0) {
+        return false;
+    }
+    process->pid = pid;
+    process->input = pipes[INPUT][WRITE_END];
+    process->lifeline = pipes[LIFELINE][WRITE_END];
+    fcntl(process->input, F_SETFL, O_NONBLOCK);
+    lines_open(&process->output, pipes[OUTPUT][READ_END]);
+    lines_open(&process->errors, pipes[ERRORS][READ_END]);
+    return true;
+}
+
+int process_end(struct process *process)
+{
+    int status = 0;
+    if (process->pid == 0) {
+        return 0;
+    }
+    process_signal(process->pid, SIGKILL);
+    close(process->lifeline);
+    waitpid(process->pid, &status, 0);
+    while (waitpid(-process->pid, NULL, 0) > 0) {
+    }
+    close(process->input);
+    lines_close(&process->output);
+    lines_close(&process->errors);
+    process->pid = 0;
+    return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* The next process or thread in a directory of /proc, or 0. */
+static pid_t next_id(DIR *directory)
+{
+    for (struct dirent *entry; (entry = readdir(directory)) != NULL;) {
+        if (isdigit((unsigned char)entry->d_name[0])) {
+            return atoi(entry->d_name);
+        }
+    }
+    return 0;
+}
+
+/* A thread or process that has just ended counts as busy, because it may have woken another. */
+static bool thread_is_busy(DIR *threads, pid_t id)
+{
+    char path[32];
+    char line[128] = "";
+    snprintf(path, sizeof path, "%d/stat", id);
+    int fd = openat(dirfd(threads), path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)!read(fd, line, sizeof line - 1);
+        close(fd);
+    }
+    const char *name_end = strrchr(line, ')');
+    return name_end == NULL || name_end[2] == 'R' || name_end[2] == 'D';
+}
+
+static bool is_busy(pid_t pid)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/proc/%d/task", pid);
+    DIR *threads = opendir(path);
+    if (threads == NULL) {
+        return true;
+    }
+    bool busy = false;
+    for (pid_t id; !busy && (id = next_id(threads)) != 0;) {
+        busy = thread_is_busy(threads, id);
+    }
+    closedir(threads);
+    return busy;
+}
+
+void process_find_busy(const pid_t *sessions, bool *busy, int count)
+{
+    DIR *all = opendir("/proc");
+    for (int i = 0; i < count; i++) {
+        busy[i] = all == NULL;
+    }
+    if (all == NULL) {
+        return;
+    }
+    for (pid_t pid; (pid = next_id(all)) != 0;) {
+        pid_t session = getsid(pid);
+        for (int i = 0; i < count; i++) {
+            /* A new child may not have made its session yet. */
+            bool belongs = sessions[i] != 0 && (sessions[i] == session || sessions[i] == pid);
+            busy[i] = busy[i] || (belongs && is_busy(pid));
+        }
+    }
+    closedir(all);
+}

@@ -1,0 +1,192 @@
+#include "stress/any/stage.h"
+
+#include "tests/tools/servers.h"
+
+#include <poll.h>
+#include <sys/param.h>
+
+enum {
+    TICK = 20 * MS,
+    SLOWDOWN_MAX = 4   /* a wait that takes this many times its limit proves nothing */
+};
+
+volatile sig_atomic_t stage_interrupted;
+
+static bool poll_all(const struct stage *stage, int timeout_ms)
+{
+    struct pollfd fds[2 + 3 * WORKERS] = {
+        {lines_fd(&stage->backend.monitor), POLLIN, 0},
+        {gate_fd(&stage->backend.replication), POLLIN, 0},
+    };
+    nfds_t count = 2;
+    for (const struct worker *each = stage->workers; each < stage->workers + WORKERS; each++) {
+        fds[count++] = (struct pollfd){gate_fd(&each->gate), POLLIN, 0};
+        fds[count++] = (struct pollfd){lines_fd(&each->process.output), POLLIN, 0};
+        fds[count++] = (struct pollfd){lines_fd(&each->process.errors), POLLIN, 0};
+    }
+    return poll(fds, count, timeout_ms) != 0;
+}
+
+/* A worker is idle if neither it, nor the server, nor this program has work to do. One look at
+ * /proc can miss work that passes between processes, so two looks in a row must agree. */
+static void count_idle_time(struct stage *stage)
+{
+    enum { SERVER = WORKERS };
+    pid_t sessions[WORKERS + 1] = {[SERVER] = stage->backend.master.pid};
+    bool busy[WORKERS + 1];
+    bool needed = false;
+    int64_t elapsed = relay_clock_us() - stage->sampled;
+    if (elapsed < TICK) {
+        return;
+    }
+    stage->sampled += elapsed;
+    for (int i = 0; i < WORKERS; i++) {
+        const struct worker *worker = &stage->workers[i];
+        sessions[i] = worker->wants || worker->call != CALL_NONE ? worker->process.pid : 0;
+        needed = needed || sessions[i] != 0;
+    }
+    if (needed) {
+        process_find_busy(sessions, busy, WORKERS + 1);
+    }
+    bool quiet = needed && !busy[SERVER] && !poll_all(stage, 0);
+    for (int i = 0; i < WORKERS; i++) {
+        bool idle = quiet && sessions[i] != 0 && !busy[i];
+        if (idle && stage->was_idle[i]) {
+            stage->workers[i].slept += MIN(elapsed, 2 * TICK);
+        }
+        stage->was_idle[i] = idle;
+    }
+}
+
+bool stage_turn(struct stage *stage)
+{
+    int64_t until_sample = stage->sampled + TICK - relay_clock_us();
+    poll_all(stage, (int)(MAX(until_sample, 0) / MS) + 1);
+    count_idle_time(stage);
+    backend_run(&stage->backend);
+    for (int i = 0; i < WORKERS; i++) {
+        gate_run(&stage->workers[i].gate);
+        worker_run(&stage->workers[i]);
+    }
+    if (stage_interrupted != 0) {
+        timeline_end(stage->timeline, END_FATAL, "interrupted");
+    }
+    return stage->timeline->ending == END_COMPLETE;
+}
+
+bool stage_pause(struct stage *stage, int64_t span)
+{
+    for (int64_t end = relay_clock_us() + span; relay_clock_us() < end;) {
+        if (!stage_turn(stage)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool stage_await(struct stage *stage, const struct worker *worker, stage_goal *reached)
+{
+    /* A clock that was set back makes leases last longer. */
+    int64_t limit =
+        2 * stage->timeline->lease + stage->subject->patience + MAX(-stage->backend.clock_shift, 0);
+    int64_t enough = worker_waited(worker) + limit;
+    int64_t earliest = relay_clock_us() + limit;
+    int64_t latest = relay_clock_us() + SLOWDOWN_MAX * limit;
+    while (!reached(stage, worker)) {
+        if (worker_waited(worker) >= enough && relay_clock_us() >= earliest) {
+            return false;
+        }
+        if (relay_clock_us() >= latest) {
+            return timeline_end(stage->timeline, END_SLOW,
+                                "worker %c, or the machine, was busy for %.0f s",
+                                worker_letter(worker->index), in_seconds(SLOWDOWN_MAX * limit));
+        }
+        if (!stage_turn(stage)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_answered(const struct stage *stage, const struct worker *worker)
+{
+    (void)stage;
+    return worker->call == CALL_NONE;
+}
+
+bool stage_holds(const struct stage *stage, const struct worker *worker)
+{
+    (void)stage;
+    return worker->holds;
+}
+
+bool stage_await_answer(struct stage *stage, const struct worker *worker)
+{
+    return stage_await(stage, worker, has_answered) ||
+           timeline_end(stage->timeline, END_BROKEN, "worker %c is silent; expected %s%s",
+                        worker_letter(worker->index), worker_expected(worker),
+                        stage->subject->known ? "" : ". Does it flush its output?");
+}
+
+/* Lets the library connect and load its scripts, so that a fault hits the lock's own request. */
+static bool warm_up(struct stage *stage, struct worker *worker)
+{
+    if (!stage_await_answer(stage, worker)) {
+        return false;
+    }
+    worker_want(worker);
+    if (!stage_await_answer(stage, worker) || !stage_await(stage, worker, stage_holds)) {
+        return timeline_end(stage->timeline, END_BROKEN, "worker %c cannot acquire a free lock",
+                            worker_letter(worker->index));
+    }
+    worker_ask(worker, CALL_RELEASE);
+    if (!stage_await_answer(stage, worker)) {
+        return false;
+    }
+    if (worker->gate.replies == 0) {
+        worker->gate.key = "";   /* the library may hash its keys */
+    }
+    stage->subject->known = true;
+    stage->subject->uses_redis = worker->gate.used;
+    strcpy(stage->subject->title, worker->title);
+    return true;
+}
+
+bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock)
+{
+    struct timeline *timeline = stage->timeline;
+    unsigned id = 0;   /* a lock in a database outlives the run, so keys must not repeat */
+    (void)!getrandom(&id, sizeof id, 0);
+    timeline_restart(timeline);
+    if (!tempdir_make("any", stage->directory) || setenv("LOCK_DIR", stage->directory, 1) != 0) {
+        return timeline_end(timeline, END_FATAL, "no temporary directory in %s: %s",
+                            tempdir_parent(), strerror(errno));
+    }
+    bool good = backend_open(&stage->backend, timeline, shifts_clock ? stage->directory : NULL);
+    for (int i = 0; i < WORKERS && good; i++) {
+        struct worker *worker = &stage->workers[i];
+        *worker = (struct worker){.index = i, .timeline = timeline};
+        snprintf(worker->key, KEY_MAX, "warm%d-%08x", i, id);
+        good =
+            !cast[i] || worker_start(worker, stage->subject->command, stage->backend.master.socket);
+    }
+    for (int i = 0; i < WORKERS && good; i++) {
+        good = !cast[i] || warm_up(stage, &stage->workers[i]);
+        snprintf(stage->workers[i].key, KEY_MAX, "key-%08x", id);
+    }
+    if (good) {
+        backend_run(&stage->backend);
+        timeline_restart(timeline);
+    }
+    return good;
+}
+
+void stage_close(struct stage *stage)
+{
+    for (int i = 0; i < WORKERS; i++) {
+        process_end(&stage->workers[i].process);
+        gate_close(&stage->workers[i].gate);
+    }
+    backend_close(&stage->backend);
+    tempdir_remove(stage->directory);
+}

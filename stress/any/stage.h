@@ -1,0 +1,55 @@
+/* One run of a story: a new server, new workers, and the event loop that serves them. A call that
+ * returns false cuts the story short. The timeline then has an ending, or an unserved worker. */
+#ifndef ANY_STAGE_H
+#define ANY_STAGE_H
+
+#include "stress/any/backend.h"
+#include "stress/any/worker.h"
+
+#include <signal.h>
+
+/* The lock under test. */
+struct subject {
+    const char *command;
+    int64_t patience;       /* how long a worker may wait for a free lock, beyond two leases */
+    int64_t probe;          /* how long a worker is watched while it must wait               */
+    bool known;             /* a worker has run, and has filled in the rest                  */
+    bool uses_redis;
+    char title[TEXT_MAX];
+};
+
+struct stage {
+    struct subject *subject;
+    struct timeline *timeline;
+    struct backend backend;
+    struct worker workers[WORKERS];
+    char directory[SERVER_PATH_MAX];
+    uint64_t dice;
+    int64_t sampled;        /* when the stage last looked which workers are idle */
+    bool was_idle[WORKERS];
+};
+
+/* A signal handler stores its signal here to end the run. */
+extern volatile sig_atomic_t stage_interrupted;
+
+/* Starts the server and the workers in `cast`, and lets each worker try the lock on a key of its
+ * own. Call stage_close even after a failure. */
+bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock);
+void stage_close(struct stage *stage);
+
+/* Waits a few milliseconds at most, and handles what has happened. */
+bool stage_turn(struct stage *stage);
+bool stage_pause(struct stage *stage, int64_t span);
+
+typedef bool stage_goal(const struct stage *stage, const struct worker *worker);
+
+/* Runs until the goal is reached. Returns false if the timeline ends, or if the worker has waited
+ * for two leases and its patience. */
+bool stage_await(struct stage *stage, const struct worker *worker, stage_goal *reached);
+
+/* Waits until the worker has answered its current call, if it has one. */
+bool stage_await_answer(struct stage *stage, const struct worker *worker);
+
+bool stage_holds(const struct stage *stage, const struct worker *worker);
+
+#endif /* ANY_STAGE_H */

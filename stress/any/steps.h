@@ -1,0 +1,41 @@
+/* The sentences that a story can use, and what each of them does. */
+#ifndef ANY_STEPS_H
+#define ANY_STEPS_H
+
+#include "stress/any/stage.h"
+
+enum {
+    IS_FAULT = 1,
+    NEEDS_REDIS = 2,
+    NEEDS_CLOCK = 4,
+    NEEDS_ALL = 8   /* the workers A, B and C */
+};
+
+/* In the pattern, W stands for a worker and N for a number of leases. One action is set. */
+struct phrase {
+    const char *pattern;
+    unsigned traits;
+    bool (*on_worker)(struct stage *stage, struct worker *worker);
+    bool (*on_span)(struct stage *stage, int64_t span);
+    bool (*on_stage)(struct stage *stage);
+    bool (*on_backend)(struct backend *backend);
+    enum trap trap;
+};
+
+/* The last has no pattern. */
+extern const struct phrase phrases[];
+
+enum { THE_HOLDER = -2 };
+
+struct step {
+    const struct phrase *phrase;
+    int worker;   /* an index, NO_WORKER or THE_HOLDER */
+    double leases;
+    char text[80];
+};
+
+/* Plays the steps, and then the end that all stories share: the faults stop, each waiter gets its
+ * turn, the workers are killed, and a last worker must get the lock. */
+void steps_play(struct stage *stage, const struct step *steps, int count);
+
+#endif /* ANY_STEPS_H */

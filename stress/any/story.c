@@ -1,0 +1,119 @@
+#include "stress/any/story.h"
+
+#include "stress/any/scenarios.h"
+#include "stress/program.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { LEASES_MAX = 1000, FILE_MAX = 16384 };
+
+/* These two return the text after the placeholder, or NULL if it does not match. */
+static const char *match_worker(const char *text, struct step *step)
+{
+    static const char holder[] = "the holder";
+    if (strncmp(text, holder, strlen(holder)) == 0) {
+        step->worker = THE_HOLDER;
+        return text + strlen(holder);
+    }
+    step->worker = *text - worker_letter(0);
+    return step->worker >= 0 && step->worker < LAST_WORKER ? text + 1 : NULL;
+}
+
+static const char *match_number(const char *text, struct step *step)
+{
+    char *end;
+    step->leases = strtod(text, &end);
+    return isdigit((unsigned char)*text) && step->leases <= LEASES_MAX ? end : NULL;
+}
+
+static bool match(struct step *step)
+{
+    const char *text = step->text;
+    step->worker = NO_WORKER;
+    for (const char *pattern = step->phrase->pattern; *pattern != '\0' && text != NULL; pattern++) {
+        if (*pattern == 'W') {
+            text = match_worker(text, step);
+        } else if (*pattern == 'N') {
+            text = match_number(text, step);
+        } else {
+            text = *text == *pattern ? text + 1 : NULL;
+        }
+    }
+    return text != NULL && *text == '\0';
+}
+
+static bool add_step(struct story *story, const char *text, int length, int line)
+{
+    if (story->count == STEPS_MAX) {
+        complain("%s:%d: a story can have %d steps at most", story->name, line, STEPS_MAX);
+        return false;
+    }
+    struct step *step = &story->steps[story->count++];
+    snprintf(step->text, sizeof step->text, "%.*s", length, text);
+    for (step->phrase = phrases; step->phrase->pattern != NULL; step->phrase++) {
+        if (match(step)) {
+            story->traits |= step->phrase->traits;
+            for (int i = 0; i < LAST_WORKER; i++) {
+                story->cast[i] |= step->worker == i || (story->traits & NEEDS_ALL) != 0;
+            }
+            return true;
+        }
+    }
+    complain("%s:%d: unknown step \"%s\"; --steps lists all steps", story->name, line, step->text);
+    return false;
+}
+
+/* A step ends with its line or with a semicolon. A comment runs from # to the end of the line. */
+static bool parse(struct story *story, const char *text)
+{
+    for (int line = 1; *text != '\0';) {
+        text += strspn(text, " \t;");
+        const char *end = text + strcspn(text, ";#\n");
+        int length = (int)(end - text);
+        while (length > 0 && isspace((unsigned char)text[length - 1])) {
+            length--;
+        }
+        if (length > 0 && !add_step(story, text, length, line)) {
+            return false;
+        }
+        text = *end == '#' ? end + strcspn(end, "\n") : end;
+        if (*text == '\n') {
+            text++;
+            line++;
+        }
+    }
+    if (story->count == 0) {
+        complain("%s: the story has no steps", story->name);
+    }
+    return story->count > 0;
+}
+
+static bool parse_file(struct story *story)
+{
+    char text[FILE_MAX + 1] = "";
+    FILE *file = fopen(story->name, "r");
+    size_t length = file != NULL ? fread(text, 1, sizeof text, file) : 0;
+    int error = file == NULL || ferror(file) != 0 ? errno : length > FILE_MAX ? EFBIG : 0;
+    if (file != NULL) {
+        fclose(file);
+    }
+    if (error != 0) {
+        complain("\"%s\" is neither a scenario of --list nor a readable story: %s", story->name,
+                 strerror(error));
+    }
+    return error == 0 && parse(story, text);
+}
+
+bool story_load(struct story *story, const char *name)
+{
+    *story = (struct story){.name = name, .cast[LAST_WORKER] = true};
+    for (const struct scenario *each = scenarios; each->name != NULL; each++) {
+        if (strcmp(each->name, name) == 0) {
+            return parse(story, each->story);
+        }
+    }
+    return parse_file(story);
+}

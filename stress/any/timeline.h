@@ -1,0 +1,92 @@
+/* The record of one run of a scenario. The stage writes it; the judge and the report read it. */
+#ifndef ANY_TIMELINE_H
+#define ANY_TIMELINE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Stories have the workers A, B and C. Worker D comes when they have gone. */
+enum { NO_WORKER = -1, LAST_WORKER = 3, WORKERS = 4 };
+enum { TEXT_MAX = 200, MS = 1000 };   /* all times are in microseconds */
+
+/* A command or a fault is recorded before it takes effect, and an answer after it was given. The
+ * judge relies on that order. */
+enum event_kind {
+    ASKED_ACQUIRE,
+    ASKED_RELEASE,
+    ASKED_HELD,
+    SAID_ACQUIRED,
+    SAID_BUSY,
+    SAID_ERROR,
+    SAID_LOST,   /* as the answer to a release */
+    SAID_YES,
+    SAID_NO,
+    SAID_OTHER,
+    SAID_LOST_KEY,
+    WORKER_LOGGED,
+    WORKER_KILLED,
+    WORKER_UNSERVED,   /* it did not get the lock, although no other worker claimed it */
+    PROXY_FORWARDED,   /* a request that names the key                                 */
+    PROXY_DELIVERED,   /* a reply that it had delayed                                  */
+    PROXY_STRUCK,
+    SERVER_RAN,
+    SERVER_REPLIED,
+    SERVER_FORGOT,   /* leases may have ended early */
+    STORY_FAULT,
+    STORY_STEP
+};
+
+struct event {
+    int64_t time;   /* since the story began */
+    enum event_kind kind;
+    int worker;
+    bool routine;   /* traffic or a retry: the report may leave it out           */
+    bool fenced;    /* SAID_ACQUIRED came with a fence                           */
+    uint64_t fence;
+    int64_t lag;    /* of an answer: how much of the call the machine was busy   */
+    char text[TEXT_MAX];
+};
+
+enum ending {
+    END_COMPLETE,
+    END_SKIPPED,   /* the story does not apply to this lock                  */
+    END_SLOW,      /* the machine was too slow; a longer lease may help      */
+    END_BROKEN,    /* a worker crashed or hung during the story              */
+    END_FATAL      /* the other scenarios would fail for the same reason     */
+};
+
+struct timeline {
+    int64_t lease;
+    int64_t began;
+    struct event *events;
+    size_t count;
+    size_t room;
+    enum ending ending;
+    char why[2 * TEXT_MAX];
+};
+
+/* Forgets all events, and counts time from now. */
+void timeline_restart(struct timeline *timeline);
+void timeline_free(struct timeline *timeline);
+int64_t timeline_now(const struct timeline *timeline);
+
+/* Never returns NULL. The event is valid until the next call. */
+__attribute__((format(printf, 4, 5))) struct event *
+timeline_add(struct timeline *timeline, enum event_kind kind, int worker, const char *format, ...);
+
+/* Ends the run early; the first reason is kept. Returns false, for the caller to pass on. */
+__attribute__((format(printf, 3, 4))) bool
+timeline_end(struct timeline *timeline, enum ending ending, const char *format, ...);
+
+static inline char worker_letter(int worker)
+{
+    return (char)('A' + worker);
+}
+
+static inline double in_seconds(int64_t time)
+{
+    return (double)time / 1e6;
+}
+
+#endif /* ANY_TIMELINE_H */

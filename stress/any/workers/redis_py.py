@@ -1,0 +1,24 @@
+"""The worker for redis-py's Lock."""
+import os
+import sys
+
+import redis
+
+client = redis.Redis.from_url(os.environ["REDIS_URL"])
+print("ready redis-py", redis.__version__, flush=True)
+for line in sys.stdin:
+    verb, key, *lease_ms = line.split()
+    try:
+        if verb == "acquire":
+            lock = client.lock(key, timeout=int(lease_ms[0]) / 1000)
+            answer = "acquired" if lock.acquire() else "busy"
+        elif verb == "release":
+            lock.release()
+            answer = "released"
+        else:
+            answer = "yes" if lock.owned() else "no"
+    except redis.exceptions.LockNotOwnedError:
+        answer = "lost"
+    except redis.RedisError as error:
+        answer = f"error {error!r}"
+    print(answer, flush=True)

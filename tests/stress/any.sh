@@ -1,0 +1,25 @@
+#!/bin/sh
+# For the tests of stress/any, which read it with ".". Their first argument is the program.
+set -u
+
+any=$(realpath "${1:?the first argument is the program, such as build/debug/any}")
+cd "$(dirname "$0")/../.." || exit 1
+. tests/tools/checks.sh
+workers=stress/any/workers
+control=$workers/control.sh
+
+# judge WORKER OPTION...: a short lease keeps it quick, and it may grow to 51 s on a slow machine.
+judge() {
+    run 500 "$any" --lease-ms 400 --attempts 8 --lock "$@"
+}
+
+# ends STATUS TEXT
+ends() { is "$status" "$1" && says "$2"; }
+
+# caught SCENARIO VIOLATION
+caught() { is "$status" 1 && grep -q "^$1  *violated: .*$2" "$out" && says "JUDGE  $2: "; }
+
+conclude() {
+    echo "$passed passed, $failed failed"
+    [ "$failed" -eq 0 ]
+}

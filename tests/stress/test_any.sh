@@ -1,0 +1,52 @@
+#!/bin/sh
+# The controls with all scenarios. They mostly wait, so they run at the same time.
+#
+#     sh tests/stress/test_any.sh build/debug/any build/debug/any-dlock
+dlock=$(realpath "${2:?the second argument is the worker, such as build/debug/any-dlock}")
+. "$(dirname "$0")/any.sh"
+
+# begin NAME WORKER
+begin() {
+    TMPDIR=$home "$any" --lease-ms 600 --attempts 8 --lock "$2" >"$work/$1.out" 2>&1 &
+    echo $! >"$work/$1.pid"
+    children="$children $!"
+}
+
+collect() {
+    wait "$(cat "$work/$1.pid")"
+    status=$?
+    cp "$work/$1.out" "$out"
+}
+
+# with RESULT: the scenarios that had it. What the storm finds is a matter of chance.
+with() { sed -n "/^storm/d; s/^\([a-z-]*\)  *$1.*/\1/p" "$out" | paste -s -d ' ' -; }
+
+fresh_home
+for defect in no-lock any-owner trusting; do
+    begin "$defect" "$control $defect"
+done
+begin flock "$workers/flock.sh"
+begin dlock "'$dlock' waiting"
+
+collect no-lock
+check 'no lock at all is caught' caught calm overlap
+
+collect any-owner
+check 'a release that compares no owner is caught' caught stop-holder foreign-release
+
+collect trusting
+check 'trust in a late reply is caught' caught late-reply expired
+check 'and nothing else is blamed on that lock' is "$(with violated)" 'late-reply stop-acquire'
+check 'each way to lose a lease takes effect, and is counted separately' \
+    is "$(with unavoidable)" 'lose-server eviction clock-forward lossy-failover'
+
+collect flock
+check 'flock passes' ends 0 '6 passed, 0 violated'
+check 'a lock without a lease is not blamed' says 'stop-holder     skipped: the lock did not expire'
+
+collect dlock
+check 'dlock passes, and skips nothing' ends 0 ', 0 skipped, 0 not proven'
+
+children=
+leaves_nothing 'all runs'
+conclude

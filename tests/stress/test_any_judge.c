@@ -1,0 +1,136 @@
+/* The judge of stress/any, on timelines with exact times. The lease is 1000 ms. */
+#include "stress/any/judge.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+enum { A, B, C, D };
+
+/* clang-format off */
+#define AT(ms, who, what) {.time = (ms) * MS, .worker = (who), .kind = (what)}
+#define FAILS(ms, who, lag_ms) {(ms) * MS, SAID_ERROR, (who), .lag = (lag_ms) * MS}
+#define FENCE(ms, who, value) {(ms) * MS, SAID_ACQUIRED, (who), .fenced = true, .fence = (value)}
+/* clang-format on */
+#define ASKS(ms, who) AT(ms, who, ASKED_ACQUIRE)
+#define GETS(ms, who) AT(ms, who, SAID_ACQUIRED)
+#define TAKES(ms, who) ASKS(ms, who), GETS((ms) + 1, who)
+#define FREES(ms, who) AT(ms, who, ASKED_RELEASE), AT((ms) + 1, who, PROXY_FORWARDED)
+
+#define FINDS(expected, ...) \
+    do { \
+        struct event events[] = {__VA_ARGS__}; \
+        assert_string_equal(findings(events, sizeof events / sizeof events[0]), expected); \
+    } while (0)
+
+static const char *findings(struct event *events, size_t count)
+{
+    static char text[TEXT_MAX];
+    struct ruling ruling;
+    struct timeline timeline = {.lease = 1000 * MS, .events = events, .count = count};
+    judge_timeline(&timeline, &ruling);
+    int length = sprintf(text, "%s", ruling.doubt != NULL ? "doubt" : "");
+    for (int rule = 0; rule < RULES; rule++) {
+        if (ruling.breaches[rule].event != NULL) {
+            length += sprintf(text + length, "%s", judge_rules[rule].name);
+        }
+    }
+    return text;
+}
+
+static void the_tolerance_is_fixed(void **state)
+{
+    (void)state;
+    FINDS("overlap", TAKES(0, A), TAKES(978, B));
+    FINDS("", TAKES(0, A), TAKES(979, B));
+}
+
+static void a_hold_ends_with_a_release_a_death_or_a_notice(void **state)
+{
+    (void)state;
+    FINDS("", TAKES(0, A), FREES(600, A), TAKES(700, B));
+    FINDS("", TAKES(0, A), AT(600, A, WORKER_KILLED), TAKES(700, B));
+    FINDS("", TAKES(0, A), AT(600, A, SAID_LOST_KEY), TAKES(700, B));
+}
+
+static void a_lease_counts_from_the_first_request(void **state)
+{
+    (void)state;
+    FINDS("overlap", ASKS(0, A), AT(500, A, PROXY_FORWARDED), GETS(501, A), TAKES(1200, B));
+    FINDS("", ASKS(0, A), AT(1, A, PROXY_FORWARDED), AT(500, A, PROXY_FORWARDED), GETS(501, A),
+          TAKES(1200, B));
+}
+
+static void the_lease_of_a_waiter_counts_from_the_hold_before_it(void **state)
+{
+    (void)state;
+    FINDS("overlap", TAKES(0, A), ASKS(2, B), FREES(900, A), GETS(902, B), TAKES(1500, C));
+}
+
+static void a_late_claim_counts_only_if_the_library_could_know(void **state)
+{
+    (void)state;
+    FINDS("", ASKS(0, A), TAKES(1100, B), GETS(1200, A));
+    FINDS("expired", ASKS(0, A), TAKES(1100, B), AT(1199, A, PROXY_DELIVERED), GETS(1200, A));
+    FINDS("", TAKES(0, A), AT(900, A, ASKED_HELD), TAKES(1100, B), AT(1200, A, SAID_YES));
+    FINDS("expired", TAKES(0, A), TAKES(1100, B), AT(1199, A, ASKED_HELD), AT(1200, A, SAID_YES));
+}
+
+static void an_overlap_after_a_late_release_is_blamed_on_it(void **state)
+{
+    (void)state;
+    FINDS("foreign-release", TAKES(0, A), TAKES(1100, B), FREES(1200, A), TAKES(1300, C));
+}
+
+static void lost_data_excuses_only_the_leases_before_it(void **state)
+{
+    (void)state;
+    FINDS("data-loss", TAKES(0, A), AT(5, NO_WORKER, SERVER_FORGOT), TAKES(10, B));
+    FINDS("overlap", AT(5, NO_WORKER, SERVER_FORGOT), TAKES(6, A), TAKES(10, B));
+}
+
+static void busy_and_error_must_not_be_confused(void **state)
+{
+    (void)state;
+    FINDS("false-busy", ASKS(0, A), AT(1, A, SAID_BUSY));
+    FINDS("", ASKS(0, A), FAILS(1, A, 0), ASKS(2, A), AT(3, A, SAID_BUSY));
+    FINDS("false-error", TAKES(0, A), ASKS(2, B), FAILS(500, B, 10));
+    FINDS("doubt", TAKES(0, A), ASKS(2, B), FAILS(500, B, 400));
+    FINDS("", TAKES(0, A), AT(2, NO_WORKER, STORY_FAULT), ASKS(3, B), FAILS(500, B, 10));
+}
+
+static void the_last_worker_tells_starved_from_stuck(void **state)
+{
+    (void)state;
+    FINDS("", AT(0, B, WORKER_UNSERVED));
+    FINDS("starved", AT(0, B, WORKER_UNSERVED), TAKES(1, D));
+    FINDS("stuck", AT(0, B, WORKER_UNSERVED), AT(7000, D, WORKER_UNSERVED));
+}
+
+static void old_fences_and_false_losses_are_noted(void **state)
+{
+    (void)state;
+    FINDS("old-fence", ASKS(0, A), FENCE(1, A, 7), FREES(2, A), ASKS(4, B), FENCE(5, B, 7));
+    FINDS("", ASKS(0, A), FENCE(1, A, 7), FREES(2, A), ASKS(4, B), FENCE(5, B, 8));
+    FINDS("false-lost", TAKES(0, A), FREES(2, A), AT(4, A, SAID_LOST));
+    FINDS("", TAKES(0, A), AT(2, A, ASKED_RELEASE), AT(1100, A, SAID_LOST));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_tolerance_is_fixed),
+        cmocka_unit_test(a_hold_ends_with_a_release_a_death_or_a_notice),
+        cmocka_unit_test(a_lease_counts_from_the_first_request),
+        cmocka_unit_test(the_lease_of_a_waiter_counts_from_the_hold_before_it),
+        cmocka_unit_test(a_late_claim_counts_only_if_the_library_could_know),
+        cmocka_unit_test(an_overlap_after_a_late_release_is_blamed_on_it),
+        cmocka_unit_test(lost_data_excuses_only_the_leases_before_it),
+        cmocka_unit_test(busy_and_error_must_not_be_confused),
+        cmocka_unit_test(the_last_worker_tells_starved_from_stuck),
+        cmocka_unit_test(old_fences_and_false_losses_are_noted),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,102 @@
+#!/bin/sh
+# stress/any as a program: options, stories, bad workers, a slow machine, JSON, signals, its page.
+#
+#     sh tests/stress/test_any_usage.sh build/debug/any
+. "$(dirname "$0")/any.sh"
+
+# refuses TEXT WORKER OPTION...
+refuses() {
+    text=$1
+    shift
+    judge "$@" --lease-ms 200 --patience-ms 100
+    check "status 2: $text" ends 2 "$text"
+}
+
+# --- options ---
+
+run 60 "$any" --help
+check '--help shows the protocol' ends 0 'acquire KEY LEASE_MS'
+refuses 'name a worker' ''
+refuses '--rounds takes a number' true --rounds 0
+refuses '"clam" is neither a scenario' true --scenario calm,clam
+refuses "cannot write $work/no/file" true --json "$work/no/file"
+refuses '0 passed' "$workers/flock.sh" --scenario eviction
+
+# --- stories ---
+
+story() { printf '%s\n' "$@" >"$work/story"; }
+story '# A restart keeps the lock; the server has it on disk.' 'A acquires  # first' '' \
+    'the server is killed; the server recovers' 'B must wait'
+judge "$control none" --scenario "$work/story" --rounds 2
+check 'a story from a file runs, in each round' ends 0 '2 passed'
+while IFS='|' read -r steps text; do
+    story '# a comment' "$steps"
+    refuses "$text" "$control none" --scenario "$work/story"
+done <<END
+|the story has no steps
+A acquires; D acquires|story:2: unknown step "D acquires"
+-1 leases pass|unknown step
+A releases|must let A acquire first
+B must wait|has no holder
+A is killed; A acquires|has no worker for "A acquires"
+the replica takes over|needs a replica
+A is cut off; A acquires|fault keeps A from acquiring
+END
+
+# --- bad workers ---
+
+answering() { echo "echo ready bad 1; while read -r line; do echo $1; done"; }
+refuses 'exited with status 127' ./no-such-worker
+check 'its standard error is shown' says 'not found'
+refuses 'wrote "y"; expected "ready NAME VERSION"' yes
+refuses 'wrote "acquired -1"' "$(answering 'acquired -1')"
+refuses 'wrote "acquired"; expected "released"' "$(answering acquired)"
+refuses 'cannot acquire a free lock' "$(answering 'error no database')"
+refuses 'is silent; expected "acquired' 'echo ready bad 1; sleep 1000'
+refuses 'Does it flush its output?' 'sleep 1000 & sleep 1000'
+leaves_nothing 'a hung worker'
+refuses 'not proven: worker A exited' "sed -u 3q | $workers/flock.sh" --scenario calm
+
+# --- a slow machine: no lock at all, whose first acquire takes longer than the lease ---
+
+cat >"$work/slow" <<'END'
+echo ready slow 1
+while read -r verb key lease_ms; do
+    case $key in key-*) ! mkdir "$LOCK_DIR/$key" 2>/dev/null || sleep 0.3 ;; esac
+    if [ "$verb" = acquire ]; then echo acquired; else echo done; fi
+done
+END
+judge "sh $work/slow" --scenario calm --lease-ms 200 --patience-ms 60000 --attempts 1
+check 'a slow run is not proven' ends 2 "not proven: the holder's lease may have ended"
+judge "sh $work/slow" --scenario calm --lease-ms 200
+check 'a repetition with a longer lease decides' caught calm overlap
+
+# --- JSON ---
+
+judge "$control trusting" --scenario calm,late-reply --json "$work/json"
+check '--json has the results, the finding and its timeline' /usr/bin/python3 -c '
+import json, sys
+report = json.load(open(sys.argv[1]))
+calm, late = report["runs"]
+assert report["lock"] == "control trusting" and report["totals"]["violated"] == 1
+assert calm["result"] == "passed" and late["findings"][0]["name"] == "expired"
+assert late["timeline"][-1]["text"] == "< acquired"' "$work/json"
+
+# --- signals, while a worker with a child and the server are stopped ---
+
+story 'A is stopped; the server is stopped; B starts to acquire; 1000 leases pass'
+in_the_middle() { grep -qs 'acquire key-' "$home"/any-*/asked; }
+ends_early "$any" --scenario "$work/story" --lock "tee -a \$LOCK_DIR/asked | $control none"
+
+# --- the page ---
+
+page=docs/any-lock.md
+sample() { awk -v head="### $1" '$0 == head { on = 1 } on && /^```/ { n++; next } n == 1' $page; }
+for pair in Shell=flock.sh Python=redis_py.py Node=semaphore.js; do
+    check "the page shows ${pair#*=}" is "$(sample "${pair%=*}")" "$(cat "$workers/${pair#*=}")"
+done
+missing=$({ "$any" --list | sed -n 's/^\([a-z][a-z-]*\) .*/\1/p' && "$any" --steps | sed 1d; } |
+    while read -r name; do grep -qF "\`$name\`" $page || echo "$name"; done)
+check "the page has every scenario and step $missing" is "$missing" ''
+
+conclude
