@@ -312,7 +312,7 @@ static void rubbish_in_line_is_dropped_by_release_and_by_acquire(void **state)
 
 /* What a later version may write: one letter, and digits. */
 static const char *const later_kinds[] = {
-    "s", "s5", "x12", "a0", "z", "h", "h1", "q12345678901234567", "g5", "n1"};
+    "t", "t5", "x12", "a0", "z", "h", "h1", "q12345678901234567", "g5", "n1"};
 
 enum { BY_RELEASE, BY_ASK, BY_BREAK, PASSERS };
 
@@ -348,7 +348,7 @@ static void a_ticket_of_a_later_kind_is_told_that_the_key_is_free(void **state)
         assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
         (void)snprintf(member, sizeof member, "%s 7000 %s", OTHER, kind);
         ticket(live, 1, member);
-        ticket(live, 2, "dl1-dead0000000000000000000000000000 7000 s5");
+        ticket(live, 2, "dl1-dead0000000000000000000000000000 7000 t5");
         if (followed) {
             ticket(live, 3, WAITER " 7000 g");
         }

@@ -399,6 +399,23 @@ static inline int live_closing_teardown(void **state)
 
 #define LIVE_CLOSED(test) cmocka_unit_test_setup_teardown(test, live_setup, live_closing_teardown)
 
+/* For tests that are not about timeouts: no machine is slow enough to reach these. */
+static inline const dlock_config *patient_config(void)
+{
+    static const dlock_config config = {.connect_timeout_ms = 30000, .command_timeout_ms = 30000};
+    return &config;
+}
+
+static inline int live_patient_setup(void **state)
+{
+    live_setup(state);
+    live_reopen(live_of(state), live_of(state)->server.url, patient_config());
+    return 0;
+}
+
+#define LIVE_PATIENT(test) \
+    cmocka_unit_test_setup_teardown(test, live_patient_setup, live_closing_teardown)
+
 /* -------------------------------------------------------------------- what on_lost was told */
 
 struct losses {

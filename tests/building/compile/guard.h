@@ -6,6 +6,9 @@
 #include <mutex>
 #include <string>
 #include <system_error>
+#if __cplusplus >= 201402L
+#include <shared_mutex>
+#endif
 
 #include <arpa/inet.h>
 #include <sys/socket.h>
@@ -22,7 +25,7 @@ static void cancel_it(int)
 
 /* lock() waits for ever: until a signal handler, every 300 ms, has enough of it. One attempt of a
  * new factory is refused long before. */
-static int guard_waits(dlock_factory *factory)
+static int guard_waits(dlock_factory *factory, void (dlock::guard::*lock)())
 {
     dlock::guard guard(factory, "key", dlock_options(), dlock::defer);
     struct itimerval often = {{0, 300000}, {0, 300000}};
@@ -32,7 +35,7 @@ static int guard_waits(dlock_factory *factory)
     (void)signal(SIGALRM, cancel_it);
     (void)setitimer(ITIMER_REAL, &often, nullptr);
     try {
-        guard.lock();
+        (guard.*lock)();
     } catch (const std::system_error &error) {
         code = error.code().value();
     }
@@ -102,17 +105,31 @@ static int guard_keeps_the_key()
     return wrong;
 }
 
-/* A server that knows two answers: a fence, and that it was ours. */
+/* A server that knows two answers, in turn: a fence, and that the lock was released. */
 static void serve(int listener)
 {
     static const char *const answers[] = {":4294967296\r\n", ":1\r\n"};
-    char asked[4096];
+    char asked[16384];
     int client = accept(listener, nullptr, nullptr);
-    for (const char *answer : answers) {
-        if (read(client, asked, sizeof asked) <= 0 || write(client, answer, strlen(answer)) <= 0) {
+    for (int i = 0; read(client, asked, sizeof asked) > 0; i = 1 - i) {
+        if (write(client, answers[i], strlen(answers[i])) <= 0) {
             break;
         }
     }
+}
+
+/* One guard reads and then writes. Only a reader has no seat. */
+static int guard_shares(dlock_factory *factory)
+{
+    dlock::guard guard(factory, "key", dlock_options(), dlock::defer);
+    int wrong = !guard.try_lock_shared() || dlock_seat(guard.get()) != -1 || !guard.unlock_shared();
+#if __cplusplus >= 201402L
+    {
+        std::shared_lock<dlock::guard> reader(guard);
+        wrong += !guard || dlock_seat(guard.get()) != -1;
+    }
+#endif
+    return wrong + (!guard.try_lock() || dlock_seat(guard.get()) != 0);
 }
 
 /* lock() returns with the lock. */
@@ -141,6 +158,7 @@ static int guard_locks()
         wrong += !guard.unlock();
         (void)lock.release();
     }
+    wrong += guard_shares(factory);
     dlock_close(factory);
     (void)close(listener);
     (void)wait(nullptr);
@@ -151,7 +169,8 @@ static int guards()
 {
     dlock_factory *factory = dlock_open("redis://127.0.0.1:1", nullptr, nullptr);
     dlock_options options = dlock_options();
-    int wrong = guard_waits(factory);
+    int wrong = guard_waits(factory, &dlock::guard::lock);
+    wrong += guard_waits(factory, &dlock::guard::lock_shared);
     {
         dlock::guard guard(factory, "key");
         wrong += static_cast<bool>(guard);
