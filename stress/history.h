@@ -48,6 +48,8 @@ struct note {
     int32_t other;    /* CLASH */
     int16_t kind;
     int16_t key;      /* DIED: -1 */
+    int16_t holders;  /* ENTERED: options.holders; 0 = alone */
+    int16_t seat;     /* ENTERED: dlock_seat() */
 };
 
 /* One process's. Who takes the place of one that was killed goes on on the same tape. */

@@ -35,10 +35,32 @@ struct hold {
     int32_t code;       /* of the release                              */
     int16_t key;
     int16_t manner;
+    int16_t holders;    /* 0 = alone, a limit, or DLOCK_SHARED         */
+    int16_t seat;
     bool unsure;        /* the validity had ended before it could be read */
     bool killed;
     bool struck;
 };
+
+/* A writer conflicts with all holds, and a sharer only with writers. So each sweep through the
+ * holds keeps its maximum twice: over all of them, and over the writers. */
+enum group { ALL, WRITERS, GROUPS };
+
+static bool shares(const struct hold *hold)
+{
+    return hold->holders != 0;
+}
+
+static enum group rivals_of(const struct hold *hold)
+{
+    return shares(hold) ? WRITERS : ALL;
+}
+
+/* A hold belongs to the groups below this number. */
+static int groups_of(const struct hold *hold)
+{
+    return shares(hold) ? WRITERS : GROUPS;
+}
 
 struct write {
     int64_t at;
@@ -89,7 +111,8 @@ struct court {
     struct grant *by_low;
     struct grant *by_high;
     struct hold **solid;        /* of one key: those that nobody may overlap, by `start` */
-    int64_t *reach;             /* the largest `cut` up to there                           */
+    int64_t (*reach)[GROUPS];   /* the largest `cut` up to there                           */
+    const struct hold **last;   /* of one key: the latest shared hold of each process      */
     int64_t *gaps;
     int64_t *waits;
     struct window *wants;
@@ -278,6 +301,8 @@ static void reader_enter(struct reader *reader, const struct note *note)
     hold->entered = note->at;
     hold->until = hold->unsure ? note->at : note->until;
     hold->fence = note->fence;
+    hold->holders = note->holders;
+    hold->seat = note->seat;
     hold->earliest = hold->asked;
     if (!hold->unsure) {
         int64_t since = note->until - reader->court->history->expiry_ms * 1000;
@@ -417,6 +442,7 @@ static void settle_hold(struct court *court, struct hold *hold)
     hold->cut = hold->struck ? smaller(hold->end, loss->from) : hold->end;
     court->longest_hold = larger(court->longest_hold, hold->end - hold->entered);
     verdict->acquisitions++;
+    verdict->shared += shares(hold);
     verdict->struck += hold->struck;
     verdict->killed += hold->killed;
     court->killed[hold->key] += hold->killed;
@@ -509,12 +535,27 @@ static int compare_holds(const void *left, const void *right)
     return order != 0 ? order : COMPARE(a->process, b->process);
 }
 
+static bool is_solid(const struct hold *hold)
+{
+    return hold->start < hold->cut;
+}
+
+/* Do they overlap while the server had its data? `first` may be NULL, and did not start later. */
+static bool overlap(const struct hold *first, const struct hold *second)
+{
+    return first != NULL && second->start < first->cut && is_solid(second);
+}
+
+/* Reports two holds as `kind` if they overlap, or as excused if a server had lost one of them. */
 static void find_overlap(struct court *court, int kind, const struct hold *first,
                          const struct hold *second)
 {
-    bool excused = kind == FINDING_EXCUSED;
-    find(court, &(struct finding){.kind = kind,
-                                  .excused = FINDING_OVERLAP,
+    if (first == NULL || second->start >= smaller(first->end, second->end)) {
+        return;
+    }
+    bool excused = !overlap(first, second);
+    find(court, &(struct finding){.kind = excused ? FINDING_EXCUSED : kind,
+                                  .excused = kind,
                                   .key = first->key,
                                   .process = first->process,
                                   .other = second->process,
@@ -538,23 +579,27 @@ static void find_overlap(struct court *court, int kind, const struct hold *first
  * noted: they are looked up by grant_of(). */
 static size_t judge_overlaps(struct court *court, struct hold *holds, size_t count)
 {
-    const struct hold *top = NULL;       /* has the latest `cut` so far */
-    const struct hold *loose = NULL;     /* has the latest `end` so far */
+    const struct hold *top[GROUPS] = {NULL};     /* has the latest `cut` so far */
+    const struct hold *loose[GROUPS] = {NULL};   /* has the latest `end` so far */
     size_t solid = 0;
     for (size_t i = 0; i < count; i++) {
         struct hold *hold = &holds[i];
-        bool bad = top != NULL && hold->start < top->cut && hold->start < hold->cut;
-        if (bad) {
-            find_overlap(court, FINDING_OVERLAP, top, hold);
-        } else if (loose != NULL && hold->start < loose->end && hold->start < hold->end) {
-            find_overlap(court, FINDING_EXCUSED, loose, hold);
+        enum group rivals = rivals_of(hold);
+        const struct hold *rival = overlap(top[rivals], hold) ? top[rivals] : loose[rivals];
+        find_overlap(court, FINDING_OVERLAP, rival, hold);
+        for (int group = 0; group < groups_of(hold); group++) {
+            if (is_solid(hold) && (top[group] == NULL || hold->cut > top[group]->cut)) {
+                top[group] = hold;
+            }
+            if (loose[group] == NULL || hold->end > loose[group]->end) {
+                loose[group] = hold;
+            }
         }
-        if (hold->start < hold->cut) {
-            top = top == NULL || hold->cut > top->cut ? hold : top;
-            court->solid[solid] = hold;
-            court->reach[solid++] = top->cut;
+        if (is_solid(hold)) {
+            court->reach[solid][ALL] = top[ALL]->cut;
+            court->reach[solid][WRITERS] = top[WRITERS] != NULL ? top[WRITERS]->cut : INT64_MIN;
+            court->solid[solid++] = hold;
         }
-        loose = loose == NULL || hold->end > loose->end ? hold : loose;
     }
     return solid;
 }
@@ -583,14 +628,14 @@ static size_t begun_before(const struct court *court, size_t solid, int64_t inst
 static struct grant grant_of(struct court *court, const struct hold *hold, size_t solid)
 {
     struct grant grant = {2 * hold->start + 1, 2 * hold->start + 1, hold->fence, hold};
-    if (hold->start < hold->cut) {
+    if (is_solid(hold)) {
         return grant;
     }
     int64_t low = hold->unsure || hold->struck ? hold->earliest : hold->start;
     int64_t high = hold->start;
     size_t before_low = begun_before(court, solid, low);
     size_t before_high = begun_before(court, solid, high);
-    if (before_low > 0 && court->reach[before_low - 1] > high) {
+    if (before_low > 0 && court->reach[before_low - 1][rivals_of(hold)] > high) {
         const struct hold *other = court->solid[before_low - 1];
         find(court, &(struct finding){.kind = FINDING_INSIDE,
                                       .key = hold->key,
@@ -598,10 +643,75 @@ static struct grant grant_of(struct court *court, const struct hold *hold, size_
                                       .other = other->process,
                                       .from = low,
                                       .to = high});
-    } else if (before_high > 0 && court->reach[before_high - 1] > high) {
+    } else if (before_high > 0 && court->reach[before_high - 1][rivals_of(hold)] > high) {
         high = court->solid[before_high - 1]->start;
     }
     return (struct grant){2 * low, 2 * larger(low, high), hold->fence, hold};
+}
+
+/* ------------------------------------------------------------------------------------ sharing */
+
+static void find_in_hold(struct court *court, int kind, const struct hold *hold)
+{
+    find(court, &(struct finding){.kind = kind,
+                                  .key = hold->key,
+                                  .process = hold->process,
+                                  .other = -1,
+                                  .from = hold->start,
+                                  .to = hold->start});
+}
+
+static bool has_valid_seat(const struct hold *hold)
+{
+    return hold->holders == DLOCK_SHARED ? hold->seat == -1
+                                         : hold->seat >= 0 && hold->seat < larger(hold->holders, 1);
+}
+
+/* A limit applies only at the moment of the grant. A reader, or a client with a larger limit, may
+ * have joined later and still have entered first. It counts only if it entered before we asked. */
+static bool counts_against(const struct hold *other, const struct hold *hold)
+{
+    return other->start < hold->asked ||
+           (other->holders != DLOCK_SHARED && other->holders <= hold->holders);
+}
+
+/* Compares a sharer with those that held the key when it entered. */
+static void judge_sharer(struct court *court, const struct hold *hold)
+{
+    int64_t together = 1;
+    int counted = 1;
+    for (int process = 0; process < court->history->processes; process++) {
+        const struct hold *other = court->last[process];
+        if (other != NULL && hold->seat >= 0 && other->seat == hold->seat) {
+            find_overlap(court, FINDING_SEAT_TWICE, other, hold);
+        }
+        if (other != NULL && other->fence != hold->fence) {
+            find_overlap(court, FINDING_SPLIT_FENCE, other, hold);
+        }
+        if (overlap(other, hold)) {
+            together++;
+            counted += counts_against(other, hold);
+        }
+    }
+    if (hold->holders != DLOCK_SHARED && counted > hold->holders) {
+        find_in_hold(court, FINDING_CROWDED, hold);
+    }
+    court->verdict->most_sharers = larger(court->verdict->most_sharers, together);
+}
+
+/* The holds of one key, in order of `start`. */
+static void judge_sharing(struct court *court, const struct hold *holds, size_t count)
+{
+    memset(court->last, 0, (size_t)court->history->processes * sizeof *court->last);
+    for (const struct hold *hold = holds; hold < holds + count; hold++) {
+        if (!hold->unsure && !has_valid_seat(hold)) {   /* a lost lock has no seat */
+            find_in_hold(court, FINDING_WRONG_SEAT, hold);
+        }
+        if (shares(hold)) {
+            judge_sharer(court, hold);
+            court->last[hold->process] = hold;
+        }
+    }
 }
 
 /* ------------------------------------------------------------------------------------- fences */
@@ -628,9 +738,13 @@ static int compare_fence(const void *left, const void *right)
     return order != 0 ? order : COMPARE(a->low, b->low);
 }
 
+/* A replica that takes over with old data can still have sharers. New sharers get their fence. */
 static void find_fence(struct court *court, const struct grant *first, const struct grant *second)
 {
-    find(court, &(struct finding){.kind = FINDING_FENCE,
+    bool excused = shares(second->hold) && windows_meet(&court->outside, first->hold->earliest,
+                                                        second->hold->start) != NULL;
+    find(court, &(struct finding){.kind = excused ? FINDING_EXCUSED : FINDING_FENCE,
+                                  .excused = FINDING_FENCE,
                                   .key = second->hold->key,
                                   .process = second->hold->process,
                                   .other = first->hold->process,
@@ -641,10 +755,11 @@ static void find_fence(struct court *court, const struct grant *first, const str
 }
 
 /* One grant was certainly before another if its latest instant lies before the other's earliest.
- * For each, in order of the earliest, the largest fence of all that were certainly before it. */
+ * For each, in order of the earliest, the largest fence of all that were certainly before it. Only
+ * sharers may have the same fence. */
 static void judge_fences(struct court *court, const struct hold *holds, size_t count, size_t solid)
 {
-    const struct grant *largest = NULL;
+    const struct grant *largest[GROUPS] = {NULL};
     size_t passed = 0;
     for (size_t i = 0; i < count; i++) {
         court->by_low[i] = grant_of(court, &holds[i], solid);
@@ -656,10 +771,17 @@ static void judge_fences(struct court *court, const struct hold *holds, size_t c
         const struct grant *grant = &court->by_low[i];
         for (; passed < count && court->by_high[passed].high < grant->low; passed++) {
             const struct grant *earlier = &court->by_high[passed];
-            largest = largest == NULL || earlier->fence > largest->fence ? earlier : largest;
+            for (int group = 0; group < groups_of(earlier->hold); group++) {
+                if (largest[group] == NULL || earlier->fence > largest[group]->fence) {
+                    largest[group] = earlier;
+                }
+            }
         }
-        if (largest != NULL && grant->fence <= largest->fence) {
-            find_fence(court, largest, grant);
+        const struct grant *rival = largest[rivals_of(grant->hold)];
+        if (rival != NULL && grant->fence <= rival->fence) {
+            find_fence(court, rival, grant);
+        } else if (largest[ALL] != NULL && grant->fence < largest[ALL]->fence) {
+            find_fence(court, largest[ALL], grant);
         }
     }
     /* Equal ones of which nobody can say which was first. */
@@ -667,7 +789,8 @@ static void judge_fences(struct court *court, const struct hold *holds, size_t c
     for (size_t i = 1; i < count; i++) {
         const struct grant *first = &court->by_low[i - 1];
         const struct grant *second = &court->by_low[i];
-        if (first->fence == second->fence && first->high >= second->low) {
+        if (first->fence == second->fence && first->high >= second->low &&
+            !(shares(first->hold) && shares(second->hold))) {
             find_fence(court, first, second);
         }
     }
@@ -683,15 +806,20 @@ static bool in_line(const struct hold *hold)
 
 /* Who had its place before another asked is served before it. Not judged: who was struck by a fault
  * while it waited, and who slept through its own turn, which shows in a key that nobody held for
- * half a lease (its grant lapsed, or was too old to be one, and it lined up anew). */
+ * half a lease (its grant lapsed, or was too old to be one, and it lined up anew). Other sharers
+ * can hide such a gap, so a sharer is judged only if it waited for less than that. Sharers that are
+ * served together enter in any order. */
 static void judge_order(struct court *court, const struct hold *holds, size_t count)
 {
-    const struct hold *latest = NULL;   /* of those served, the one that asked last */
-    int64_t idle = INT64_MIN;           /* when the key was last taken after so long */
+    const struct hold *served[GROUPS] = {NULL};   /* the one that asked last */
+    int64_t half_lease = court->history->expiry_ms * 500;
+    int64_t idle = INT64_MIN;   /* when the key was last taken after so long */
     int64_t free_at = NEVER;
     for (size_t i = 0; i < count; i++) {
         const struct hold *hold = &holds[i];
-        bool judged = in_line(hold) && hold->waiting != NEVER && hold->entered < hold->end;
+        const struct hold *latest = served[rivals_of(hold)];
+        bool judged = in_line(hold) && hold->waiting != NEVER && hold->entered < hold->end &&
+                      (!shares(hold) || hold->entered - hold->waiting < half_lease);
         if (judged && latest != NULL && latest->asked > hold->waiting && idle <= hold->waiting &&
             !was_disturbed(court, hold->process, hold->waiting, hold->entered)) {
             find(court, &(struct finding){.kind = FINDING_OVERTAKEN,
@@ -701,13 +829,15 @@ static void judge_order(struct court *court, const struct hold *holds, size_t co
                                           .from = hold->waiting,
                                           .to = hold->entered});
         }
-        if (free_at != NEVER && hold->entered - free_at >= court->history->expiry_ms * 500) {
+        if (free_at != NEVER && hold->entered - free_at >= half_lease) {
             idle = hold->entered;
         }
         int64_t gone = hold->code == DLOCK_OK ? hold->leaving : larger(hold->until, hold->stay);
         free_at = free_at == NEVER ? gone : larger(free_at, gone);
-        if (in_line(hold) && (latest == NULL || hold->asked > latest->asked)) {
-            latest = hold;
+        for (int group = 0; in_line(hold) && group < groups_of(hold); group++) {
+            if (served[group] == NULL || hold->asked > served[group]->asked) {
+                served[group] = hold;
+            }
         }
     }
 }
@@ -802,6 +932,7 @@ static void judge_keys(struct court *court)
             }
         }
         size_t solid = judge_overlaps(court, holds, entered);
+        judge_sharing(court, holds, entered);
         judge_fences(court, holds, entered, solid);
         judge_order(court, holds, entered);
         measure(court, holds, entered);
@@ -1042,6 +1173,7 @@ static bool court_open(struct court *court)
     court->gaps = malloc((asked + 1) * sizeof *court->gaps);
     court->waits = malloc((asked + 1) * sizeof *court->waits);
     court->wants = malloc((asked + 1) * sizeof *court->wants);
+    court->last = calloc((size_t)history->processes + 1, sizeof *court->last);
     court->killed = calloc((size_t)history->keys + 1, sizeof *court->killed);
     court->disturbs = calloc((size_t)history->processes + 1, sizeof *court->disturbs);
     court->window_room = malloc((3 * faults + 1) * sizeof *court->window_room);
@@ -1050,7 +1182,7 @@ static bool court_open(struct court *court)
            court->by_low != NULL && court->by_high != NULL && court->solid != NULL &&
            court->reach != NULL && court->gaps != NULL && court->waits != NULL &&
            court->wants != NULL && court->killed != NULL && court->disturbs != NULL &&
-           court->window_room != NULL;
+           court->last != NULL && court->window_room != NULL;
 }
 
 static void court_close(struct court *court)
@@ -1065,6 +1197,7 @@ static void court_close(struct court *court)
     free(court->gaps);
     free(court->waits);
     free(court->wants);
+    free(court->last);
     free(court->killed);
     free(court->disturbs);
     free(court->outside.list);   /* the first to take from the room */

@@ -131,6 +131,10 @@ static void print_locks(FILE *out, const struct verdict *verdict)
 {
     fprintf(out, "locks\n  %-26s%" PRIu64 ", by each process %" PRIu64 " to %" PRIu64 "\n",
             "acquired", verdict->acquisitions, verdict->least, verdict->most);
+    if (verdict->shared > 0) {
+        fprintf(out, "  %-26s%" PRIu64 ", by up to %" PRId64 " at a time\n", "of these shared",
+                verdict->shared, verdict->most_sharers);
+    }
     print_codes(out, "not acquired", verdict->refused);
     print_codes(out, "given back", verdict->released);
     fprintf(out, "  %-26s%" PRIu64 "\n", "killed while holding", verdict->killed);
@@ -316,6 +320,8 @@ void verdict_json(FILE *out, const struct verdict *verdict)
     json_number(out, "acquisitions", verdict->acquisitions);
     json_number(out, "least", verdict->least);
     json_number(out, "most", verdict->most);
+    json_number(out, "shared", verdict->shared);
+    json_number(out, "most_sharers", (uint64_t)verdict->most_sharers);
     json_number(out, "killed", verdict->killed);
     json_number(out, "struck", verdict->struck);
     json_number(out, "turned_away", verdict->turned_away);

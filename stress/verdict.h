@@ -13,6 +13,10 @@
     X(OVERLAP, "overlaps", "two held it at the same time", true) \
     X(INSIDE, "inside", "granted, if too late to be used, while another held it", true) \
     X(CLASH, "clashes", "two inside, seen by the witness", true) \
+    X(CROWDED, "crowded", "more holders than the limit", true) \
+    X(SEAT_TWICE, "seats_twice", "two holders on one seat", true) \
+    X(WRONG_SEAT, "wrong_seats", "a seat outside the limit", true) \
+    X(SPLIT_FENCE, "split_fences", "two shared it with different fences", true) \
     X(FENCE, "fences", "a fence not larger than an earlier one", true) \
     X(OLD_FENCE, "old_fences", "a fence not larger, seen by the witness", true) \
     X(TURNED_AWAY, "turned_away_valid", "a write turned away that was in time", true) \
@@ -86,6 +90,8 @@ struct verdict {
     uint64_t least;             /* by one process                                       */
     uint64_t most;
     uint64_t killed;            /* holds that ended with the process                    */
+    uint64_t shared;            /* acquisitions by readers, and of seats                */
+    int64_t most_sharers;       /* of one key at the same time                          */
     uint64_t struck;            /* leases that a fault outside the promise may have hit */
     uint64_t refused[VERDICT_CODES];
     uint64_t released[VERDICT_CODES];

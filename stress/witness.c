@@ -33,6 +33,36 @@ struct witness *witness_open(int processes, uint32_t room)
     return witness;
 }
 
+/* ----------------------------------------------------------------------------------- presence */
+
+/* Validity and seat share one word, so that no process reads them from two different holds. */
+enum { SEAT_VALUES = 256 };
+
+void witness_show(struct witness *witness, int key, int process, struct presence presence)
+{
+    atomic_store(&witness->inside[key][process],
+                 presence.until * SEAT_VALUES + presence.seat - SEAT_ALONE);
+}
+
+int64_t witness_conflict(const struct witness *witness, int key, int process, int seat)
+{
+    int64_t word = atomic_load(&witness->inside[key][process]);
+    int other = (int)(word % SEAT_VALUES) + SEAT_ALONE;
+    bool conflict = seat == SEAT_ALONE || other == SEAT_ALONE || (seat >= 0 && other == seat);
+    return conflict ? word / SEAT_VALUES : 0;
+}
+
+bool witness_fence_grows(struct witness *witness, int key, uint64_t fence, int seat, uint64_t *seen)
+{
+    _Atomic uint64_t *last = &witness->last_fence[key];
+    uint64_t word = 2 * fence + (seat == SEAT_ALONE);
+    uint64_t before = atomic_load(last);
+    while (before < word && !atomic_compare_exchange_weak(last, &before, word)) {
+    }
+    *seen = before / 2;
+    return *seen < fence || (before == word && seat != SEAT_ALONE);
+}
+
 /* ------------------------------------------------------------------------------------- tapes */
 
 struct note *tape_slot(struct tape *tape)

@@ -22,8 +22,8 @@ struct witness {
     _Atomic int ending;   /* the processes shall end                 */
     _Atomic int full;     /* a tape is full: the run ends here       */
     struct place places[PROCESSES_MAX];
-    _Atomic int64_t inside[KEYS_MAX][PROCESSES_MAX];   /* until when, validly; 0 = not inside */
-    _Atomic uint64_t last_fence[KEYS_MAX];
+    _Atomic int64_t inside[KEYS_MAX][PROCESSES_MAX];   /* a packed presence; 0 = not inside */
+    _Atomic uint64_t last_fence[KEYS_MAX];   /* doubled, plus 1 if a writer had it */
     _Atomic uint64_t ledger[KEYS_MAX];
     struct store fenced_ledger[KEYS_MAX];
     _Atomic uint64_t acquired[PROCESSES_MAX];
@@ -38,6 +38,24 @@ int64_t now_us(void);
 
 /* In shared memory, with room for so many notes a process. NULL: errno. */
 struct witness *witness_open(int processes, uint32_t room);
+
+/* What a process claims while it is inside. */
+enum { SEAT_ALONE = -2, SEAT_READER = -1 };
+
+struct presence {
+    int64_t until;   /* the end of its validity; 0 = it is not inside */
+    int seat;        /* below PROCESSES_MAX */
+};
+
+void witness_show(struct witness *witness, int key, int process, struct presence presence);
+
+/* Until when does this process claim something that a holder of `seat` excludes? 0 = it does not. */
+int64_t witness_conflict(const struct witness *witness, int key, int process, int seat);
+
+/* Records a fence. Returns false, with the largest one so far in *seen, if the fence is too small.
+ * Only sharers may repeat a fence, and only that of other sharers. */
+bool witness_fence_grows(struct witness *witness, int key, uint64_t fence, int seat,
+                         uint64_t *seen);
 
 /* The next free place of a tape, which has to have one; it counts once the tape has grown. */
 struct note *tape_slot(struct tape *tape);

@@ -12,12 +12,14 @@
 enum {
     WRITES_MAX = 3,          /* of one hold                                             */
     LONG_HOLD_ONE_IN = 400,  /* of those renewed: longer than a lease                   */
+    WRITER_ONE_IN = 5,       /* of the requests, if locks are shared                    */
     STRUCK_LEAVING_ONE_IN = 8,
     NOTES_MAX = 128,         /* of one round, at most                                   */
     LOOK_MS = 50,            /* at least so often somebody who lingers looks            */
     SHORT_WAIT_MS = 20,      /* the longest of those who do not wait for long           */
     POLL_WAIT_MS = 2000,
     POLL_DELAY_MS = 10,
+    PROBE_RETRIES = 3,
     SWEEP_LEASES = 20,       /* of the dead, one after the other                        */
     SWEEP_MS = 5000,
     RENEWAL_MS = 2           /* a validity that seems to grow by so little was rounded  */
@@ -37,6 +39,7 @@ static struct worker {
     int key;                    /* of this round                         */
     char name[WORKER_KEY_MAX];
     uint64_t fence;
+    int seat;                   /* as in struct presence                 */
     int64_t until;              /* the end of the validity, as last seen */
     pthread_mutex_t asking_mutex;
     bool asking;                /* WAITING may be noted                  */
@@ -104,10 +107,10 @@ static void on_event(const dlock_event *event, void *user)
     pthread_mutex_lock(&me.asking_mutex);
     if (event->kind == DLOCK_EVENT_ACQUIRED || event->kind == DLOCK_EVENT_NOT_ACQUIRED) {
         me.told++;
-    } else if (event->kind == DLOCK_EVENT_CONNECTED && event->inbox) {
-        me.inbox_since = now_us();
-    } else if (event->kind == DLOCK_EVENT_DISCONNECTED && event->inbox) {
-        me.inbox_since = 0;
+    } else if (event->inbox &&
+               (event->kind == DLOCK_EVENT_CONNECTED || event->kind == DLOCK_EVENT_DISCONNECTED)) {
+        /* In a cluster, the inbox that we relied on may have been that of another master. */
+        me.inbox_since = event->kind == DLOCK_EVENT_CONNECTED ? now_us() : 0;
         if (me.asking && me.in_line) {
             note_waiting(false);
         }
@@ -163,9 +166,17 @@ static enum manner choose_manner(void)
     return (enum manner)chosen;
 }
 
+static int choose_holders(void)
+{
+    if (me.work->limit_count == 0 || random_below(WRITER_ONE_IN) == 0) {
+        return 0;
+    }
+    return me.work->limits[random_below((uint64_t)me.work->limit_count)];
+}
+
 static dlock_options options_of(enum manner manner)
 {
-    dlock_options options = {.expiry_ms = me.work->expiry_ms, .wait_ms = DLOCK_FOREVER};
+    dlock_options options = {.expiry_ms = me.work->expiry_ms, .holders = choose_holders()};
     options.wait_ms = me.work->wait_ms > 0 ? me.work->wait_ms : DLOCK_FOREVER;
     switch (manner) {
     case MANNER_SHORT:
@@ -198,12 +209,17 @@ static bool ask(dlock_factory *factory, enum manner manner)
         be_at(OUTSIDE);
         return false;
     }
+    int seat = dlock_seat(&lock);
+    int holders = options.holders == 1 ? 0 : options.holders;
+    me.seat = holders == 0 ? SEAT_ALONE : seat;
     me.fence = dlock_fence(&lock);
     me.until = validity_end();
     be_at(HOLDING);
     struct note what = note_of(NOTE_ENTERED);
     what.fence = me.fence;
     what.until = me.until;
+    what.holders = (int16_t)holders;
+    what.seat = (int16_t)seat;
     tape_append(me.tape, &what);
     atomic_fetch_add(&me.witness->acquired[me.self], 1);
     return true;
@@ -230,13 +246,17 @@ static void suspect(struct note what)
     atomic_fetch_add(&me.witness->suspicions[me.self], 1);
 }
 
-/* Whoever is inside with validity left while we are is one too many. */
+static void show_until(int64_t until)
+{
+    witness_show(me.witness, me.key, me.self, (struct presence){until, me.seat});
+}
+
+/* No other process may have a conflicting claim with validity left. */
 static void witness_enter(void)
 {
-    _Atomic int64_t *inside = me.witness->inside[me.key];
-    atomic_store(&inside[me.self], me.until);
+    show_until(me.until);
     for (int other = 0; other < me.work->processes; other++) {
-        int64_t until = other == me.self ? 0 : atomic_load(&inside[other]);
+        int64_t until = other == me.self ? 0 : witness_conflict(me.witness, me.key, other, me.seat);
         if (until > now_us() && dlock_is_acquired(&lock)) {
             struct note what = note_of(NOTE_CLASH);
             what.other = other;
@@ -250,21 +270,14 @@ static void witness_enter(void)
  * then two are, or fences do not grow. */
 static void witness_fence(void)
 {
-    _Atomic uint64_t *last = &me.witness->last_fence[me.key];
-    uint64_t seen = atomic_load(last);
-    while (seen < me.fence && !atomic_compare_exchange_weak(last, &seen, me.fence)) {
-    }
-    if (seen >= me.fence && dlock_is_acquired(&lock)) {
+    uint64_t seen;
+    if (!witness_fence_grows(me.witness, me.key, me.fence, me.seat, &seen) &&
+        dlock_is_acquired(&lock)) {
         struct note what = note_of(NOTE_OLD_FENCE);
         what.fence = me.fence;
         what.before = seen;
         suspect(what);
     }
-}
-
-static void witness_leave(void)
-{
-    atomic_store(&me.witness->inside[me.key][me.self], 0);
 }
 
 /* Is it still ours? Notes a validity that has grown, or that it has ended. */
@@ -280,7 +293,7 @@ static bool still_inside(void)
         me.until = until;
         what.until = until;
         tape_append(me.tape, &what);
-        atomic_store(&me.witness->inside[me.key][me.self], until);
+        show_until(until);
     }
     return true;
 }
@@ -331,6 +344,20 @@ static bool read_modify_write(int64_t hold_us)
     return true;
 }
 
+/* A sharer only reads. The store must accept its fence, even after other sharers have joined. */
+static bool read_only(int64_t hold_us)
+{
+    uint64_t value = 0;
+    if (!still_inside()) {
+        return false;
+    }
+    sleep_us(hold_us);
+    if (!store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &value)) {
+        write_fenced(false, value);
+    }
+    return true;
+}
+
 /* Looks again and again whether the renewal keeps its word. */
 static bool linger(int64_t span_us)
 {
@@ -358,7 +385,8 @@ static void work_inside(enum manner manner)
     int writes = me.work->plain ? 1 : 1 + (int)random_below(WRITES_MAX);
     bool inside = linger(choose_stay(manner));
     for (int i = 0; inside && i < writes; i++) {
-        inside = read_modify_write(hold_us / 2 + (int64_t)random_below((uint64_t)hold_us + 1));
+        int64_t span_us = hold_us / 2 + (int64_t)random_below((uint64_t)hold_us + 1);
+        inside = me.seat == SEAT_ALONE ? read_modify_write(span_us) : read_only(span_us);
     }
 }
 
@@ -373,7 +401,7 @@ static void one_round(dlock_factory *factory)
         witness_enter();
         witness_fence();
         work_inside(manner);
-        witness_leave();
+        show_until(0);
         give_back();
     }
     sleep_us((int64_t)random_below(4 * (uint64_t)me.work->hold_us + 1));
@@ -435,6 +463,15 @@ int worker_run(const struct work *work, int self, uint64_t birth)
     return 0;
 }
 
+/* A short lease can expire on a busy machine. That says nothing about the server. */
+static bool probe(dlock_factory *factory, const char *name, int64_t expiry_ms, int holders)
+{
+    dlock_options options = {
+        .expiry_ms = expiry_ms, .retry_count = PROBE_RETRIES, .holders = holders};
+    return dlock_acquire(factory, &lock, name, &options) &&
+           (dlock_release(&lock) || dlock_why(&lock)->code == DLOCK_LOST);
+}
+
 bool worker_probe(const struct work *work, char *why, size_t room)
 {
     dlock_config config = {.replicas = work->replicas};
@@ -446,7 +483,10 @@ bool worker_probe(const struct work *work, char *why, size_t room)
         return false;
     }
     worker_key(work, 0, name);
-    bool good = dlock_acquire(factory, &lock, name, NULL) && dlock_release(&lock);
+    bool good = probe(factory, name, work->expiry_ms, 0);
+    for (int i = 0; good && i < work->limit_count; i++) {
+        good = probe(factory, name, work->expiry_ms, work->limits[i]);
+    }
     if (!good) {
         snprintf(why, room, "%s", dlock_why(&lock)->text);
     }

@@ -5,12 +5,16 @@
 
 #include "stress/witness.h"
 
+enum { LIMITS_MAX = 8 };
+
 struct work {
     const char *url;
     const char *prefix;   /* of the keys; and the name of every connection */
     int processes;
     int keys;
     int replicas;         /* that have to know of a lock */
+    int limit_count;      /* 0 = each process holds a lock alone */
+    int limits[LIMITS_MAX];   /* values of options.holders to choose from */
     int64_t expiry_ms;
     int64_t hold_us;      /* in the middle, for one reading and writing */
     bool plain;           /* every asking is of one manner: in line, for `wait_ms`, and renewed if

@@ -5,6 +5,7 @@
  * protect. Beside it stand a witness in shared memory, who sees who is inside, and the tapes on
  * which everybody notes what happened. A nemesis stops and kills processes, servers and
  * connections meanwhile. The verdict is made from the tapes when all is over. */
+#include "dlock.h"
 #include "stress/crew.h"
 #include "stress/judge.h"
 #include "stress/link.h"
@@ -34,6 +35,7 @@ enum {
 static struct settings {
     const char *url;             /* NULL: a server of our own */
     const char *faults;
+    const char *holders;
     const char *json;
     const char *svg;
     int64_t processes;
@@ -60,6 +62,9 @@ static const char usage[] =
     "  --sentinel       start a master, two replicas and three sentinels instead,\n"
     "                   and inject faults into them\n"
     "  --replicas N     N replicas must confirm each lock; with --sentinel, 2 is all\n"
+    "  --holders LIST   share the locks: a limit from 1 to 64, \"shared\" for readers,\n"
+    "                   or up to 8 of these, as in 2,5,shared. One request in five\n"
+    "                   still wants the lock alone.\n"
     "  --processes N    number of processes, 1 to 64 (default: 16)\n"
     "  --keys N         number of locks, 1 to 64 (default: 4)\n"
     "  --seconds N      length of the run (default: 60)\n"
@@ -87,6 +92,7 @@ static const struct setting options[] = {
     {"url", .text = &settings.url},
     {"sentinel", .given = &settings.sentinel},
     {"replicas", .number = &settings.replicas, 0, 64},
+    {"holders", .text = &settings.holders},
     {"processes", .number = &settings.processes, 1, PROCESSES_MAX},
     {"keys", .number = &settings.keys, 1, KEYS_MAX},
     {"seconds", .number = &settings.seconds, 1, 86400},
@@ -245,6 +251,27 @@ static bool run_processes(void)
 
 /* ----------------------------------------------------------------- before and after the run */
 
+/* Reads the list of --holders. */
+static bool prepare_limits(void)
+{
+    static const char readers[] = "shared";
+    for (const char *word = settings.holders; word != NULL;) {
+        size_t length = strcspn(word, ",");
+        bool reads = length == strlen(readers) && strncmp(word, readers, length) == 0;
+        long limit = strspn(word, "0123456789") == length ? strtol(word, NULL, 10) : 0;
+        if (run.work.limit_count == LIMITS_MAX ||
+            (!reads && (limit < 1 || limit > PROCESSES_MAX))) {
+            complain("--holders takes a number from 1 to %d, \"shared\", or up to %d of these with "
+                     "commas, not \"%s\"",
+                     PROCESSES_MAX, LIMITS_MAX, settings.holders);
+            return false;
+        }
+        run.work.limits[run.work.limit_count++] = reads ? DLOCK_SHARED : (int)limit;
+        word = word[length] == ',' ? word + length + 1 : NULL;
+    }
+    return true;
+}
+
 static bool prepare_witness(void)
 {
     int64_t wanted = settings.seconds * NOTES_A_SECOND + NOTES_A_SECOND;
@@ -326,7 +353,7 @@ static bool prepare(void)
 {
     char why[256];
     uint64_t drawn = (uint64_t)now_us();
-    if (!can_write(settings.json) || !can_write(settings.svg)) {
+    if (!prepare_limits() || !can_write(settings.json) || !can_write(settings.svg)) {
         return false;
     }
     if (!nemesis_choose(settings.faults, origin_of_server(), run.faults, why, sizeof why)) {
@@ -391,6 +418,9 @@ static void tidy_up(void)
 static void announce(void)
 {
     printf("mutex%s%s", settings.demo ? " --demo" : "", settings.sentinel ? " --sentinel" : "");
+    if (settings.holders != NULL) {
+        printf(" --holders %s", settings.holders);
+    }
     if (settings.replicas > 0) {
         printf(" --replicas %" PRId64, settings.replicas);
     }

@@ -40,24 +40,6 @@ static struct note *write_ledger(int process, int kind, int64_t at, uint64_t bef
     return note;
 }
 
-/* Of all violations there are exactly so many, all of this kind. */
-static void assert_bad(int kind, uint64_t count)
-{
-    const struct verdict *verdict = judged();
-    for (int i = 0; i < FINDING_COUNT; i++) {
-        if (finding_bad(i) && verdict->found[i] != (i == kind ? count : 0)) {
-            verdict_print(stderr, verdict);
-            fail_msg("%s: %u", finding_means(i), (unsigned)verdict->found[i]);
-        }
-    }
-    assert_int_equal(verdict_good(verdict), count == 0);
-}
-
-static void assert_good(void)
-{
-    assert_bad(FINDING_OVERLAP, 0);
-}
-
 /* ----------------------------------------------------------------------------------- exclusion */
 
 static void test_one_after_another_is_good(void **state)

@@ -78,7 +78,8 @@ for arguments in --processes '--processes 0' '--processes 65' '--processes x' '-
     '--faults stop-holder,,' '--demo --faults all' '--url what://is/this' \
     '--url redis://127.0.0.1:1' '--url unix:///nowhere/at/all.sock' \
     '--url redis://127.0.0.1:1 --faults restart-server' '--json /nowhere/at/all' \
-    '--svg /nowhere/at/all'; do
+    '--svg /nowhere/at/all' '--holders 0' '--holders 65' '--holders 2,' '--holders share' \
+    '--holders 2,2,2,2,2,2,2,2,2'; do
     # shellcheck disable=SC2086 # several words are meant
     run 20 "$mutex" $arguments
     check "$arguments: status 2" is "$status" 2
@@ -118,6 +119,10 @@ check 'all faults: SVG: is one' grep -q '<svg ' "$work/svg"
 check 'all faults: SVG: the verdict' svg_has_the_verdict
 check 'all faults: SVG: marks what it names' svg_marks_what_it_names
 leaves_nothing 'all faults'
+
+run 90 "$mutex" --seconds 3 --holders 2,3,shared --keys 1 --hold-us 5000 --json "$work/json"
+check '--holders: status 0' is "$status" 0
+check '--holders: locks were shared' json shared '[1-9][0-9]*'
 
 run 60 "$mutex" --demo --seconds 6 --json "$work/json"
 check '--demo: status 0' is "$status" 0
@@ -181,7 +186,7 @@ broken() {
     check "$defect: status 1" is "$status" 1
     check "$defect: the verdict says so" json verdict '"bad"'
     check "$defect: so does the picture" svg_has_the_verdict
-    check "$defect: the picture names a violation" svg_says '>The first violation: '
+    check "$defect: the picture names a violation" svg_says 'The first violation: '
     check "$defect: and marks it" svg_marks_what_it_names
     leaves_nothing "$defect"
 }
@@ -208,6 +213,10 @@ broken 'a release takes what is not its own' \
 broken 'fences do not grow' \
     "s/fence = stamp/fence = '5000000000'/; s/'ZINCRBY', F, '1'/'ZINCRBY', F, '0'/" \
     --seconds 2 --faults none
+broken 'all holders get one seat' "s/at) > at then seat/at) < 0 then seat/" \
+    --seconds 2 --faults none --holders 4 --keys 1 --hold-us 20000
+check 'all holders get one seat: the judge sees it' json seats_twice '[1-9][0-9]*'
+check 'all holders get one seat: so does the witness' json clashes '[1-9][0-9]*'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
