@@ -104,8 +104,7 @@ static size_t count_evidence(const struct run *run)
     size_t count = run->result == NOT_PROVEN ? run->timeline.count : 0;
     for (int rule = 0; rule < RULES; rule++) {
         const struct event *event = run->ruling.breaches[rule].event;
-        if (event != NULL && judge_rules[rule].weight == WEIGHT_VIOLATION &&
-            event >= run->timeline.events + count) {
+        if (event != NULL && run->result == VIOLATION && event >= run->timeline.events + count) {
             count = (size_t)(event - run->timeline.events) + 1;
         }
     }
@@ -235,6 +234,9 @@ bool report_close(struct report *report, const char *title, bool complete)
         fputs(report->text, stdout);
     }
     free(report->text);
+    if (report->totals[PASSED] + report->totals[SKIPPED] < report->runs) {
+        printf("\n\"Results\" in docs/any-lock.md explains each finding, and its remedy.");
+    }
     if (report->runs > 0) {
         printf("\n%s", *title != '\0' ? title : "the lock");
         for (int i = 0; i < RESULTS; i++) {

@@ -26,31 +26,34 @@ const struct scenario scenarios[] = {
      "A checks its lock; A releases; C must wait"},
 
     {"cut-request", "A lost request is not reported as a busy lock.",
-     "A's next request will be lost; A starts to acquire; the fault hits A; A acquires"},
-
-    {"cut-reply", "A grant whose reply is lost is not reported as a busy lock, and does not stay.",
-     "A's next reply will be lost; A starts to acquire; the fault hits A; A acquires"},
-
-    {"half-reply", "Half a reply does not confuse later calls.",
-     "A's next reply will be cut in half; A starts to acquire; the fault hits A\n"
+     "A's next request will be lost; A starts to acquire; wait until the fault hits A\n"
      "A acquires"},
 
+    {"cut-reply", "A grant whose reply is lost is not reported as a busy lock, and does not stay.",
+     "A's next reply will be lost; A starts to acquire; wait until the fault hits A\n"
+     "A acquires"},
+
+    {"half-reply", "Half a reply does not confuse later calls.",
+     "A's next reply will be cut in half; A starts to acquire\n"
+     "wait until the fault hits A; A acquires"},
+
     {"late-reply", "A grant that arrives after its lease is not trusted.",
-     "A's next reply will be delayed; A starts to acquire; the fault hits A\n"
+     "A's next reply will be delayed; A starts to acquire; wait until the fault hits A\n"
      "A is cut off; 1.1 leases pass; B acquires; A's faults end; A must wait"},
 
     {"stop-acquire", "A grant is not trusted after the process paused inside the acquire.",
-     "A's next reply will be delayed; A starts to acquire; the fault hits A\n"
+     "A's next reply will be delayed; A starts to acquire; wait until the fault hits A\n"
      "A is stopped; 1.1 leases pass; B acquires; A's faults end; A must wait"},
 
     {"cut-release", "A release that is sent again leaves the next holder's lock alone.",
      "A acquires; A's next reply will be delayed; A starts to release\n"
-     "the fault hits A; B acquires; A is disconnected; A answers; C must wait"},
+     "wait until the fault hits A; B acquires; A is disconnected; A answers\n"
+     "C must wait"},
 
     {"late-release", "A release compares the owner and deletes the key in one atomic step.",
      "A acquires; A's next reply will be delayed; A starts to release\n"
-     "the fault hits A; 1.1 leases pass; B acquires; A's faults end; A answers\n"
-     "C must wait"},
+     "wait until the fault hits A; 1.1 leases pass; B acquires; A's faults end\n"
+     "A answers; C must wait"},
 
     {"cut-waiter", "A waiter is served although its connections broke.",
      "A acquires; B must wait; B is disconnected; 0.2 leases pass; B is disconnected\n"
@@ -60,16 +63,14 @@ const struct scenario scenarios[] = {
      "A acquires; A is cut off; 1.1 leases pass; B acquires; A checks its lock"},
 
     {"stop-server", "A server that hangs is not reported as a busy lock.",
-     "the server is stopped; A tries; 1.5 leases pass; the server recovers\n"
-     "A acquires"},
+     "the server is stopped; A tries; 1.5 leases pass; the server recovers; A acquires"},
 
     {"dead-server", "A server that is down is not reported as a busy lock.",
-     "the server is killed; A tries; 1.5 leases pass; the server recovers\n"
-     "A acquires"},
+     "the server is killed; A tries; 1.5 leases pass; the server recovers; A acquires"},
 
     {"full-server", "A server without free memory is not reported as a busy lock.",
-     "the server runs out of memory; A tries; 1.5 leases pass\n"
-     "the server recovers; A acquires"},
+     "the server runs out of memory; A tries; 1.5 leases pass; the server recovers\n"
+     "A acquires"},
 
     {"script-flush", "The lock still works after SCRIPT FLUSH.",
      "A acquires; the server forgets its scripts; B must wait; A releases; B acquires"},
@@ -100,7 +101,7 @@ const struct scenario scenarios[] = {
      "the replica takes over; B must wait"},
 
     {"lose-fence", "Shows whether fences still grow when the server loses its data and its time.",
-     "A acquires; A releases; the server restarts empty\n"
+     "A acquires; A has a fence; A releases; the server restarts empty\n"
      "the server's clock jumps 60 leases back; B acquires"},
 
     {0},

@@ -89,14 +89,23 @@ bool stage_await(struct stage *stage, const struct worker *worker, stage_goal *r
     /* A clock that was set back makes leases last longer. */
     int64_t limit =
         2 * stage->timeline->lease + stage->subject->patience + MAX(-stage->backend.clock_shift, 0);
-    int64_t enough = worker_waited(worker) + limit;
-    int64_t earliest = relay_clock_us() + limit;
-    int64_t latest = relay_clock_us() + SLOWDOWN_MAX * limit;
+    int64_t began = relay_clock_us();
+    int64_t waiting_since = began;
+    int64_t seen_waiting = began;
+    int64_t waited = worker_waited(worker);
     while (!reached(stage, worker)) {
-        if (worker_waited(worker) >= enough && relay_clock_us() >= earliest) {
+        int64_t now = relay_clock_us();
+        if (now - seen_waiting > stage->timeline->lease / 2) {
+            waiting_since = now;   /* after such a stall, even a grant may have been useless */
+        }
+        if (worker_waited(worker) > waited) {
+            waited = worker_waited(worker);
+            seen_waiting = now;
+        }
+        if (seen_waiting - waiting_since >= limit) {
             return false;
         }
-        if (relay_clock_us() >= latest) {
+        if (now - began >= SLOWDOWN_MAX * limit) {
             return timeline_end(stage->timeline, END_SLOW,
                                 "worker %c, or the machine, was busy for %.0f s",
                                 worker_letter(worker->index), in_seconds(SLOWDOWN_MAX * limit));

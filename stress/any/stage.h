@@ -44,7 +44,7 @@ bool stage_pause(struct stage *stage, int64_t span);
 typedef bool stage_goal(const struct stage *stage, const struct worker *worker);
 
 /* Runs until the goal is reached. Returns false if the timeline ends, or if the worker has waited
- * for two leases and its patience. */
+ * for two leases and its patience without a stall. */
 bool stage_await(struct stage *stage, const struct worker *worker, stage_goal *reached);
 
 /* Waits until the worker has answered its current call, if it has one. */

@@ -74,7 +74,9 @@ static bool has_tried(const struct stage *stage, const struct worker *worker)
 static bool try_acquire(struct stage *stage, struct worker *worker)
 {
     worker_want(worker);
-    return stage_await(stage, worker, has_tried);
+    return stage_await(stage, worker, has_tried) ||
+           timeline_end(stage->timeline, END_SLOW, "%c had too little time to try",
+                        worker_letter(worker->index));
 }
 
 static bool is_held(const struct stage *stage, const struct worker *worker)
@@ -174,6 +176,11 @@ static bool check_lock(struct stage *stage, struct worker *worker)
     }
     int64_t rival_until = rival_sure_until(stage, worker);
     return rival_until > 0 ? probe(stage, worker, rival_until) : stage_await_answer(stage, worker);
+}
+
+static bool require_fence(struct stage *stage, struct worker *worker)
+{
+    return worker->fenced || timeline_end(stage->timeline, END_SKIPPED, "the lock has no fence");
 }
 
 static bool answer(struct stage *stage, struct worker *worker)
@@ -308,6 +315,7 @@ const struct phrase phrases[] = {
     {"W answers", 0, .on_worker = answer},
     {"W must wait", 0, .on_worker = must_wait},
     {"W checks its lock", 0, .on_worker = check_lock},
+    {"W has a fence", 0, .on_worker = require_fence},
     {"a waiter acquires", 0, .on_stage = serve_waiter},
     {"N leases pass", 0, .on_span = stage_pause},
     {"all compete for N leases", NEEDS_ALL, .on_span = compete},
@@ -316,7 +324,7 @@ const struct phrase phrases[] = {
     {"W's next reply will be lost", REDIS_FAULT, .trap = TRAP_LOSE_REPLY},
     {"W's next reply will be cut in half", REDIS_FAULT, .trap = TRAP_CUT_REPLY},
     {"W's next reply will be delayed", REDIS_FAULT, .trap = TRAP_DELAY_REPLY},
-    {"the fault hits W", NEEDS_REDIS, .on_worker = await_trap},
+    {"wait until the fault hits W", NEEDS_REDIS, .on_worker = await_trap},
     {"W is disconnected", REDIS_FAULT, .on_worker = disconnect},
     {"W is cut off", REDIS_FAULT, .on_worker = cut_off},
     {"W is stopped", IS_FAULT, .on_worker = stop},

@@ -86,6 +86,7 @@ static bool accept_answer(struct worker *worker, const struct answer *answer, co
         snprintf(worker->title, sizeof worker->title, "%s", printable != NULL ? printable : "");
     } else if (answer->kind == SAID_ACQUIRED) {
         worker->holds = true;
+        worker->fenced = fenced;
         worker->wants = worker->lost = false;
     }
     event->fenced = fenced;

@@ -20,6 +20,7 @@ struct worker {
     bool wants;             /* it is asked to acquire until it succeeds                    */
     bool holds;             /* it has acquired, and has not been asked to release          */
     bool lost;              /* it has reported the loss of that hold                       */
+    bool fenced;            /* its last grant had a fence                                  */
     bool stopped;
     int attempts;           /* since it began to want the lock                             */
     int64_t old_replies;    /* gate.replies at that time                                   */
@@ -44,7 +45,7 @@ void worker_ask(struct worker *worker, enum call call);
 void worker_want(struct worker *worker);
 
 /* A clock that advances only while the worker waits by its own choice: while it sleeps or polls,
- * but not while it or the server needs a processor. Time limits use it, so they ignore load. */
+ * but not while it or the server needs a processor. */
 int64_t worker_waited(const struct worker *worker);
 
 /* The valid answers to its current call, as a text. */

@@ -39,6 +39,7 @@ check 'trust in a late reply is caught' caught late-reply expired
 check 'and nothing else is blamed on that lock' is "$(with violated)" 'late-reply stop-acquire'
 check 'each way to lose a lease takes effect, and is counted separately' \
     is "$(with unavoidable)" 'lose-server eviction clock-forward lossy-failover'
+check 'a lock without a fence skips the test of fences' is "$(with skipped)" lose-fence
 
 collect flock
 check 'flock passes' ends 0 '6 passed, 0 violated'

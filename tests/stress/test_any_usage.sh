@@ -70,6 +70,7 @@ judge "sh $work/slow" --scenario calm --lease-ms 200 --patience-ms 60000 --attem
 check 'a slow run is not proven' ends 2 "not proven: the holder's lease may have ended"
 judge "sh $work/slow" --scenario calm --lease-ms 200
 check 'a repetition with a longer lease decides' caught calm overlap
+refuses 'or the machine, was busy' 'while :; do :; done' --attempts 1
 
 # --- JSON ---
 
