@@ -513,12 +513,8 @@ static const struct {
     {"LOADING Dragonfly is loading the dataset in memory", LATER, NULL},
     /* Redis 6.0 has no ZADD GT, and reads GT as a score. */
     {"ERR value is not a valid float", NEVER, "6.2"},
-    /* A cluster, by a URL for one server. */
-    {"MOVED 3999 127.0.0.1:6381", NEVER, "cluster"},
-    {"MOVED 3999 :7003", NEVER, "cluster"},
-    {"ASK 3999 127.0.0.1:6381", NEVER, "cluster"},
+    /* A cluster. Its other errors are followed: see the suites for clusters. */
     {"CLUSTERDOWN The cluster is down", LATER, NULL},
-    {"TRYAGAIN Multiple keys request during rehashing of slot", LATER, NULL},
     /* Redis 7 and Valkey. */
     {"NOPERM this user has no permissions to run the 'evalsha' command", NEVER, "denies"},
     {"ERR ACL failure in script: User locker has no permissions to run the 'zadd' command script: "

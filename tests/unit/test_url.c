@@ -437,8 +437,8 @@ static const bad bads[] = {
 
     /* Several servers. */
     {"sentinel://a:26379;sentinel://b:26379", "second"},
-    {"redis+cluster://a,b", "cluster"},
-    {"redis-cluster://a,b", "cluster"},
+    {"redis+cluster://a,b/1", "cluster"},
+    {"redis-cluster://a,b?db=2", "cluster"},
     {"a:6379,b:6379", "several servers"},
     {"a,b,c", "several servers"},
     {"redis://a,b/1", "several servers"},

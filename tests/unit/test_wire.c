@@ -905,13 +905,13 @@ static void a_long_text_is_cut(void **state)
     assert_int_equal(is.kind, REPLY);
     assert_int_equal(is.reply.type, REDIS_REPLY_STRING);
     assert_int_equal(strlen(is.reply.text), sizeof is.reply.text - 1);
-    for (i = 158; i <= 161; i++) {   /* around the length of what is kept */
+    for (i = 286; i <= 289; i++) {   /* around the length of what is kept */
         memset(bytes, 'z', i + 1);
         bytes[0] = '-';
         memcpy(bytes + i + 1, "\r\n", 2);
         is = read_whole(bytes, i + 3);
         assert_int_equal(is.kind, REPLY);
-        assert_int_equal(strlen(is.reply.text), i < 159 ? i : 159);
+        assert_int_equal(strlen(is.reply.text), i < 287 ? i : 287);
     }
     free(bytes);
 }
