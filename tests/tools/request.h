@@ -76,7 +76,7 @@ static inline int64_t word_number(const struct request *request, int i)
 
 #ifdef DLOCK_IMPLEMENTATION
 
-enum { SCRIPTS = 5 };
+enum { SCRIPTS = 8 };
 
 static const struct script {
     int kind; /* enum dlocki_command_kind */
@@ -89,6 +89,9 @@ static const struct script {
     {DLOCKI_COMMAND_EXTEND, 1, DLOCKI_LUA_EXTEND, DLOCKI_LUA_EXTEND_SHA1},
     {DLOCKI_COMMAND_INSPECT, 4, DLOCKI_LUA_INSPECT, DLOCKI_LUA_INSPECT_SHA1},
     {DLOCKI_COMMAND_BREAK, 3, DLOCKI_LUA_BREAK, DLOCKI_LUA_BREAK_SHA1},
+    {DLOCKI_COMMAND_ASK, 3, DLOCKI_LUA_JOIN, DLOCKI_LUA_JOIN_SHA1},
+    {DLOCKI_COMMAND_EXTEND, 3, DLOCKI_LUA_PROLONG, DLOCKI_LUA_PROLONG_SHA1},
+    {DLOCKI_COMMAND_ADOPT, 3, DLOCKI_LUA_ADOPT, DLOCKI_LUA_ADOPT_SHA1},
 };
 
 /* The script that it runs; NULL: none of the library's. */
