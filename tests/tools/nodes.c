@@ -41,8 +41,8 @@ bool nodes_ask(struct nodes *nodes, int node, char *text, size_t size, const cha
 
 /* -------------------------------------------------------------------------------- configuration */
 
-/* A node's id is its port, so that two clusters share no id. */
-#define ID "%040d"
+/* A node's id begins with its port, so that two clusters share no id. */
+#define ID "%dfffffffffffffffffffffffffffffffffff"
 
 /* The nodes know each other from the start, because gossip would take seconds. */
 static bool write_map(struct nodes *nodes, int node)
