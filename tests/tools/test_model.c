@@ -516,23 +516,24 @@ static void compare_inboxes(void)
 
 /* ----------------------------------------------------------------------- the library's scripts */
 
-/* In front of a script: TIME is what the last two keys say. On its first line, so that the numbers
- * of the script's lines stay what they are. */
+/* In front of a script: TIME is what the last two keys say, and PEXPIREAT counts from that. On its
+ * first line, so that the numbers of the script's lines stay what they are. */
 #define TOLD_THE_TIME \
-    "local told, real = {KEYS[#KEYS - 1], KEYS[#KEYS]}, redis " \
-    "local redis = {" \
-    "call = function(name, ...) " \
-    "if name == 'TIME' then return told end return real.call(name, ...) end, " \
-    "pcall = function(name, ...) " \
-    "if name == 'TIME' then return told end return real.pcall(name, ...) end} " \
+    "local told = {KEYS[#KEYS - 1], KEYS[#KEYS]} " \
+    "local function timed(real) return function(name, ...) " \
+    "if name == 'TIME' then return told end " \
+    "if name ~= 'PEXPIREAT' then return real(name, ...) end " \
+    "local key, at = ... " \
+    "return real('PEXPIRE', key, at - told[1] * 1000 - math.floor(told[2] / 1000)) end end " \
+    "local redis = {call = timed(redis.call), pcall = timed(redis.pcall)} " \
     "local rest = {} for i = 1, #KEYS - 2 do rest[i] = KEYS[i] end local KEYS = rest "
 
 /* EVAL or EVALSHA with its keys, for one line at a time. */
-static void line_script(struct line *line, int kind, int lock)
+static void line_script(struct line *line, const char *sum, int lock)
 {
     static char text[sizeof TOLD_THE_TIME + DLOCKI_SCRIPT_MAX];
     const struct script *script = scripts;
-    while (script->kind != kind) {
+    while (strcmp(script->sum, sum) != 0) {
         script++;
     }
     (void)snprintf(text, sizeof text, "%s%s", both.own_clock ? "" : TOLD_THE_TIME, script->text);
@@ -586,7 +587,7 @@ static void step_acquire(int lock)
     int rest = pick(5);
     char name[64];
     owner_name(owner, name);
-    line_script(&line, DLOCKI_COMMAND_ASK, lock);
+    line_script(&line, DLOCKI_LUA_ACQUIRE_SHA1, lock);
     line_add(&line, "%s", name);
     line_add(&line, "%d", owner_expiry(owner));
     if (rest > 0) {
@@ -623,7 +624,7 @@ static void step_release(int lock)
     int owner = likely_holder(lock);
     char name[64];
     owner_name(owner, name);
-    line_script(&line, DLOCKI_COMMAND_RELEASE, lock);
+    line_script(&line, DLOCKI_LUA_RELEASE_SHA1, lock);
     line_add(&line, "%s", name);
     if (one_in(2)) {
         if (one_in(6)) {
@@ -641,17 +642,37 @@ static void step_extend(int lock)
     int owner = likely_holder(lock);
     char name[64];
     owner_name(owner, name);
-    line_script(&line, DLOCKI_COMMAND_EXTEND, lock);
+    line_script(&line, DLOCKI_LUA_EXTEND_SHA1, lock);
     line_add(&line, "%s", name);
     line_add(&line, "%d", 5000 + pick(200000));
     ask_both(&line, NO_LEASE);
+}
+
+/* Only where scripts are told the time: the leases of sharers are instants. */
+static void step_share(int lock)
+{
+    struct line line = {0};
+    int owner = pick(OWNERS);
+    bool joins = !one_in(4);
+    const char *limit = owner % 3 == 0 ? "" : owner % 3 == 1 ? "2" : "3";
+    char name[64];
+    owner_name(owner, name);
+    line_script(&line, joins ? DLOCKI_LUA_JOIN_SHA1 : DLOCKI_LUA_PROLONG_SHA1, lock);
+    line_add(&line, "%s", name);
+    line_add(&line, "%d", owner_expiry(owner));
+    if (joins) {
+        line_add(&line, "s%s", limit);
+        line_add(&line, "0");
+        line_add(&line, "%s", limit);
+    }
+    ask_both(&line, joins ? ACQUIRE_LEASE : NO_LEASE);
 }
 
 static void step_look(int lock)
 {
     struct line line = {0};
     bool inspects = one_in(3);
-    line_script(&line, inspects ? DLOCKI_COMMAND_INSPECT : DLOCKI_COMMAND_BREAK, lock);
+    line_script(&line, inspects ? DLOCKI_LUA_INSPECT_SHA1 : DLOCKI_LUA_BREAK_SHA1, lock);
     ask_both(&line, inspects ? INSPECT_LEASE : NO_LEASE);
 }
 
@@ -1138,6 +1159,12 @@ static bool is_close(int64_t span_us)
         if (key->ends != MODEL_NEVER && key->ends >= later && key->ends - later <= SAFE_MS) {
             return true;
         }
+        for (size_t i = 0; i < key->count; i++) {   /* a sharer's lease may become the key's */
+            double left = -key->members[i].score / 1000 - (double)later;
+            if (left >= -1 && left <= SAFE_MS) {
+                return true;
+            }
+        }
     }
     return false;
 }
@@ -1271,7 +1298,9 @@ static void step(void)
     if (both.own_clock) {
         both.clock_us = server_time(&both.server);
     }
-    if (what < 32) {
+    if (what < 22 && !both.own_clock && both.seed % 2 == 0) {
+        step_share(lock);
+    } else if (what < 32) {
         step_acquire(lock);
     } else if (what < 48) {
         step_release(lock);
@@ -1439,8 +1468,9 @@ static void a_key_is_over_when_its_last_millisecond_is(void **state)
         int64_t ends = server_time(&both.server) / 1000 + 3;
         int64_t left = 0;
         do_both("SET key value");
-        server_do(&both.server, "SET key value PXAT %lld", (long long)ends);
-        model_key_find(both.model, 0, "key", 3, 0)->ends = ends;
+        char words[64];
+        (void)snprintf(words, sizeof words, "PEXPIREAT key %lld", (long long)ends);
+        do_both(words);
         while (left >= 0) {
             int64_t now = lease_at(&left);
             if (now != 0) {

@@ -2,7 +2,7 @@
  * rights or no memory, and beside the scripts of version 0.2.0. */
 #include "tests/tools/library.h"
 
-#include "tests/live/version_0_2.h"
+#include "tests/live/features/version_0_2.h"
 #include "tests/live/ways.h"
 
 enum { WRITER = 0, READER = DLOCK_SHARED, PROCESSES = 6, ROUNDS = 60 };
@@ -368,7 +368,7 @@ static void an_old_program_takes_turns_with_readers(void **state)
     redisFree(inbox);
 }
 
-int main(void)
+static int shared_tests(void)
 {
     const struct CMUnitTest tests[] = {
         LIVE_PATIENT(seats_are_acquired_extended_listed_and_released),
