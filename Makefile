@@ -219,7 +219,7 @@ PARSING := $(call TESTS_IN,unit engine) test_live_acquire \
     test_live_queue
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
 # Those that also run on servers with DELEX and DELIFEQ.
-NEWEST := test_live_scripts
+NEWEST := test_live_scripts test_live_features
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
 PORTS := musl armhf s390x
 
