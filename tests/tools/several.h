@@ -31,7 +31,7 @@ static inline void several_start(int server)
     static char ids[WORLD_SERVERS][41];
     static unsigned starts;
     struct model_switches *switches = world_switches(on(server));
-    (void)snprintf(ids[server], sizeof ids[server], "%040x", ++starts);
+    (void)snprintf(ids[server], sizeof ids[server], "%08x%032x", ++starts, 0u);
     switches->run_id = ids[server];
     switches->started_us = server_now_us(&the_world);
     server_at(server)->now_errno = 0;
