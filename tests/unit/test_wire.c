@@ -318,6 +318,10 @@ static void the_whole_script_stands_where_its_sha1_stood(void **state)
         const char *tail;
         size_t before;
         size_t length;
+        if (strcmp(scripts[i].sum, DLOCKI_LUA_JOIN_SHA1) == 0 ||
+            strcmp(scripts[i].sum, DLOCKI_LUA_PROLONG_SHA1) == 0) {
+            command.holders = 5;
+        }
         empty();
         assert_true(dlocki_put_command(&out, &command));
         out.bytes[out.to] = 0;
