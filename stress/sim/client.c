@@ -81,6 +81,22 @@ static dlock_options draw_options(struct hand *hand)
     return options;
 }
 
+/* Most permits name the life's limit, and some another, as after a deployment. */
+static void draw_sharing(struct world *world, dlock_options *options)
+{
+    if (one_in(world, world->writers)) {
+        options->holders = (int32_t)pick(world, 2);
+    } else if (one_in(world, 4)) {
+        options->holders = one_in(world, 2) ? DLOCK_SHARED : (int32_t)between(world, 2, 5);
+    } else {
+        options->holders = world->permits;
+    }
+    if (one_in(world, 8)) {
+        options->margin_ms = pick(world, options->expiry_ms / 4);
+    }
+    options->label = one_in(world, 16) ? "label" : NULL;
+}
+
 /* ---------------------------------------------------------------------------------------- hands */
 
 static void hand_rest(struct hand *hand, int64_t least_us, int64_t most_us)
@@ -103,8 +119,7 @@ static void hand_hold(struct hand *hand)
     hand->acts_at = one_in(world, 4) ? world->now + pick(world, span + 1) : hand->leave_at;
 }
 
-/* Every answer comes here, that of a blocking verb as well. */
-static void hand_told(dlock_lock *lock, bool answer, void *user)
+void hand_told(dlock_lock *lock, bool answer, void *user)
 {
     struct hand *hand = (struct hand *)user;
     struct world *world = hand->client->world;
@@ -173,7 +188,7 @@ static void coincide(const struct hand *hand)
     struct world *world = hand->client->world;
     struct hand *other = other_hand(hand, hand->doing == ASKING ? HOLDING : ASKING);
     int64_t at = world->now + pick(world, 8 * world->servers[hand->server].latency_us);
-    if (other == NULL || !one_in(world, 8)) {
+    if (other == NULL || other->asks != ASKS_ONE || !one_in(world, 8)) {
         return;
     }
     if (other->doing == ASKING) {
@@ -185,28 +200,22 @@ static void coincide(const struct hand *hand)
     }
 }
 
-static void hand_ask(struct hand *hand)
+dlock_factory *hand_factory(const struct hand *hand)
 {
+    return hand->client->factories[hand->server];
+}
+
+void hand_prepare(struct hand *hand, enum asks asks)
+{
+    static const char *const verbs[] = {"acquire", "acquire_all", "adopt"};
     struct client *client = hand->client;
     struct world *world = client->world;
-    dlock_factory *factory;
-    char key[16];
-    do {
-        hand->server = (int)pick(world, world->server_count);
-        factory = client->factories[hand->server];
-    } while (factory == NULL);
-    hand->key = (int)pick(world, world->lock_count);
-    hand->options = draw_options(hand);
-    hand->limit = 1;
+    hand->asks = asks;
+    hand->limit =
+        hand->options.holders == DLOCK_SHARED ? UNLIMITED : (int)most(1, hand->options.holders);
     client->hurries = client->hurries || hand->options.expiry_ms < QUICK_MS;
     hand->refusals = 0;
-    hand->asks_by = NEVER;
-    hand->rests_until = 0;
-    hand->looked_until = 0;
-    hand->score = 0;
-    hand->own[0] = 0;
-    judge_first(world, hand, false);
-    hand->lined_up = false;
+    judge_wait_begins(hand);
     hand->renews = false;
     hand->unheard = false;
     hand->misled = false;
@@ -214,18 +223,46 @@ static void hand_ask(struct hand *hand)
     hand->struck = false;
     hand->forgotten = false;
     hand->ousted = false;
-    (void)snprintf(key, sizeof key, "lock%d", hand->key);
     hand_begin(hand, ASKING);
-    hand->cancel_at =
-        one_in(world, 8) ? world->now + pick(world, client->expiry_scale_ms * MS * 2) : NEVER;
+    hand->cancel_at = asks == ASKS_ONE && one_in(world, 8)
+                          ? world->now + pick(world, client->expiry_scale_ms * MS * 2)
+                          : NEVER;
     coincide(hand);
     tell(world,
-         "client %d.%d: acquire %s of server %d: expiry %d, wait %d, retry %d after %d%s%s%s%s",
-         client->number, hand->number, key, hand->server, (int)hand->options.expiry_ms,
+         "client %d.%d: %s lock%d of server %d: holders %d, margin %d, "
+         "expiry %d, wait %d, retry %d after %d%s%s%s%s",
+         client->number, hand->number, verbs[asks], hand->key, hand->server,
+         (int)hand->options.holders, (int)hand->options.margin_ms, (int)hand->options.expiry_ms,
          (int)hand->options.wait_ms, (int)hand->options.retry_count,
          (int)hand->options.retry_delay_ms, hand->options.no_queue ? ", no_queue" : "",
          hand->options.no_fence ? ", no_fence" : "", hand->options.auto_renew ? ", auto_renew" : "",
          hand->options.fail_open ? ", fail_open" : "");
+}
+
+static void hand_ask(struct hand *hand)
+{
+    struct client *client = hand->client;
+    struct world *world = client->world;
+    dlock_factory *factory;
+    const char *key;
+    if (client->blocks && adoption_try(hand)) {
+        return;
+    }
+    do {
+        hand->server = (int)pick(world, world->server_count);
+        factory = hand_factory(hand);
+    } while (factory == NULL);
+    hand->key = (int)pick(world, world->lock_count);
+    key = lock_name(hand->key);
+    hand->options = draw_options(hand);
+    if (world->permits != 0) {
+        draw_sharing(world, &hand->options);
+    }
+    if (client->blocks && client->hand_count > 1 && one_in(world, 2)) {
+        several_acquire(client);
+        return;
+    }
+    hand_prepare(hand, ASKS_ONE);
     if (client->blocks) {
         hand_told(hand->lock, dlock_acquire(factory, hand->lock, key, &hand->options), hand);
     } else if (!dlock_acquire_start(factory, hand->lock, key, &hand->options, hand_done, hand)) {
@@ -236,7 +273,8 @@ static void hand_ask(struct hand *hand)
 static void hand_extend(struct hand *hand)
 {
     struct world *world = hand->client->world;
-    int64_t expiry_ms = one_in(world, 3) ? 0 : draw_expiry_ms(hand->client);
+    int64_t expiry_ms =
+        one_in(world, 3) ? 0 : draw_expiry_ms(hand->client) + 2 * hand->options.margin_ms;
     hand_begin(hand, EXTENDING);
     hand->extended = true;
     tell(world, "client %d.%d: extend by %d", hand->client->number, hand->number, (int)expiry_ms);
@@ -251,13 +289,16 @@ static void hand_leave(struct hand *hand)
 {
     struct world *world = hand->client->world;
     const struct client *client = hand->client;
-    bool may_forget = one_in(world, 16);
+    bool may_forget = one_in(world, world->permits != 0 ? 6 : 16);
     hand_begin(hand, LEAVING);
     coincide(hand);
     tell(world, "client %d.%d: %s", client->number, hand->number,
          may_forget ? "forget" : "release");
     if (may_forget) {
         judge_forgotten(hand);
+        if (world->permits != 0) {
+            adoption_offer(hand);
+        }
         dlock_forget(hand->lock);
         hand_told(hand->lock, true, hand);
     } else if (client->blocks) {
@@ -271,13 +312,27 @@ static void hand_leave(struct hand *hand)
     }
 }
 
+/* A client that blocks must not wait for a lock while it holds another. */
+static bool is_busy(const struct client *client)
+{
+    bool busy = false;
+    for (int i = 0; i < client->hand_count; i++) {
+        busy = busy || client->hands[i].doing != IDLE;
+    }
+    return busy;
+}
+
 static void hand_act(struct hand *hand)
 {
     struct world *world = hand->client->world;
-    if (hand->doing == IDLE && world->now < world->ends_at) {
-        hand_ask(hand);
-    } else if (hand->doing == IDLE) {
+    const struct client *client = hand->client;
+    if (hand->doing == IDLE &&
+        (world->now >= world->ends_at || (client->blocks && hand->number > 0))) {
         hand->acts_at = NEVER;
+    } else if (hand->doing == IDLE && client->blocks && is_busy(client)) {
+        hand_rest(hand, MS, client->expiry_scale_ms * MS);
+    } else if (hand->doing == IDLE) {
+        hand_ask(hand);
     } else if (world->now < hand->leave_at && dlock_is_acquired(hand->lock)) {
         hand_extend(hand);
     } else {
@@ -357,8 +412,7 @@ static void client_break(struct client *client)
     dlock_factory *factory = client->factories[client->number % world->server_count];
     dlock_info info;
     dlock_error error;
-    char key[16];
-    (void)snprintf(key, sizeof key, "lock%d", client->breaks - 1);
+    const char *key = lock_name(client->breaks - 1);
     client->breaks = 0;
     client->broken = 0;
     client->busy++;
@@ -401,12 +455,10 @@ static void client_live(struct client *client)
     client_open(client);
     for (;;) {
         int64_t next = NEVER;
-        bool busy = false;
         for (int i = 0; i < client->hand_count; i++) {
             next = least(next, client->hands[i].acts_at);
-            busy = busy || client->hands[i].doing != IDLE;
         }
-        if (client->leaves || (world->now >= world->ends_at && !busy)) {
+        if (client->leaves || (world->now >= world->ends_at && !is_busy(client))) {
             client_leave(client, !client->leaves);
             continue;
         }
@@ -434,7 +486,9 @@ void client_begin(struct world *world, int number)
     client->alive = true;
     client->pid = ++world->last_pid;
     client->blocks = one_in(world, 3);
-    client->hand_count = client->blocks ? 1 : (int)between(world, 1, HANDS);
+    client->hand_count = !client->blocks       ? (int)between(world, 1, HANDS)
+                         : world->permits != 0 ? world->lock_count
+                                               : 1;
     client->waits_until = world->now;
     client->no_epoch = world->fleet.stands && one_in(world, 3);
     client->replicas =

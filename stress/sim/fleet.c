@@ -15,7 +15,7 @@ static const char *const hosts[HOSTS] = {"host0", "host1", "host2"};
 
 static void copy_take(struct world *world, struct copy *copy)
 {
-    memory_free(copy->memory);
+    model_close(copy->memory);
     copy->memory = memory_of(world, &world->servers[0]);
     copy->taken_at = world->now;
     copy->due_at = NEVER;
@@ -218,7 +218,7 @@ static void change_master(struct world *world)
     int heir = fleet->old < 0 ? find_heir(world) : -1;
     int leader = (int)pick(world, SENTINELS);
     int64_t known_at = world->now + pick(world, SECOND);
-    struct memory *memory;
+    struct model *memory;
     fleet->switches_at = NEVER;
     if (heir < 0) {   /* a master that stands still is not replaced after all */
         hinder(world, ALL, 0, world->servers[0].stopped_until);
@@ -234,7 +234,7 @@ static void change_master(struct world *world)
     memory = fleet->copies[heir].memory;
     fleet->copies[heir].memory = NULL;
     server_part(world, memory);
-    memory_free(memory);
+    model_close(memory);
     for (int i = 0; i < HOSTS; i++) {
         copy_join(&fleet->copies[i], i == heir || i == fleet->old ? NEVER : fleet->alone_at);
     }
@@ -413,7 +413,7 @@ void fleet_begin(struct world *world)
 void fleet_end(struct world *world)
 {
     for (int i = 0; i < HOSTS; i++) {
-        memory_free(world->fleet.copies[i].memory);
+        model_close(world->fleet.copies[i].memory);
     }
 }
 

@@ -120,7 +120,7 @@ static void line_add(struct line *line, const char *owner, int limit, double sco
     line->count++;
 }
 
-int ticket_limit(const char *kind)
+static int ticket_limit(const char *kind)
 {
     int limit = kind[0] == 's' && kind[1] >= '0' ? atoi(kind + 1) : UNLIMITED;
     return kind[0] == 's' ? limit : 1;

@@ -43,6 +43,7 @@ void nemesis_begin(struct world *world)
 {
     int64_t mode = pick(world, MODES);
     uint64_t chance;
+    world->late_grants = 0;
     if (mode <= GENTLE_TOO) {
         world->strict_at = 0;
     }
@@ -147,12 +148,35 @@ static void lead_astray(struct world *world)
     }
 }
 
+/* Delays the waiter's asks until its grant has expired, and perhaps the message for longer. The
+ * same owner can then be granted the lock again, with another fence and seat. */
+void nemesis_sees_grant(struct world *world, const char *owner)
+{
+    const struct hand *hand = world->late_grants > 0 && !world->calm ? hand_of(world, owner) : NULL;
+    int64_t lease_us = hand != NULL ? least(hand->options.expiry_ms, BRIEF_MS) * MS : 0;
+    world->late_grants -= hand != NULL;
+    for (int i = 0; i < world->socket_count && hand != NULL; i++) {
+        struct socket *socket = &world->sockets[i];
+        int64_t until =
+            world->now + (socket->is_inbox ? pick(world, 2 * lease_us) : lease_us + 2 * MS);
+        if (socket->open && socket->client == hand->client->number) {
+            tell(world, "fault: delay of client %d (%s) until %lld ms", socket->client,
+                 socket->is_inbox ? "inbox" : "commands", (long long)(until / MS));
+            pipe_hold(socket->is_inbox ? &socket->down : &socket->up, until, world->now);
+            hinder(world, socket->client, socket->server, net_carries_requests(socket) ? until : 0);
+        }
+    }
+}
+
 static void strike_net(struct world *world, int fault)
 {
     struct socket *socket;
     if (fault == FAULT_STRAY) {
         lead_astray(world);
         return;
+    }
+    if (fault == FAULT_DELAY && world->permits != 0) {
+        world->late_grants = 3;
     }
     socket = some_socket(world);
     if (fault != FAULT_CLOG) {
@@ -240,6 +264,17 @@ static void strike_client(struct world *world, int fault)
 
 /* -------------------------------------------------------------------------------------- servers */
 
+/* An early version of dlock raises the stored fence whenever it finds the lock held. */
+static void raise_fence(struct world *world, struct server *server, int lock)
+{
+    const struct model_key *fence = server_key(world, server, lock, "fence");
+    struct holders holders;
+    holders_read(world, server, lock, &holders);
+    if (holders.shared && fence != NULL) {
+        server_obey(world, server, 4, (const char *const[]){"ZINCRBY", fence->key, "1", "f"});
+    }
+}
+
 /* Somebody else's program writes to a key of ours. */
 static void write_key(struct world *world, struct server *server, int fault)
 {
@@ -254,6 +289,7 @@ static void write_key(struct world *world, struct server *server, int fault)
         (void)snprintf(key, sizeof key, "lock%d", lock);
         (void)snprintf(number, sizeof number, "%lld", (long long)between(world, 1, scale_ms));
         server_obey(world, server, 6, set);
+        raise_fence(world, server, lock);
         judge_free(world, server, lock);
         return;
     }

@@ -23,76 +23,25 @@ void server_set_clock(struct world *world, struct server *server, int64_t by_us)
 
 /* ----------------------------------------------------------------------------------------- data */
 
-/* Keys as they were. */
-struct memory {
-    struct memory *next;
-    bool sorted;
-    int64_t ends;
-    size_t key_length;
-    char *key;
-    size_t length;
-    char *bytes;
-    size_t count;
-    struct model_member *members;
-};
-
-static char *copy(const char *bytes, size_t length)
+/* Keys that have expired by now are left out. */
+static void copy_keys(struct model *to, struct model *from, int64_t clock)
 {
-    char *copied = (char *)malloc(length + 1);
-    if (copied == NULL) {
-        abort();
-    }
-    memcpy(copied, bytes, length);
-    copied[length] = 0;
-    return copied;
-}
-
-void memory_free(struct memory *memory)
-{
-    while (memory != NULL) {
-        struct memory *next = memory->next;
-        for (size_t i = 0; i < memory->count; i++) {
-            free(memory->members[i].bytes);
-        }
-        free(memory->members);
-        free(memory->key);
-        free(memory->bytes);
-        free(memory);
-        memory = next;
-    }
-}
-
-struct memory *memory_of(struct world *world, struct server *server)
-{
-    int64_t clock = server_clock(server, world->now);
     struct model_key *key = NULL;
-    struct memory *last = NULL;
-    while ((key = model_key_next(server->model, key, clock)) != NULL) {
-        struct memory *memory = (struct memory *)calloc(1, sizeof *memory);
-        if (memory == NULL) {
-            abort();
-        }
-        memory->sorted = key->sorted;
-        memory->ends = key->ends;
-        memory->key_length = key->key_length;
-        memory->key = copy(key->key, key->key_length);
-        memory->length = key->sorted ? 0 : key->length;
-        memory->bytes = copy(key->sorted ? "" : key->bytes, memory->length);
-        memory->count = key->sorted ? key->count : 0;
-        memory->members = (struct model_member *)calloc(memory->count + 1, sizeof *key->members);
-        for (size_t i = 0; i < memory->count && memory->members != NULL; i++) {
-            memory->members[i] = key->members[i];
-            memory->members[i].bytes = copy(key->members[i].bytes, key->members[i].length);
-        }
-        memory->next = last;
-        last = memory;
+    while (from != NULL && (key = model_key_next(from, key, clock)) != NULL) {
+        (void)model_key_copy(to, key);
     }
-    return last;
+}
+
+struct model *memory_of(struct world *world, struct server *server)
+{
+    struct model *memory = model_open(world->lua, NULL, NULL);
+    copy_keys(memory, server->model, server_clock(server, world->now));
+    return memory;
 }
 
 void server_remember(struct world *world, struct server *server)
 {
-    memory_free(server->memory);
+    model_close(server->memory);
     server->memory = memory_of(world, server);
 }
 
@@ -131,36 +80,12 @@ void server_flush(struct world *world, struct server *server)
     }
 }
 
-/* What is over by now is not there. */
-static void server_load(struct world *world, struct server *server, const struct memory *memory)
-{
-    int64_t clock = server_clock(server, world->now);
-    for (; memory != NULL; memory = memory->next) {
-        if (memory->ends <= clock / 1000) {
-            continue;
-        }
-        if (!memory->sorted) {
-            model_key_set(server->model, 0, memory->key, memory->key_length, memory->bytes,
-                          memory->length, memory->ends);
-            continue;
-        }
-        for (size_t i = 0; i < memory->count; i++) {
-            char score[40];
-            const char *words[] = {"ZADD", memory->key, score, memory->members[i].bytes};
-            (void)snprintf(score, sizeof score, "%.17g", memory->members[i].score);
-            server_obey(world, server, 4, words);
-        }
-        model_key_find(server->model, 0, memory->key, memory->key_length, clock)->ends =
-            memory->ends;
-    }
-}
-
 void server_recall(struct world *world, struct server *server)
 {
     server_obey(world, server, 1, (const char *const[]){"FLUSHALL"});
     judge_strike(world, server);
     judge_recall(world, server);
-    server_load(world, server, server->memory);
+    copy_keys(server->model, server->memory, server_clock(server, world->now));
     judge_fences(world, server);
 }
 
@@ -193,10 +118,15 @@ static void deliver(void *user, struct model_client *to, const char *bytes, size
     struct socket *socket = (struct socket *)to->user;
     char text[128];
     const char *grant;
+    char owner[OWNER_LENGTH + 1] = "";
     (void)snprintf(text, sizeof text, "%.*s", (int)length, bytes);
     grant = strstr(text, "\r\ng dl1-");
-    tell(world, "server %d -> client %d: %s %.4s", socket->server, socket->client,
-         grant != NULL ? "grant" : "message", grant != NULL ? grant + OWNER_LENGTH : "");
+    if (grant != NULL) {
+        memcpy(owner, grant + 4, OWNER_LENGTH);
+        nemesis_sees_grant(world, owner);
+    }
+    tell(world, "server %d -> client %d: %s %s", socket->server, socket->client,
+         grant != NULL ? "grant" : "message", owner_tail(owner));
     net_reply(world, socket, bytes, length);
     if (socket->server >= SENTINEL) {
         news_send(socket, world->fleet.says);
@@ -362,7 +292,7 @@ void server_reboot(struct world *world, struct server *server, int64_t lasts_us)
     server->stopped_until = 0;
 }
 
-void server_part(struct world *world, const struct memory *memory)
+void server_part(struct world *world, struct model *memory)
 {
     struct server *server = &world->servers[0];
     struct server *old = &world->servers[OLD_MASTER];
@@ -385,7 +315,7 @@ void server_part(struct world *world, const struct memory *memory)
     memcpy(server->places, old->places, sizeof server->places);
     judge_switch(world, server);
     judge_recall(world, server);
-    server_load(world, server, memory);
+    copy_keys(server->model, memory, server_clock(server, world->now));
     judge_fences(world, server);
     for (int i = 0; i < LOCKS; i++) {
         judge_believers(world, server, i);
@@ -425,7 +355,7 @@ void server_begin(struct world *world, int number)
 void server_end(struct server *server)
 {
     model_close(server->model);
-    memory_free(server->memory);
+    model_close(server->memory);
     server->memory = NULL;
     free(server->reply.bytes);
     memset(&server->reply, 0, sizeof server->reply);

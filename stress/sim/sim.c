@@ -31,6 +31,7 @@ static const struct {
 } kinds[KINDS] = {
     [KIND_PLAIN] = {"", "", 1},
     [KIND_SENTINELS] = {"sentinels", " --sentinels", 4},
+    [KIND_SHARED] = {"sharers", " --shared", 8},
 };
 
 static struct settings {
@@ -52,12 +53,13 @@ static const char usage[] =
     "life a few clients and one to three servers run in virtual time, while they are\n"
     "stopped and killed and their connections fail. A judge that knows the true time\n"
     "checks every step. The same seed with the same options gives the same life.\n"
+    "Unless one kind of life is chosen, some seeds run the other kinds in addition.\n"
     "\n"
     "  --seconds N     run for N seconds, with new seeds each time (default: 60)\n"
     "  --seeds N       run seeds 1 to N instead\n"
     "  --seed N        run only this seed, and print every step\n"
-    "  --sentinels     run only lives with sentinels and failovers; by default every\n"
-    "                  fourth seed runs such a life in addition to its own\n"
+    "  --sentinels     run only lives with sentinels and failovers\n"
+    "  --shared        run only lives with readers, writers and permits\n"
     "  --faults LIST   comma-separated faults, \"all\" or \"none\" (default: all)\n"
     "  --first         stop at the first life that breaks a rule, not the tenth\n"
     "  --list-faults   list the faults\n"
@@ -101,6 +103,7 @@ static const struct setting options[] = {
     {"list-faults", .list = list_faults},
     {"check-judge", .given = &settings.trials},
     {"first", .given = &settings.first},
+    {"shared", .given = &settings.wanted[KIND_SHARED]},
     {NULL},
 };
 
@@ -130,6 +133,19 @@ static bool choose_faults(const char *list)
     return true;
 }
 
+static bool choose_kind(void)
+{
+    for (enum kind kind = 0; kind < KINDS; kind++) {
+        if (settings.wanted[kind] && settings.kind != KIND_PLAIN) {
+            complain("%s and%s exclude each other; see sim --help", kinds[settings.kind].option + 1,
+                     kinds[kind].option);
+            return false;
+        }
+        settings.kind = settings.wanted[kind] ? kind : settings.kind;
+    }
+    return true;
+}
+
 /* False: *status is how to end. */
 static bool read_settings(int argc, char **argv, int *status)
 {
@@ -140,8 +156,7 @@ static bool read_settings(int argc, char **argv, int *status)
         complain("--seconds, --seeds and --seed exclude each other; see sim --help");
         return false;
     }
-    settings.kind = settings.wanted[KIND_SENTINELS] ? KIND_SENTINELS : KIND_PLAIN;
-    return choose_faults(settings.faults);
+    return choose_kind() && choose_faults(settings.faults);
 }
 
 /* -------------------------------------------------------------------------------------- the run */
@@ -298,6 +313,8 @@ static void print_table(void)
     }
     printf("grants     %" PRIu64 ", of which %" PRIu64 " were handed over\n", counts->grants,
            counts->handed_over);
+    printf("           %" PRIu64 " beside another holder, %" PRIu64 " adopted\n", counts->joined,
+           counts->adopted);
     print_counts("acquires", codes, sizeof *codes, counts->codes,
                  (int)(sizeof codes / sizeof codes[0]));
     print_counts("faults", &faults[0].name, sizeof faults[0], counts->faults, FAULT_COUNT);

@@ -190,6 +190,31 @@ static bool misses_a_loss(struct world *world, bool excuse)
     return hand->forgotten;
 }
 
+static bool waits_for_a_second_key(struct world *world, bool excuse)
+{
+    struct client *client = &world->clients[0];
+    client->hand_count = 2;
+    client->hands[0].key = 1;
+    client->hands[0].state = STATE_REST;
+    client->hands[1] = (struct hand){.doing = ASKING, .state = STATE_HELD, .key = excuse ? 0 : 2};
+    judge_key_order(&client->hands[0]);
+    return world->broken;
+}
+
+static bool fails_to_adopt(struct world *world, bool excuse)
+{
+    world->strict_at = 0;
+    judge_adoption(&world->clients[0].hands[0], &world->clients[0].offer, excuse ? 0 : NEVER,
+                   DLOCK_LOST);
+    return world->broken;
+}
+
+static bool adopts(struct world *world, bool excuse)
+{
+    judge_adoption(&world->clients[0].hands[0], &(struct offer){.fence = !excuse}, NEVER, DLOCK_OK);
+    return world->broken;
+}
+
 static const struct {
     bool (*is_blamed)(struct world *world, bool excuse);
     const char *excuse;
@@ -206,11 +231,20 @@ static const struct {
     {believes_an_outvoted_sentinel, "it can reach only the outvoted sentinel"},
     {opens_a_second_connection, "it has used the old master since before the failover"},
     {misses_a_loss, "another fault than the failover may have ended its lock"},
+    {waits_for_a_second_key, "the key that it holds while it waits is an earlier one"},
+    {fails_to_adopt, "the lock that it cannot adopt has expired"},
+    {adopts, "the lock that it adopts keeps its fence"},
 };
+
+bool trial_report(FILE *out, bool right, const char *who, const char *excuse)
+{
+    fprintf(out, "%s a %s is excused only if %s\n", right ? "ok    " : "FAILED", who, excuse);
+    return right;
+}
 
 bool trials_run(struct world *world, FILE *out)
 {
-    bool all = true;
+    bool all = usher_trials_run(world, out);
     for (size_t i = 0; i < sizeof trials / sizeof *trials; i++) {
         bool right = true;
         for (int excuse = 0; excuse < 2; excuse++) {
@@ -221,9 +255,7 @@ bool trials_run(struct world *world, FILE *out)
             right = trials[i].is_blamed(world, excuse) != excuse && right;
             life_end(world);
         }
-        fprintf(out, "%s a client is excused only if %s\n", right ? "ok    " : "FAILED",
-                trials[i].excuse);
-        all = all && right;
+        all &= trial_report(out, right, "client", trials[i].excuse);
     }
     return all;
 }

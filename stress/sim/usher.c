@@ -71,11 +71,6 @@ static void judge_newcomers(struct world *world, const struct order *order,
         judge_seat(world, order->key, &scene->after, waiter);
         count--;
     }
-    for (int i = 0; i < scene->after.count && order->command == COMMAND_EXTEND; i++) {
-        if (is_admitted(scene, scene->after.all[i].owner)) {
-            find(world, "an extend has brought back a lease of lock%d that had ended", order->key);
-        }
-    }
 }
 
 /* Must this command serve the queue? A plain SET does not know of one. */
@@ -86,7 +81,8 @@ static bool must_serve(const struct order *order, const struct scene *scene)
     case COMMAND_ASK:
         return scene->before.ends_us == 0 || (order->limit > 1 && !held);
     case COMMAND_GIVE_BACK:
-        return held || (scene->before.shared && scene->in_line && order->has_ticket);
+        return held || (scene->before.shared && scene->before.count > 0 && scene->in_line &&
+                        order->has_ticket);
     default:
         return order->command == COMMAND_BREAK && scene->before.ends_us != 0;
     }
@@ -127,11 +123,27 @@ static void judge_key(struct world *world, const struct order *order, const stru
     }
 }
 
+/* A grant removes the ticket. So an owner with a ticket has been refused since its last grant,
+ * unless a failover has brought the ticket back. */
+static void judge_extend(struct world *world, const struct order *order, const struct scene *scene)
+{
+    if (is_admitted(scene, order->owner)) {
+        find(world, "an extend has brought back a lease of lock%d that had ended", order->key);
+    } else if (scene->in_line && !scene->haunted &&
+               holder_find(&scene->after, order->owner) == NULL) {
+        find(world, "%s relies on a grant of lock%d from before its last refusal",
+             owner_tail(order->owner), order->key);
+    }
+}
+
 void judge_admission(struct world *world, const struct order *order, const struct scene *scene)
 {
     judge_stayers(world, order, scene);
     judge_newcomers(world, order, scene);
     judge_key(world, order, scene);
+    if (order->command == COMMAND_EXTEND) {
+        judge_extend(world, order, scene);
+    }
     if (scene->can_serve) {
         judge_order(world, order, scene);
     }

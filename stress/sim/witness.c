@@ -69,7 +69,7 @@ void judge_forgotten(struct hand *hand)
 {
     struct world *world = hand->client->world;
     const char *owner = dlock_owner(hand->lock);
-    if (owner[0] != 0) {
+    if (owner[0] != 0 && !was_left(world, owner)) {
         memcpy(world->left[world->left_count++ % UNDONE], owner, OWNER_LENGTH + 1);
         undone_add(world, owner)->late = true;
     }
@@ -114,6 +114,7 @@ void judge_before(struct world *world, struct server *server, const struct order
     scene->in_line = place_in_line(queue, order->owner) > 0;
     scene->can_serve = !switches->out_of_memory && !switches->read_only && !switches->no_publish &&
                        !switches->no_pubsub;
+    scene->haunted = server->haunted;
     line_read(server, queue, order, &scene->line);
     holders_read(world, server, order->key, &scene->before);
     if (order->command == COMMAND_BREAK) {
@@ -153,7 +154,7 @@ static void judge_departures(struct world *world, const struct socket *socket,
         bool gone = holder_find(&scene->after, owner) == NULL;
         const struct hand *hand = gone ? hand_of(world, owner) : NULL;
         any = any || gone;
-        if (hand != NULL && hand->doing == ASKING && !hand->struck && known != NULL &&
+        if (hand != NULL && is_waiting(hand) && !hand->struck && known != NULL &&
             known->granted_at >= world->strict_at) {
             find(world, "client %d.%d never noticed that it had been given lock%d",
                  hand->client->number, hand->number, order->key);
@@ -180,6 +181,7 @@ static void note_grants(struct world *world, struct server *server, const struct
         hand = hand_of(world, holder->owner);
         holder->granted_at = world->now;
         world->counts->grants++;
+        world->counts->joined += scene->after.count > 1;
         world->counts->handed_over += strcmp(holder->owner, order->owner) != 0;
         note_fence(scene->place, fence_stored(world, server, order->key));
         if (hand != NULL && !is_brief(server, holder, hand)) {
@@ -317,7 +319,6 @@ static void judge_ask(struct world *world, struct server *server, const struct s
     hand->asks_by = NEVER;
     hand->rests_until = 0;
     judge_first(world, hand, place == 1 && server->reply.bytes[0] != '-');
-    hand->misled = hand->misled || socket->model.machine != MODEL_SERVER;
     if (scene->after.ends_us != 0 && !holds && server->reply.bytes[0] != '-') {
         const char *holder = scene->after.all[0].owner;
         if (!scene->after.shared && strcmp(hand->own, holder) != 0 &&
@@ -353,6 +354,8 @@ static void judge_ask(struct world *world, struct server *server, const struct s
 void judge_after(struct world *world, struct server *server, const struct socket *socket,
                  const struct order *order, struct scene *scene)
 {
+    struct hand *misled =
+        socket->model.machine != MODEL_SERVER ? hand_of(world, order->owner) : NULL;
     if (scene->place == NULL) {
         return;
     }
@@ -365,6 +368,9 @@ void judge_after(struct world *world, struct server *server, const struct socket
         judge_ask(world, server, socket, order, scene);
     } else if (order->command == COMMAND_GIVE_BACK && server->reply.bytes[0] == ':') {
         undone_add(world, order->owner)->connected_at = socket->connects_at;
+    }
+    if (misled != NULL && misled->doing == ASKING) {
+        misled->misled = true;
     }
     judge_believers(world, server, order->key);
     judge_free(world, server, order->key);

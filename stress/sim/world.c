@@ -84,16 +84,30 @@ static int32_t draw_drift_ppm(struct world *world)
     return world->pace_us[FAULT_DRIFT] != 0 ? (int32_t)between(world, -4900, 4900) : 0;
 }
 
+static void draw_setup(struct world *world, enum kind kind)
+{
+    bool led = kind == KIND_SENTINELS || (kind == KIND_SHARED && one_in(world, 4));
+    memset(&world->fleet, 0, sizeof world->fleet);
+    world->fleet.stands = led;
+    world->client_count = (int)between(world, 2, CLIENTS);
+    world->server_count =
+        kind == KIND_PLAIN && one_in(world, 3) ? (int)between(world, 2, FACTORIES) : 1;
+    world->machine_count = led ? MACHINES : world->server_count;
+    world->lock_count = one_in(world, 2) ? 1 : (int)between(world, 2, LOCKS);
+    world->permits = 0;
+    if (kind == KIND_SHARED) {
+        world->permits = one_in(world, 3) ? DLOCK_SHARED : (int)between(world, 2, 4);
+        world->writers = (int)between(world, 2, 12);
+    }
+}
+
 void life_begin(struct world *world, uint64_t seed, enum kind kind)
 {
-    bool led = kind == KIND_SENTINELS;
     int scale_ms;
     int64_t longest_us;
     world->seed = seed;
     world->chance = seed * UINT64_C(0x2545f4914f6cdd1d) + 1;
-    world->chance = led ? ~world->chance : world->chance;
-    memset(&world->fleet, 0, sizeof world->fleet);
-    world->fleet.stands = led;
+    world->chance ^= -(uint64_t)kind;
     world->now = 0;
     world->digest = UINT64_C(0xcbf29ce484222325);
     world->broken = false;
@@ -103,10 +117,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     memset(world->undone, 0, sizeof world->undone);
     world->last_pid = 0;
     world->socket_count = 0;
-    world->client_count = (int)between(world, 2, CLIENTS);
-    world->server_count = !led && one_in(world, 3) ? (int)between(world, 2, FACTORIES) : 1;
-    world->machine_count = led ? MACHINES : world->server_count;
-    world->lock_count = one_in(world, 2) ? 1 : (int)between(world, 2, LOCKS);
+    draw_setup(world, kind);
     scale_ms = draw_scale_ms(world);
     longest_us = LONGEST * scale_ms * MS;
     world->calm_at = most(2 * SECOND, scale_ms * MS * between(world, 5, 30));
@@ -118,7 +129,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
         server_begin(world, i);
         world->servers[i].drift_ppm = draw_drift_ppm(world);
     }
-    if (led) {
+    if (world->fleet.stands) {
         fleet_begin(world);
     }
     memset(world->clients, 0, sizeof world->clients);

@@ -28,7 +28,8 @@ check '--list-faults: status 0' is "$status" 0
 check '--list-faults: names them' says '^failover '
 
 for arguments in --seeds '--seeds 0' '--seeds x' '--seeds 3x' '--seconds 0' '--seed -1' --what now \
-    '--faults what' '--faults cut,,' '--seed 1 --seeds 2' '--seconds 1 --seeds 2'; do
+    '--faults what' '--faults cut,,' '--seed 1 --seeds 2' '--seconds 1 --seeds 2' \
+    '--shared --sentinels'; do
     # shellcheck disable=SC2086 # several words are meant
     run 300 "$sim" $arguments
     check "$arguments: status 2" is "$status" 2
@@ -77,6 +78,10 @@ check '--sentinels: and forget locks' says ' [1-9][0-9]* locks, forgotten in a f
 run 300 "$sim" --seed 7 --sentinels
 check '--sentinels: a seed has another life with them' \
     test "$(digest "$out")" != "$(digest "$work/first")"
+
+run 300 "$sim" --seeds 30 --shared
+check '--shared: status 0' is "$status" 0
+check '--shared: locks are shared and adopted' says ' [1-9][0-9]* beside another holder, [1-9]'
 
 run 300 "$sim" --seeds 50 --faults none
 check '--faults none: status 0' is "$status" 0

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A short simulation, with and without sentinels. test_sim.sh tests the simulator itself.
+# A short simulation, with lives of every kind. test_sim.sh tests the simulator itself.
 #
 #     sh tests/stress/test_sim_short.sh build/debug/sim SEEDS
 set -u
