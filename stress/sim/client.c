@@ -202,7 +202,7 @@ static void coincide(const struct hand *hand)
 
 dlock_factory *hand_factory(const struct hand *hand)
 {
-    return hand->client->factories[hand->server];
+    return hand->client->factories[hand->server % hand->client->world->factory_count];
 }
 
 void hand_prepare(struct hand *hand, enum asks asks)
@@ -211,6 +211,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     struct client *client = hand->client;
     struct world *world = client->world;
     hand->asks = asks;
+    hand->server = server_for(world, hand->server, hand->key)->number;
     hand->limit =
         hand->options.holders == DLOCK_SHARED ? UNLIMITED : (int)most(1, hand->options.holders);
     client->hurries = client->hurries || hand->options.expiry_ms < QUICK_MS;
@@ -249,7 +250,7 @@ static void hand_ask(struct hand *hand)
         return;
     }
     do {
-        hand->server = (int)pick(world, world->server_count);
+        hand->server = (int)pick(world, world->factory_count);
         factory = hand_factory(hand);
     } while (factory == NULL);
     hand->key = (int)pick(world, world->lock_count);
@@ -379,8 +380,8 @@ void client_dawdle(struct client *client, enum callback callback)
 static void client_open(struct client *client)
 {
     struct world *world = client->world;
-    int server = client->number % world->server_count;
-    for (int i = 0; i < world->server_count; i++) {
+    int server = client->number % world->factory_count;
+    for (int i = 0; i < world->factory_count; i++) {
         if (i == server || one_in(world, 3)) {
             client->factories[i] = kernel_open(client, i);
         }
@@ -409,7 +410,7 @@ static void client_close(struct client *client, bool home)
 static void client_break(struct client *client)
 {
     struct world *world = client->world;
-    dlock_factory *factory = client->factories[client->number % world->server_count];
+    dlock_factory *factory = client->factories[client->number % world->factory_count];
     dlock_info info;
     dlock_error error;
     const char *key = lock_name(client->breaks - 1);

@@ -359,23 +359,16 @@ void fleet_heal(struct world *world)
 
 /* ---------------------------------------------------------------------------------- connections */
 
-int fleet_resolve(const char *name)
-{
-    int number = name[strlen(name) - 1] - '0';
-    return strncmp(name, "host", 4) == 0       ? 1 + number
-           : strncmp(name, "sentinel", 8) == 0 ? 1 + HOSTS + number
-                                               : 0;
-}
-
-int fleet_connect(struct client *client, int address)
+int fleet_connect(struct client *client, int host)
 {
     struct world *world = client->world;
     const struct fleet *fleet = &world->fleet;
-    int host = address - 1;
     bool follows = host < HOSTS && host != fleet->master && host != fleet->old;
-    int number = net_connect(client, host >= HOSTS        ? SENTINEL + host - HOSTS
-                                     : host == fleet->old ? OLD_MASTER
-                                                          : 0);
+    int number = net_connect(client,
+                             host >= HOSTS        ? SENTINEL + host - HOSTS
+                             : host == fleet->old ? OLD_MASTER
+                                                  : 0,
+                             host < HOSTS);
     if (number >= 0 && host < HOSTS) {
         struct socket *socket = &world->sockets[number];
         socket->host = host;

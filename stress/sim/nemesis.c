@@ -16,12 +16,19 @@ static bool is_gentle(int fault)
            fault == FAULT_FOREIGN || fault == FAULT_GOSSIP;
 }
 
-/* A fleet has failovers of its own, and no proxy before it. */
+/* A fleet and a cluster have failovers of their own, and no proxy. The nodes of a cluster with
+ * sharers keep the same clock. */
 static bool has_part(const struct world *world, int fault)
 {
-    return world->fleet.stands
-               ? fault != FAULT_FAILOVER && fault != FAULT_MOVE && fault != FAULT_STRAY
-               : fault < FAULT_SWITCH;
+    bool is_plain = fault == FAULT_FAILOVER || fault == FAULT_MOVE || fault == FAULT_STRAY;
+    bool sets_clock = fault == FAULT_CLOCK_BACK || fault == FAULT_CLOCK_AHEAD;
+    if (fault >= FAULT_SWITCH) {
+        return fault >= FAULT_RESHARD ? world->cluster.stands : world->fleet.stands;
+    }
+    if (world->cluster.stands) {
+        return !is_plain && fault != FAULT_READ_ONLY && !(sets_clock && world->permits != 0);
+    }
+    return !is_plain || !world->fleet.stands;
 }
 
 enum { GENTLE, GENTLE_TOO, EVERYTHING, MODES = 12 };
@@ -285,6 +292,10 @@ static void write_key(struct world *world, struct server *server, int fault)
     const char *const string[] = {"SET", key, "no queue", "PX", number};
     int lock = (int)pick(world, world->lock_count);
     int64_t scale_ms = world->clients[0].expiry_scale_ms;
+    if (cluster_has_moved(world, lock, NEVER)) {
+        return;
+    }
+    server = server_for(world, server->number, lock);
     if (fault == FAULT_FOREIGN) {
         (void)snprintf(key, sizeof key, "lock%d", lock);
         (void)snprintf(number, sizeof number, "%lld", (long long)between(world, 1, scale_ms));
@@ -312,6 +323,7 @@ static void delete_key(struct world *world, struct server *server)
     char key[32];
     const char *const words[] = {"DEL", key};
     struct holders holders;
+    server = server_for(world, server->number, lock);
     holders_read(world, server, lock, &holders);
     if (one_in(world, 3)) {
         (void)snprintf(key, sizeof key, "{lock%d}:queue", lock);
@@ -442,7 +454,9 @@ static void fail_over(struct world *world, struct server *server)
 static void strike(struct world *world, int fault)
 {
     world->counts->faults[fault]++;
-    if (fault >= FAULT_SWITCH) {
+    if (fault >= FAULT_RESHARD) {
+        cluster_strike(world, fault);
+    } else if (fault >= FAULT_SWITCH) {
         fleet_strike(world, fault);
     } else if (fault <= FAULT_CLOG || fault == FAULT_STRAY) {
         strike_net(world, fault);
@@ -491,7 +505,7 @@ static void heal(struct world *world)
         server->replica_until = 0;
         server->mute_until = 0;
         for (int j = 0; j < LOCKS; j++) {
-            struct model_key *queue = server_key(world, server, j, "queue");
+            struct model_key *queue = server_own_key(world, server, j, "queue");
             if (queue != NULL && !queue->sorted) {
                 model_key_delete(server->model, queue);
             }
@@ -499,6 +513,8 @@ static void heal(struct world *world)
     }
     if (world->fleet.stands) {
         fleet_heal(world);
+    } else if (world->cluster.stands) {
+        cluster_heal(world);
     }
     for (int i = 0; i < world->client_count; i++) {
         world->clients[i].stopped_until = 0;

@@ -71,12 +71,12 @@ static size_t net_put(struct world *world, struct socket *socket, struct pipe *p
     return taken;
 }
 
-int net_connect(struct client *client, int server)
+int net_connect(struct client *client, int server, bool counts)
 {
     struct world *world = client->world;
     struct socket *socket;
     int i = 0;
-    if (server < SENTINEL) {
+    if (counts) {
         judge_dial(client, server < SERVERS ? server : 0);
     }
     while (i < world->socket_count && (world->sockets[i].open || world->sockets[i].served)) {

@@ -50,6 +50,7 @@ static void switch_all(struct server *server, int64_t now)
 {
     struct model_switches *switches = model_switches(server->model);
     switches->out_of_memory = now < server->full_until;
+    switches->cluster = NULL;
     switches->read_only = now < server->replica_until;
     switches->no_publish = now < server->mute_until && server->no_publish;
     switches->no_pubsub = now < server->mute_until && !server->no_publish;
@@ -89,7 +90,8 @@ void server_recall(struct world *world, struct server *server)
     judge_fences(world, server);
 }
 
-struct model_key *server_key(struct world *world, struct server *server, int key, const char *name)
+struct model_key *server_own_key(struct world *world, struct server *server, int key,
+                                 const char *name)
 {
     char text[32] = "{lock0}:";
     text[5] = (char)('0' + key);
@@ -98,6 +100,16 @@ struct model_key *server_key(struct world *world, struct server *server, int key
     }
     return model_key_find(server->model, 0, text + (name == NULL), name != NULL ? strlen(text) : 5,
                           server_clock(server, world->now));
+}
+
+struct model_key *server_key(struct world *world, struct server *server, int key, const char *name)
+{
+    struct model_key *found = server_own_key(world, server, key, name);
+    for (int i = 0;
+         i < SHARDS && found == NULL && name != NULL && cluster_has_moved(world, key, NEVER); i++) {
+        found = server_own_key(world, &world->servers[i], key, name);
+    }
+    return found;
 }
 
 int64_t server_true_time(const struct world *world, const struct server *server, int64_t clock_us)
@@ -159,6 +171,13 @@ static void tell_command(struct world *world, const struct socket *socket,
          order->has_ticket ? " with a ticket" : "", text);
 }
 
+static bool is_redirection(const char *reply)
+{
+    return reply[0] == '-' &&
+           (strncmp(reply, "-MOVED", 6) == 0 || strncmp(reply, "-ASK", 4) == 0 ||
+            strncmp(reply, "-TRYAGAIN", 9) == 0 || strncmp(reply, "-CLUSTERDOWN", 12) == 0);
+}
+
 static void server_execute(struct world *world, struct server *server, struct socket *socket,
                            const struct order *order)
 {
@@ -183,6 +202,9 @@ static void server_execute(struct world *world, struct server *server, struct so
             socket->model.machine = MODEL_STRANGER;
         }
     }
+    if (world->cluster.stands) {
+        cluster_show(world, socket);
+    }
     judge_before(world, server, order, &scene);
     model_execute(server->model, &socket->model, order->request.count, order->request.words,
                   order->request.lengths, clock, reply);
@@ -194,6 +216,8 @@ static void server_execute(struct world *world, struct server *server, struct so
         judge_astray(world, server, order);
     } else if (server->number >= SENTINEL) {
         fleet_replied(world, socket, &order->request, reply->bytes);
+    } else if (is_redirection(reply->bytes)) {
+        judge_redirected(world, order);
     } else {
         judge_after(world, server, socket, order, &scene);
     }

@@ -32,6 +32,7 @@ static const struct {
     [KIND_PLAIN] = {"", "", 1},
     [KIND_SENTINELS] = {"sentinels", " --sentinels", 4},
     [KIND_SHARED] = {"sharers", " --shared", 8},
+    [KIND_CLUSTER] = {"clusters", " --cluster", 16},
 };
 
 static struct settings {
@@ -60,6 +61,7 @@ static const char usage[] =
     "  --seed N        run only this seed, and print every step\n"
     "  --sentinels     run only lives with sentinels and failovers\n"
     "  --shared        run only lives with readers, writers and permits\n"
+    "  --cluster       run only lives in a cluster, with moving slots and failovers\n"
     "  --faults LIST   comma-separated faults, \"all\" or \"none\" (default: all)\n"
     "  --first         stop at the first life that breaks a rule, not the tenth\n"
     "  --list-faults   list the faults\n"
@@ -104,6 +106,7 @@ static const struct setting options[] = {
     {"check-judge", .given = &settings.trials},
     {"first", .given = &settings.first},
     {"shared", .given = &settings.wanted[KIND_SHARED]},
+    {"cluster", .given = &settings.wanted[KIND_CLUSTER]},
     {NULL},
 };
 

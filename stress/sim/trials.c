@@ -13,7 +13,7 @@ static const char question[] =
 /* To a host of the fleet; the sentinels are numbered after the hosts. */
 static struct socket *dial(struct world *world, int host)
 {
-    return &world->sockets[fleet_connect(&world->clients[0], 1 + host)];
+    return &world->sockets[fleet_connect(&world->clients[0], host)];
 }
 
 /* The server executes the command, and the client reads all that has been sent to it. */
@@ -215,10 +215,26 @@ static bool adopts(struct world *world, bool excuse)
     return world->broken;
 }
 
-static const struct {
+static bool loses_a_moving_lock(struct world *world, bool excuse)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    hand->doing = HOLDING;
+    hand->limit = excuse ? 2 : 1;
+    world->lock_count = 1;
+    cluster_strike(world, FAULT_RESHARD);
+    return could_renew(world, world->now);
+}
+
+static bool loses_its_master(struct world *world, bool excuse)
+{
+    cluster_strike(world, excuse ? FAULT_TAKEOVER : FAULT_PROMOTE);
+    return could_renew(world, world->now);
+}
+
+static const struct trial {
     bool (*is_blamed)(struct world *world, bool excuse);
     const char *excuse;
-} trials[] = {
+} fleet_trials[] = {
     {closes_an_old_connection, "the old connection that it closes was never used"},
     {closes_an_unused_connection, "the unused connection that it closes has timed out"},
     {is_delayed_into_the_calm, "a delay outlasts the faults"},
@@ -234,6 +250,13 @@ static const struct {
     {waits_for_a_second_key, "the key that it holds while it waits is an earlier one"},
     {fails_to_adopt, "the lock that it cannot adopt has expired"},
     {adopts, "the lock that it adopts keeps its fence"},
+    {NULL, NULL},
+};
+
+static const struct trial cluster_trials[] = {
+    {loses_a_moving_lock, "the lock that it loses while its slot moves is shared"},
+    {loses_its_master, "the master of its lost lock died, and did not just swap roles"},
+    {NULL, NULL},
 };
 
 bool trial_report(FILE *out, bool right, const char *who, const char *excuse)
@@ -242,13 +265,13 @@ bool trial_report(FILE *out, bool right, const char *who, const char *excuse)
     return right;
 }
 
-bool trials_run(struct world *world, FILE *out)
+static bool trials_try(struct world *world, enum kind kind, const struct trial *trials, FILE *out)
 {
-    bool all = usher_trials_run(world, out);
-    for (size_t i = 0; i < sizeof trials / sizeof *trials; i++) {
+    bool all = true;
+    for (size_t i = 0; trials[i].excuse != NULL; i++) {
         bool right = true;
         for (int excuse = 0; excuse < 2; excuse++) {
-            life_begin(world, 1, KIND_SENTINELS);
+            life_begin(world, 1, kind);
             world->now = 10 * SECOND;
             world->clients[0].replicas = 0;
             world->clients[0].no_epoch = false;
@@ -257,5 +280,13 @@ bool trials_run(struct world *world, FILE *out)
         }
         all &= trial_report(out, right, "client", trials[i].excuse);
     }
+    return all;
+}
+
+bool trials_run(struct world *world, FILE *out)
+{
+    bool all = usher_trials_run(world, out);
+    all &= trials_try(world, KIND_SENTINELS, fleet_trials, out);
+    all &= trials_try(world, KIND_CLUSTER, cluster_trials, out);
     return all;
 }

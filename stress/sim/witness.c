@@ -91,9 +91,10 @@ bool was_left(const struct world *world, const char *owner)
 void judge_fences(struct world *world, struct server *server)
 {
     for (int i = 0; i < LOCKS; i++) {
-        struct place *place = &server->places[i];
-        if (fence_stored(world, server, i) < place->given &&
-            server_clock(server, world->now) <= (int64_t)place->given) {
+        struct server *home = server_for(world, server->number, i);
+        struct place *place = &home->places[i];
+        if (fence_stored(world, home, i) < place->given &&
+            server_clock(home, world->now) <= (int64_t)place->given) {
             place->may_repeat = true;
         }
     }
@@ -113,7 +114,7 @@ void judge_before(struct world *world, struct server *server, const struct order
     queue = server_key(world, server, order->key, "queue");
     scene->in_line = place_in_line(queue, order->owner) > 0;
     scene->can_serve = !switches->out_of_memory && !switches->read_only && !switches->no_publish &&
-                       !switches->no_pubsub;
+                       !switches->no_pubsub && !order->expires;
     scene->haunted = server->haunted;
     line_read(server, queue, order, &scene->line);
     holders_read(world, server, order->key, &scene->before);
@@ -270,7 +271,8 @@ static void judge_late(struct world *world, const struct socket *socket, const s
     struct undone *undone = undone_find(world, order->owner);
     if (undone != NULL) {
         undone->late = true;
-        undone->redone = !undone->astray && socket->arrived_at < undone->connected_at;
+        undone->redone = !undone->astray && undone->server == socket->server &&
+                         socket->arrived_at < undone->connected_at;
         world->counts->late++;
         tell(world, "an ask that was undone comes late");
     }
@@ -351,6 +353,15 @@ static void judge_ask(struct world *world, struct server *server, const struct s
     }
 }
 
+void judge_redirected(struct world *world, const struct order *order)
+{
+    struct hand *hand = hand_of(world, order->owner);
+    if (hand != NULL) {
+        hand->asks_by = NEVER;
+        hand->rests_until = 0;
+    }
+}
+
 void judge_after(struct world *world, struct server *server, const struct socket *socket,
                  const struct order *order, struct scene *scene)
 {
@@ -358,6 +369,9 @@ void judge_after(struct world *world, struct server *server, const struct socket
         socket->model.machine != MODEL_SERVER ? hand_of(world, order->owner) : NULL;
     if (scene->place == NULL) {
         return;
+    }
+    if (world->cluster.stands) {
+        cluster_settle(world, order->key, server->number);
     }
     holders_read(world, server, order->key, &scene->after);
     scene->can_serve = scene->can_serve && server->reply.bytes[0] != '-';
@@ -367,7 +381,9 @@ void judge_after(struct world *world, struct server *server, const struct socket
     if (order->command == COMMAND_ASK || order->command == COMMAND_SET) {
         judge_ask(world, server, socket, order, scene);
     } else if (order->command == COMMAND_GIVE_BACK && server->reply.bytes[0] == ':') {
-        undone_add(world, order->owner)->connected_at = socket->connects_at;
+        struct undone *undone = undone_add(world, order->owner);
+        undone->connected_at = socket->connects_at;
+        undone->server = socket->server;
     }
     if (misled != NULL && misled->doing == ASKING) {
         misled->misled = true;

@@ -89,13 +89,15 @@ static void draw_setup(struct world *world, enum kind kind)
     bool led = kind == KIND_SENTINELS || (kind == KIND_SHARED && one_in(world, 4));
     memset(&world->fleet, 0, sizeof world->fleet);
     world->fleet.stands = led;
+    world->cluster = (struct cluster){.stands = kind == KIND_CLUSTER};
     world->client_count = (int)between(world, 2, CLIENTS);
-    world->server_count =
+    world->factory_count =
         kind == KIND_PLAIN && one_in(world, 3) ? (int)between(world, 2, FACTORIES) : 1;
+    world->server_count = kind == KIND_CLUSTER ? SHARDS : world->factory_count;
     world->machine_count = led ? MACHINES : world->server_count;
     world->lock_count = one_in(world, 2) ? 1 : (int)between(world, 2, LOCKS);
     world->permits = 0;
-    if (kind == KIND_SHARED) {
+    if (kind == KIND_SHARED || (kind == KIND_CLUSTER && one_in(world, 3))) {
         world->permits = one_in(world, 3) ? DLOCK_SHARED : (int)between(world, 2, 4);
         world->writers = (int)between(world, 2, 12);
     }
@@ -131,6 +133,8 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     }
     if (world->fleet.stands) {
         fleet_begin(world);
+    } else if (world->cluster.stands) {
+        cluster_begin(world);
     }
     memset(world->clients, 0, sizeof world->clients);
     for (int i = 0; i < world->client_count; i++) {
@@ -189,7 +193,8 @@ static void turn_offer(struct turn *turn, int64_t at, struct server *server, str
 
 static struct turn next_turn(struct world *world)
 {
-    struct turn turn = {least(nemesis_next(world), fleet_next(world)), NULL, NULL, NULL};
+    struct turn turn = {least(nemesis_next(world), least(fleet_next(world), cluster_next(world))),
+                        NULL, NULL, NULL};
     for (int i = 0; i < world->machine_count; i++) {
         struct server *server = &world->servers[i];
         turn_offer(&turn, server_next(world, server), server, NULL, NULL);
@@ -231,6 +236,8 @@ static void take_turn(struct world *world, const struct turn *turn)
         server_run(world, turn->server);
     } else if (nemesis_next(world) <= world->now) {
         nemesis_strike(world);
+    } else if (world->cluster.stands) {
+        cluster_run(world);
     } else {
         fleet_run(world);
     }

@@ -83,6 +83,11 @@ run 300 "$sim" --seeds 30 --shared
 check '--shared: status 0' is "$status" 0
 check '--shared: locks are shared and adopted' says ' [1-9][0-9]* beside another holder, [1-9]'
 
+run 300 "$sim" --seeds 30 --cluster --faults reshard,promote,takeover
+check '--cluster: status 0' is "$status" 0
+check '--cluster: slots move, and masters change' says 'reshard [0-9]+, promote [0-9]+, takeover'
+check '--cluster: no lock is lost by that' says '^excused  *0 locks'
+
 run 300 "$sim" --seeds 50 --faults none
 check '--faults none: status 0' is "$status" 0
 check '--faults none: none' says '^faults *$'
