@@ -82,7 +82,8 @@ struct tape {
     X(KILL_MASTER, "kill-master", "SIGKILL of the master; it comes back", true) \
     X(STOP_MASTER, "stop-master", "SIGSTOP of the master for a while", true) \
     X(KILL_REPLICA, "kill-replica", "SIGKILL of a replica; it comes back", false) \
-    X(KILL_SENTINEL, "kill-sentinel", "SIGKILL of a sentinel; it comes back", false)
+    X(KILL_SENTINEL, "kill-sentinel", "SIGKILL of a sentinel; it comes back", false) \
+    X(MOVE_SLOT, "move-slot", "the slot of a lock moves to another master, key by key", false)
 
 #define FAULT(name, text, means, outside) FAULT_##name,
 enum fault {
@@ -116,6 +117,12 @@ struct place {
     _Atomic int64_t struck;   /* when the nemesis killed it; 0 = it did not: a death is a crash */
 };
 
+enum setup {
+    SETUP_ONE_MASTER,
+    SETUP_CLUSTER,   /* a planned failover must lose no lock                                      */
+    SETUP_QUORUM     /* nor must servers that restart empty; order of arrival is not judged       */
+};
+
 /* The whole run. */
 struct history {
     int processes;
@@ -125,6 +132,7 @@ struct history {
     int64_t expiry_ms;
     const struct tape *tapes;           /* `processes` of them */
     const struct fault_tape *faults;
+    enum setup setup;
     bool replicated;                    /* a lock was nobody's before all replicas knew it: a new
                                            master is within the promise */
     const uint64_t *ledger;             /* at the end, one of each key: unfenced, then fenced */

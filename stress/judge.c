@@ -200,7 +200,10 @@ static bool fault_outside(const struct history *history, int fault)
     static const bool outside[FAULT_KINDS] = {FAULTS(FAULT_OUTSIDE)};
 #undef FAULT_OUTSIDE
     bool replaces = fault >= FAULT_FAILOVER && fault <= FAULT_STOP_MASTER;
-    return outside[fault] && !(replaces && history->replicated);
+    bool survived = (replaces && history->replicated) ||
+                    (fault == FAULT_FAILOVER && history->setup == SETUP_CLUSTER) ||
+                    (fault == FAULT_LOSE_SERVER && history->setup == SETUP_QUORUM);
+    return outside[fault] && !survived;
 }
 
 enum { OUTSIDE_THE_PROMISE = -2, ANY_PROCESS = -3 };
@@ -934,7 +937,9 @@ static void judge_keys(struct court *court)
         size_t solid = judge_overlaps(court, holds, entered);
         judge_sharing(court, holds, entered);
         judge_fences(court, holds, entered, solid);
-        judge_order(court, holds, entered);
+        if (court->history->setup != SETUP_QUORUM) {   /* a split grant can change the order */
+            judge_order(court, holds, entered);
+        }
         measure(court, holds, entered);
         first += count;
     }

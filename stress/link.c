@@ -176,7 +176,6 @@ static bool link_seek(const dlocki_url *url, const dlocki_place *sentinel, int t
 static bool link_find(const dlocki_url *url, int timeout_ms, dlocki_place *place, char *why,
                       size_t room)
 {
-    *place = url->places[0];
     bool found = !url->is_sentinel;
     for (int i = 0; i < url->place_count && !found; i++) {
         found = link_seek(url, &url->places[i], timeout_ms, place, why, room);
@@ -192,7 +191,9 @@ static bool link_greet(redisContext *link, const dlocki_url *url, char *why, siz
             link_obeys(link, redisCommand(link, "SELECT %d", (int)url->database), why, room));
 }
 
-redisContext *link_open(const char *text, int timeout_ms, char *why, size_t room)
+/* `host` selects one of a cluster's nodes. */
+static redisContext *link_open_one(const char *text, int host, int timeout_ms, char *why,
+                                   size_t room)
 {
     redisContext *link = NULL;
     dlocki_place place;
@@ -202,6 +203,7 @@ redisContext *link_open(const char *text, int timeout_ms, char *why, size_t room
         snprintf(why, room, "%s", error.text);
         return NULL;
     }
+    place = url.places[host];
     if (link_find(&url, timeout_ms, &place, why, room)) {
         link = link_connect(&url, &place, timeout_ms, why, room);
     }
@@ -213,14 +215,77 @@ redisContext *link_open(const char *text, int timeout_ms, char *why, size_t room
     return link;
 }
 
+/* ------------------------------------------------------------------------------ several servers */
+
+enum { LINK_URL_MAX = 32768 };
+
+/* Copies the nth URL of a quorum, or else the whole text. Returns the number of URLs. */
+static int link_split(const char *text, int nth, char url[LINK_URL_MAX])
+{
+    dlocki_part urls[DLOCKI_QUORUM_MAX + 1];
+    int count = dlocki_urls_split(text, urls);
+    dlocki_part one = nth < count ? urls[nth] : (dlocki_part){text, text + strlen(text)};
+    snprintf(url, LINK_URL_MAX, "%.*s", (int)dlocki_length(one), one.from);
+    return count > 0 ? count : 1;
+}
+
+bool link_is_quorum(const char *text)
+{
+    char url[LINK_URL_MAX];
+    return link_split(text, 0, url) > 1;
+}
+
+int link_servers(const char *text)
+{
+    char first[LINK_URL_MAX];
+    dlocki_url url = {0};
+    int count = link_split(text, 0, first);
+    if (count == 1 && dlocki_url_parse(text, &url, NULL) && url.is_cluster) {
+        count = url.place_count;
+    }
+    dlocki_wipe(&url, sizeof url);
+    return count;
+}
+
+redisContext *link_open_nth(const char *text, int nth, int timeout_ms, char *why, size_t room)
+{
+    char url[LINK_URL_MAX];
+    int host = link_split(text, nth, url) > 1 ? 0 : nth;
+    return link_open_one(url, host, timeout_ms, why, room);
+}
+
+redisContext *link_open(const char *text, int timeout_ms, char *why, size_t room)
+{
+    return link_open_nth(text, 0, timeout_ms, why, room);
+}
+
+void link_each_url(const char *text, void (*visit)(const char *url))
+{
+    char url[LINK_URL_MAX];
+    for (int nth = 0; nth < link_split(text, nth, url); nth++) {
+        visit(url);
+    }
+}
+
 /* ------------------------------------------------------------------------------------ stand-ins */
+
+static bool link_enters_cluster(const char *text)
+{
+    char reply[256];
+    dlock_config config = {.command_timeout_ms = 5000};
+    dlock_factory *factory = dlock_open(text, &config, NULL);
+    bool told = dlock_server_command(factory, "INFO", "cluster", reply, sizeof reply, NULL);
+    dlock_close(factory);
+    return told && strstr(reply, "cluster_enabled:1") != NULL;
+}
 
 bool link_is_plain(const char *text)
 {
     dlocki_url url = {0};
-    bool plain = dlocki_url_parse(text, &url, NULL) && !url.is_tls && !url.is_sentinel;
+    bool plain =
+        dlocki_url_parse(text, &url, NULL) && !url.is_tls && !url.is_sentinel && !url.is_cluster;
     dlocki_wipe(&url, sizeof url);
-    return plain;
+    return plain && !link_is_quorum(text) && !link_enters_cluster(text);
 }
 
 static char *link_code(char *to, const char *bytes, size_t count)

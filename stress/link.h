@@ -1,5 +1,5 @@
-/* A connection to the server that a URL leads to, for what is no business of the library: faults
- * and tidying up. With TLS it takes the command openssl. */
+/* A connection to the server that a URL leads to, for what is no business of the library: faults.
+ * With TLS it takes the command openssl. */
 #ifndef LINK_H
 #define LINK_H
 
@@ -11,7 +11,19 @@
  * between two bytes. */
 redisContext *link_open(const char *url, int timeout_ms, char *why, size_t room);
 
-/* Does it lead straight to a server, so that a socket can stand in for that? */
+/* The number of servers that a cluster's or quorum's URL names; 1 for any other URL. */
+int link_servers(const char *url);
+
+/* As link_open, for one of those servers. */
+redisContext *link_open_nth(const char *url, int nth, int timeout_ms, char *why, size_t room);
+
+bool link_is_quorum(const char *url);
+
+/* Calls `visit` with each URL of a quorum, or once with any other URL. */
+void link_each_url(const char *url, void (*visit)(const char *url));
+
+/* Does it lead straight to one server, so that a socket can stand in for that? Asks the server,
+ * because a redis:// URL can lead into a cluster. */
 bool link_is_plain(const char *url);
 
 /* The URL of a socket, "unix://" and a path, that stands in for the server of `url`: with the user,

@@ -49,7 +49,7 @@ struct presence {
 
 void witness_show(struct witness *witness, int key, int process, struct presence presence);
 
-/* Until when does this process claim something that a holder of `seat` excludes? 0 = it does not. */
+/* Until when does this process claim something that a holder of `seat` excludes? 0 = no claim. */
 int64_t witness_conflict(const struct witness *witness, int key, int process, int seat);
 
 /* Records a fence. Returns false, with the largest one so far in *seen, if the fence is too small.

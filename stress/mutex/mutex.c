@@ -26,7 +26,7 @@
 
 enum {
     CALM_MS = 4000,              /* without faults, at the end, or a quarter of a short run   */
-    LINK_MS = 2000,
+    REMOVE_MS = 5000,
     FAULTS_ROOM = 100000,
     NOTES_A_SECOND = 20000,      /* of one process that has everything to itself              */
     NOTES_ROOM = 16 * 1024 * 1024   /* of all processes: 900 MB if they are ever filled       */
@@ -45,7 +45,9 @@ static struct settings {
     int64_t hold_us;
     int64_t seed;                /* -1: none was given */
     int64_t replicas;
+    int64_t quorum;
     bool sentinel;
+    bool cluster;
     bool demo;
 } settings = {.hold_us = -1, .seed = -1};
 
@@ -56,12 +58,15 @@ static const char usage[] =
     "a few locks while processes and the server are stopped and killed, and\n"
     "connections are cut. Starts a private redis-server in a temporary directory.\n"
     "\n"
-    "  --url URL        use this server instead; TLS and redis+sentinel:// work too.\n"
+    "  --url URL        use this server, Sentinel set-up, cluster or quorum instead.\n"
     "                   Faults hit only the test's own processes and connections,\n"
     "                   unless you name others. Its keys are removed at the end.\n"
     "  --sentinel       start a master, two replicas and three sentinels instead,\n"
     "                   and inject faults into them\n"
-    "  --replicas N     N replicas must confirm each lock; with --sentinel, 2 is all\n"
+    "  --cluster        the same with a cluster of three masters and three replicas\n"
+    "  --quorum N       the same with N independent servers, 2 to 9\n"
+    "  --replicas N     N replicas must confirm each lock; all replicas are 2 with\n"
+    "                   --sentinel, and 1 with --cluster\n"
     "  --holders LIST   share the locks: a limit from 1 to 64, \"shared\" for readers,\n"
     "                   or up to 8 of these, as in 2,5,shared. One request in five\n"
     "                   still wants the lock alone.\n"
@@ -91,6 +96,8 @@ static const char usage[] =
 static const struct setting options[] = {
     {"url", .text = &settings.url},
     {"sentinel", .given = &settings.sentinel},
+    {"cluster", .given = &settings.cluster},
+    {"quorum", .number = &settings.quorum, 2, 9},
     {"replicas", .number = &settings.replicas, 0, 64},
     {"holders", .text = &settings.holders},
     {"processes", .number = &settings.processes, 1, PROCESSES_MAX},
@@ -142,8 +149,12 @@ static bool read_settings(int argc, char **argv, int *status)
         complain("--demo has faults of its own; see mutex --help");
         return false;
     }
-    if (settings.sentinel && settings.url != NULL) {
-        complain("--sentinel has servers of its own, and --url names others");
+    if ((settings.url != NULL) + settings.sentinel + settings.cluster + (settings.quorum > 0) > 1) {
+        complain("choose one of --url, --sentinel, --cluster and --quorum");
+        return false;
+    }
+    if (settings.quorum > 0 && settings.holders != NULL) {
+        complain("--holders does not work with --quorum: a lock on a quorum has one holder");
         return false;
     }
     fill_in_defaults();
@@ -158,6 +169,8 @@ static struct run {
     struct crew crew;
     struct server server;
     struct fleet fleet;
+    struct nodes nodes;
+    enum origin origin;
     bool replicated;        /* every replica knows of each lock */
     struct nemesis *nemesis;
     bool faults[FAULT_COUNT];
@@ -284,6 +297,19 @@ static bool prepare_witness(void)
     return run.work.witness != NULL;
 }
 
+/* The servers of a new quorum abstain for a lease, like any that have restarted. */
+static bool prepare_nodes(void)
+{
+    if (!strike_open_nodes(&run.nodes, (int)settings.quorum, settings.expiry_ms)) {
+        return false;
+    }
+    int64_t ready_at = now_us() + strike_abstain_us(&run.nodes, settings.expiry_ms);
+    while (now_us() < ready_at && run.crew.interrupted == 0) {
+        crew_wait(&run.crew.interrupted);
+    }
+    return now_us() >= ready_at || site_fail(run.nodes.why, "interrupted before the run began");
+}
+
 static bool prepare_server(void)
 {
     const char *why = NULL;
@@ -291,6 +317,9 @@ static bool prepare_server(void)
     if (settings.sentinel) {
         why = fleet_open(&run.fleet, NULL) ? NULL : run.fleet.why;
         run.work.url = run.fleet.url;
+    } else if (run.origin >= ORIGIN_CLUSTER) {
+        why = prepare_nodes() ? NULL : run.nodes.why;
+        run.work.url = run.nodes.url;
     } else if (settings.url == NULL) {
         why = server_open(&run.server) ? NULL : run.server.why;
         run.work.url = run.server.url;
@@ -304,6 +333,8 @@ static bool prepare_server(void)
 static enum origin origin_of_server(void)
 {
     return settings.sentinel             ? ORIGIN_FLEET
+           : settings.cluster            ? ORIGIN_CLUSTER
+           : settings.quorum > 0         ? ORIGIN_QUORUM
            : settings.url == NULL        ? ORIGIN_SERVER
            : link_is_plain(settings.url) ? ORIGIN_URL
                                          : ORIGIN_SEALED;
@@ -314,8 +345,10 @@ static bool prepare_nemesis(void)
     char why[256];
     struct nemesis_options wanted = {
         .url = run.work.url,
-        .server = origin_of_server() == ORIGIN_SERVER ? &run.server : NULL,
+        .server = run.origin == ORIGIN_SERVER ? &run.server : NULL,
         .fleet = settings.sentinel ? &run.fleet : NULL,
+        .nodes = run.origin >= ORIGIN_CLUSTER ? &run.nodes : NULL,
+        .work = &run.work,
         .replicated = run.replicated,
         .lasts_ms = settings.seconds * 1000,
         .client_name = run.prefix,
@@ -356,7 +389,8 @@ static bool prepare(void)
     if (!prepare_limits() || !can_write(settings.json) || !can_write(settings.svg)) {
         return false;
     }
-    if (!nemesis_choose(settings.faults, origin_of_server(), run.faults, why, sizeof why)) {
+    run.origin = origin_of_server();
+    if (!nemesis_choose(settings.faults, run.origin, run.faults, why, sizeof why)) {
         complain("%s", why);
         return false;
     }
@@ -368,7 +402,8 @@ static bool prepare(void)
     run.work.keys = (int)settings.keys;
     run.work.expiry_ms = settings.expiry_ms;
     run.work.replicas = (int)settings.replicas;
-    run.replicated = settings.sentinel && settings.replicas >= FLEET_SERVERS - 1;
+    run.replicated = (settings.sentinel && settings.replicas >= FLEET_SERVERS - 1) ||
+                     (settings.cluster && settings.replicas >= CLUSTER_REPLICAS);
     run.work.hold_us = settings.hold_us;
     run.work.plain = settings.demo;
     run.work.seed = (uint64_t)settings.seed;
@@ -383,21 +418,27 @@ static bool prepare(void)
     return prepare_nemesis();
 }
 
-/* Our keys on somebody else's server. */
-static void remove_keys(void)
+/* Our keys on one of the user's servers, or in the user's cluster. */
+static void remove_keys(const char *url)
 {
-    char why[256];
-    redisContext *link = link_open(settings.url, LINK_MS, why, sizeof why);
-    if (link == NULL) {
-        complain("our keys, %s:*, could not be removed: %s", run.prefix, why);
-        return;
-    }
+    static const char *const affixes[][2] = {{"", ""}, {"{", "}:queue"}, {"{", "}:fence"}};
+    dlock_error error;
+    dlock_config config = {.command_timeout_ms = REMOVE_MS};
+    dlock_factory *factory = dlock_open(url, &config, &error);
+    bool good = factory != NULL;
     for (int key = 0; key < run.work.keys; key++) {
         char name[WORKER_KEY_MAX];
+        char whole[2 * WORKER_KEY_MAX];
         worker_key(&run.work, key, name);
-        freeReplyObject(redisCommand(link, "DEL %s {%s}:queue {%s}:fence", name, name, name));
+        for (size_t i = 0; good && i < sizeof affixes / sizeof *affixes; i++) {
+            snprintf(whole, sizeof whole, "%s%s%s", affixes[i][0], name, affixes[i][1]);
+            good = dlock_server_command(factory, "DEL", whole, NULL, 0, &error);
+        }
     }
-    redisFree(link);
+    if (!good) {
+        complain("our keys, %s:*, could not be removed: %s", run.prefix, error.text);
+    }
+    dlock_close(factory);
 }
 
 static void tidy_up(void)
@@ -406,10 +447,11 @@ static void tidy_up(void)
         nemesis_close(run.nemesis);
     }
     if (settings.url != NULL && run.has_keys) {
-        remove_keys();
+        link_each_url(settings.url, remove_keys);
     }
     server_close(&run.server);
     fleet_close(&run.fleet);
+    nodes_close(&run.nodes);
 }
 
 /* -------------------------------------------------------------------------------- the verdict */
@@ -417,7 +459,11 @@ static void tidy_up(void)
 /* How to call it to do the same again, but for the URL, which may hold a password. */
 static void announce(void)
 {
-    printf("mutex%s%s", settings.demo ? " --demo" : "", settings.sentinel ? " --sentinel" : "");
+    printf("mutex%s%s%s", settings.demo ? " --demo" : "", settings.sentinel ? " --sentinel" : "",
+           settings.cluster ? " --cluster" : "");
+    if (settings.quorum > 0) {
+        printf(" --quorum %" PRId64, settings.quorum);
+    }
     if (settings.holders != NULL) {
         printf(" --holders %s", settings.holders);
     }
@@ -429,9 +475,9 @@ static void announce(void)
            settings.processes, settings.keys, settings.seconds, settings.expiry_ms,
            settings.hold_us, settings.demo ? "" : " --faults ",
            settings.demo ? "" : settings.faults, settings.seed,
-           settings.url != NULL ? "the server of --url"
-           : settings.sentinel  ? "servers of its own"
-                                : "a server of its own");
+           settings.url != NULL         ? "the server of --url"
+           : run.origin > ORIGIN_SERVER ? "servers of its own"
+                                        : "a server of its own");
     fflush(stdout);
 }
 
@@ -481,6 +527,14 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
     return true;
 }
 
+static enum setup setup_of_servers(void)
+{
+    if (settings.quorum > 0 || (settings.url != NULL && link_is_quorum(settings.url))) {
+        return SETUP_QUORUM;
+    }
+    return settings.cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
+}
+
 static int say_verdict(void)
 {
     static struct verdict verdict;
@@ -497,6 +551,7 @@ static int say_verdict(void)
         .expiry_ms = settings.expiry_ms,
         .tapes = run.work.witness->tapes,
         .faults = &run.fault_tape,
+        .setup = setup_of_servers(),
         .replicated = run.replicated,
         .ledger = ledgers[0],
         .fenced_ledger = ledgers[1],
@@ -537,5 +592,6 @@ int main(int argc, char **argv)
         ran = run_processes();
     }
     tidy_up();
-    return end_with(ran ? say_verdict() : COULD_NOT_RUN);
+    status = run.crew.interrupted != 0 ? SIGNALLED + run.crew.interrupted : COULD_NOT_RUN;
+    return end_with(ran ? say_verdict() : status);
 }

@@ -41,6 +41,8 @@ enum {
     FLEET_LEAST_MS = 5000,    /* so soon nobody says that there will be a new one         */
     FLEET_MOST_MS = 20000,    /* mostly all is well again by then                         */
     FLEET_GIVEN_UP_MS = 90000,
+    NODES_STEP_MS = 50,
+    MOVE_WEIGHT = 6,          /* the other faults of a cluster take much longer           */
     STAND_TRIES = 200,        /* of 50 us, until a process stands still                   */
     TEXT_MAX = 256,
     URL_MAX = 32768           /* user and password, percent-coded, take up to 24576       */
@@ -49,7 +51,32 @@ enum {
 /* ----------------------------------------------------------------------------------- the list */
 
 /* What a fault needs beside processes of our own. */
-enum need { NEEDS_NOTHING, NEEDS_PROXY, NEEDS_CONSENT, NEEDS_SERVER, NEEDS_FLEET };
+enum need {
+    NEEDS_NOTHING,
+    NEEDS_PROXY,
+    NEEDS_CONSENT,
+    NEEDS_SERVER,
+    NEEDS_REPLICAS,
+    NEEDS_FLEET,
+    NEEDS_CLUSTER
+};
+
+static const struct {
+    int origins;           /* that have it, as bits */
+    const char *listed;    /* for --list-faults     */
+    const char *missing;   /* for the error         */
+} needs[] = {
+    [NEEDS_NOTHING] = {~0, "", NULL},
+    [NEEDS_PROXY] = {1 << ORIGIN_URL | 1 << ORIGIN_SERVER, "",
+                     "a way straight to one server, without TLS, sentinels, cluster or quorum"},
+    [NEEDS_CONSENT] = {~0, "; with --url only if named", NULL},
+    [NEEDS_SERVER] = {1 << ORIGIN_SERVER | 1 << ORIGIN_QUORUM, "; private server only",
+                      "a server of our own, without --url, --sentinel or --cluster"},
+    [NEEDS_REPLICAS] = {1 << ORIGIN_FLEET | 1 << ORIGIN_CLUSTER, "; with --sentinel or --cluster",
+                        "--sentinel or --cluster"},
+    [NEEDS_FLEET] = {1 << ORIGIN_FLEET, "; with --sentinel only", "--sentinel"},
+    [NEEDS_CLUSTER] = {1 << ORIGIN_CLUSTER, "; with --cluster only", "--cluster"},
+};
 
 static const struct kind {
     const char *name;
@@ -81,8 +108,11 @@ static enum need need_of(int fault)
     case FAULT_KILL_MASTER:
     case FAULT_STOP_MASTER:
     case FAULT_KILL_REPLICA:
+        return NEEDS_REPLICAS;
     case FAULT_KILL_SENTINEL:
         return NEEDS_FLEET;
+    case FAULT_MOVE_SLOT:
+        return NEEDS_CLUSTER;
     default:
         return NEEDS_NOTHING;
     }
@@ -91,40 +121,25 @@ static enum need need_of(int fault)
 void nemesis_list(FILE *out)
 {
     for (int fault = 0; fault < FAULT_COUNT; fault++) {
-        enum need need = need_of(fault);
         fprintf(out, "  %-15s %s%s%s\n", kinds[fault].name, kinds[fault].means,
-                need == NEEDS_SERVER    ? "; private server only"
-                : need == NEEDS_CONSENT ? "; with --url only if named"
-                : need == NEEDS_FLEET   ? "; with --sentinel only"
-                                        : "",
-                kinds[fault].outside ? "; can lose locks" : "");
+                needs[need_of(fault)].listed, kinds[fault].outside ? "; can lose locks" : "");
     }
 }
 
 /* Why it cannot be; NULL: it can. */
 static const char *lacks(int fault, enum origin origin)
 {
-    switch (need_of(fault)) {
-    case NEEDS_SERVER:
-        return origin == ORIGIN_SERVER ? NULL : "a server of our own, without --url or --sentinel";
-    case NEEDS_FLEET:
-        return origin == ORIGIN_FLEET ? NULL : "--sentinel";
-    case NEEDS_PROXY:
-        return origin == ORIGIN_URL || origin == ORIGIN_SERVER
-                   ? NULL
-                   : "a way straight to the server, without TLS or sentinels";
-    default:
-        return NULL;
-    }
+    enum need need = need_of(fault);
+    return (needs[need].origins & 1 << origin) != 0 ? NULL : needs[need].missing;
 }
 
-/* Behind sentinels FLUSHALL has to be named, so that what a failover forgets is counted alone. */
+/* With several servers FLUSHALL has to be named, so that it hides no lock lost by another fault. */
 static void choose_all(enum origin origin, bool chosen[FAULT_COUNT])
 {
     for (int fault = 0; fault < FAULT_COUNT; fault++) {
         chosen[fault] = lacks(fault, origin) == NULL &&
                         (need_of(fault) != NEEDS_CONSENT || origin >= ORIGIN_SERVER) &&
-                        (fault != FAULT_FLUSHALL || origin != ORIGIN_FLEET);
+                        (fault != FAULT_FLUSHALL || origin == ORIGIN_SERVER);
     }
 }
 
@@ -176,20 +191,9 @@ bool nemesis_choose(const char *list, enum origin origin, bool chosen[FAULT_COUN
 /* --------------------------------------------------------------------------------- the nemesis */
 
 /* Faults of one kind, of which there is one at a time. */
-enum { LANE_STOPS, LANE_KILLS, LANE_SERVER, LANE_PROXY, LANE_FLEET, LANES };
+enum { LANE_STOPS, LANE_KILLS, LANE_SERVER, LANE_PROXY, LANE_FLEET, LANE_NODES, LANES };
 
 enum { NOT_DONE = -2 };   /* instead of a process: a fault that is not to be put down */
-
-static const struct {
-    int first;
-    int last;
-} lanes[LANES] = {
-    [LANE_STOPS] = {FAULT_STOP_HOLDER, FAULT_STOP_WAITER},
-    [LANE_KILLS] = {FAULT_KILL_HOLDER, FAULT_KILL_WAITER},
-    [LANE_SERVER] = {FAULT_STOP_SERVER, FAULT_CLIENT_PAUSE},
-    [LANE_PROXY] = {FAULT_PROXY_DELAY, FAULT_PROXY_SWALLOW},
-    [LANE_FLEET] = {FAULT_FAILOVER, FAULT_KILL_SENTINEL},
-};
 
 struct lane {
     int wanted;       /* the fault that is under way or comes next; -1 = none was chosen yet */
@@ -208,7 +212,9 @@ struct nemesis {
     struct nemesis_options options;
     struct lane lanes[LANES];
     struct proxy proxy;
+    struct strike strike;
     redisContext *link;
+    uint64_t link_dice;
     int master;               /* of the fleet, as the sentinels had it last        */
     struct member *victim;    /* of the fleet: killed, or stopped; NULL = all run  */
     int64_t mend_at;          /* when the victim may go on                         */
@@ -365,11 +371,14 @@ static void drop_link(struct nemesis *nemesis)
     }
 }
 
+/* Of several servers, it connects to a random one. */
 static bool have_link(struct nemesis *nemesis)
 {
     char why[TEXT_MAX];
     if (nemesis->link == NULL) {
-        nemesis->link = link_open(nemesis->options.url, LINK_MS, why, sizeof why);
+        const char *url = nemesis->options.url;
+        int nth = (int)draw(&nemesis->link_dice, (uint64_t)link_servers(url));
+        nemesis->link = link_open_nth(url, nth, LINK_MS, why, sizeof why);
         if (nemesis->link == NULL && nemesis->options.server != NULL) {
             give_up(nemesis, "the nemesis cannot reach the server: %.150s", why);
         }
@@ -462,7 +471,11 @@ static bool client_pause(struct nemesis *nemesis, struct lane *lane)
 
 static bool command_begins(struct nemesis *nemesis, struct lane *lane)
 {
-    if (nemesis->lanes[LANE_FLEET].active || !have_link(nemesis)) {   /* it may be hung */
+    bool may_hang = nemesis->lanes[LANE_FLEET].active || nemesis->lanes[LANE_NODES].active;
+    if (link_servers(nemesis->options.url) > 1) {
+        drop_link(nemesis);
+    }
+    if (may_hang || !have_link(nemesis)) {
         return false;
     }
     bool good = false;
@@ -504,6 +517,12 @@ static bool server_begins(struct nemesis *nemesis, struct lane *lane)
         server_crash(server);
     }
     return true;
+}
+
+static bool restarts(const struct lane *lane)
+{
+    return lane->active &&
+           (lane->wanted == FAULT_RESTART_SERVER || lane->wanted == FAULT_LOSE_SERVER);
 }
 
 /* The server is started again when it has been down for long enough, and then waited for. */
@@ -712,23 +731,84 @@ static void watch_fleet(struct nemesis *nemesis, int64_t now)
     }
 }
 
+/* ---------------------------------------------------------------------- a cluster or a quorum */
+
+static bool nodes_begins(struct nemesis *nemesis, struct lane *lane)
+{
+    if (nemesis->lanes[LANE_SERVER].active) {   /* a paused node would block us */
+        return false;
+    }
+    enum strike_state state = strike_begin(&nemesis->strike, lane->wanted);
+    if (state == STRIKE_FAILED) {
+        give_up(nemesis, "%.200s", nemesis->options.nodes->why);
+    }
+    lane->from = nemesis->strike.began;
+    lane->until = lane->from;
+    lane->active = state == STRIKE_LASTS;
+    return lane->active;
+}
+
+/* A fault lasts until the restarted servers of a quorum no longer abstain. */
+static void nodes_ends(struct nemesis *nemesis, struct lane *lane)
+{
+    struct nodes *nodes = nemesis->options.nodes;
+    enum strike_state state = strike_step(&nemesis->strike, nemesis->calm);
+    lane->until = now_us() + NODES_STEP_MS * 1000;
+    if (state == STRIKE_FAILED) {
+        give_up(nemesis, "%s: the servers do not recover: %.180s", kinds[lane->wanted].name,
+                nodes->why);
+    }
+    if (state != STRIKE_LASTS) {
+        int64_t after = restarts(lane) ? strike_abstain_us(nodes, nemesis->options.expiry_ms) : 0;
+        put_down(nemesis, lane, -1, now_us() + after);
+        finish(nemesis, lane, NOT_DONE);
+        lane->next += after;
+    }
+}
+
 /* ------------------------------------------------------------------------------ the schedule */
+
+static int lane_of(const struct nemesis *nemesis, int fault)
+{
+    if (nemesis->options.nodes != NULL && need_of(fault) >= NEEDS_SERVER) {
+        return LANE_NODES;
+    }
+    return fault <= FAULT_STOP_WAITER     ? LANE_STOPS
+           : fault <= FAULT_KILL_WAITER   ? LANE_KILLS
+           : fault <= FAULT_CLIENT_PAUSE  ? LANE_SERVER
+           : fault <= FAULT_PROXY_SWALLOW ? LANE_PROXY
+                                          : LANE_FLEET;
+}
+
+/* How often a lane chooses this fault, compared with its other faults. */
+static int weight_of(const struct nemesis *nemesis, int kind, int fault)
+{
+    if (!nemesis->options.faults[fault] || lane_of(nemesis, fault) != kind) {
+        return 0;
+    }
+    return fault == FAULT_MOVE_SLOT ? MOVE_WEIGHT : 1;
+}
+
+static int total_weight(const struct nemesis *nemesis, int kind)
+{
+    int total = 0;
+    for (int fault = 0; fault < FAULT_COUNT; fault++) {
+        total += weight_of(nemesis, kind, fault);
+    }
+    return total;
+}
 
 static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
 {
     static bool (*const begins[LANES])(struct nemesis *, struct lane *) = {
-        stop_begins, kill_begins, server_begins, proxy_begins, fleet_begins};
-    int count = 0;
-    for (int fault = lanes[kind].first; lane->wanted < 0 && fault <= lanes[kind].last; fault++) {
-        count += nemesis->options.faults[fault] ? 1 : 0;
-    }
-    int nth = count > 0 ? (int)draw(&lane->dice, (uint64_t)count) : -1;
-    for (int fault = lanes[kind].first; nth >= 0; fault++) {
-        nth -= nemesis->options.faults[fault] ? 1 : 0;
+        stop_begins, kill_begins, server_begins, proxy_begins, fleet_begins, nodes_begins};
+    int nth = lane->wanted < 0 ? (int)draw(&lane->dice, (uint64_t)total_weight(nemesis, kind)) : -1;
+    for (int fault = 0; nth >= 0; fault++) {
+        nth -= weight_of(nemesis, kind, fault);
         lane->wanted = fault;
     }
     if (!begins[kind](nemesis, lane)) {
-        bool asks = kind == LANE_SERVER || kind == LANE_FLEET;
+        bool asks = kind == LANE_SERVER || kind >= LANE_FLEET;
         lane->next = now_us() + (asks ? ASK_AGAIN_MS : AGAIN_MS) * 1000;
     }
 }
@@ -736,14 +816,8 @@ static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
 static void end(struct nemesis *nemesis, struct lane *lane, int kind)
 {
     static void (*const ends[LANES])(struct nemesis *, struct lane *) = {
-        stop_ends, NULL, server_ends, proxy_ends, fleet_ends};
+        stop_ends, NULL, server_ends, proxy_ends, fleet_ends, nodes_ends};
     ends[kind](nemesis, lane);
-}
-
-static bool restarts(const struct lane *lane)
-{
-    return lane->active &&
-           (lane->wanted == FAULT_RESTART_SERVER || lane->wanted == FAULT_LOSE_SERVER);
 }
 
 /* What has ended by itself, and what has come back. */
@@ -770,15 +844,6 @@ static bool is_lull(const struct nemesis *nemesis, int64_t now)
     return (now - nemesis->began) % (storm + lull) >= storm;
 }
 
-static bool any_chosen(const struct nemesis *nemesis, int kind)
-{
-    bool any = false;
-    for (int fault = lanes[kind].first; fault <= lanes[kind].last; fault++) {
-        any = any || nemesis->options.faults[fault];
-    }
-    return any;
-}
-
 void nemesis_step(struct nemesis *nemesis, int64_t now)
 {
     nemesis->began = nemesis->began != 0 ? nemesis->began : now;
@@ -789,7 +854,8 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
         struct lane *lane = &nemesis->lanes[kind];
         if (lane->active && now >= lane->until) {
             end(nemesis, lane, kind);
-        } else if (!lane->active && !quiet && now >= lane->next && any_chosen(nemesis, kind)) {
+        } else if (!lane->active && !quiet && now >= lane->next &&
+                   total_weight(nemesis, kind) > 0) {
             begin(nemesis, lane, kind);
         }
     }
@@ -813,7 +879,8 @@ static bool any_active(const struct nemesis *nemesis)
  * server that is on its way. */
 void nemesis_calm(struct nemesis *nemesis)
 {
-    int calm_ms = nemesis->options.fleet != NULL ? FLEET_GIVEN_UP_MS : CALM_MS;
+    bool several = nemesis->options.fleet != NULL || nemesis->options.nodes != NULL;
+    int calm_ms = several ? FLEET_GIVEN_UP_MS : CALM_MS;
     int64_t limit = now_us() + calm_ms * INT64_C(1000);
     nemesis->calm = true;
     for (int kind = 0; kind < LANES; kind++) {
@@ -872,7 +939,10 @@ struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, s
         uint64_t dice = options->seed + (uint64_t)kind;
         nemesis->lanes[kind] = (struct lane){.wanted = -1, .dice = draw(&dice, UINT64_MAX)};
     }
-    if (any_chosen(nemesis, LANE_PROXY) && !start_proxy(nemesis, why, room)) {
+    nemesis->link_dice = options->seed;
+    nemesis->strike =
+        (struct strike){.nodes = options->nodes, .work = options->work, .dice = ~options->seed};
+    if (total_weight(nemesis, LANE_PROXY) > 0 && !start_proxy(nemesis, why, room)) {
         nemesis_close(nemesis);
         return NULL;
     }

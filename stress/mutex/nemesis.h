@@ -3,12 +3,12 @@
  *
  * Five kinds of faults go on side by side, each with random pauses: processes that are stopped,
  * processes that are killed, what is done to the server, what the proxy does, and what is done to
- * servers behind sentinels and to these. Now and then there is none for a while, so that it can be
- * seen whether all is well then. */
+ * sentinels and their servers, a cluster or a quorum. Now and then there is none for a while, so
+ * that it can be seen whether all is well then. */
 #ifndef NEMESIS_H
 #define NEMESIS_H
 
-#include "stress/history.h"
+#include "stress/mutex/strike.h"
 #include "stress/server.h"
 #include "tests/tools/fleet.h"
 
@@ -17,9 +17,11 @@
 /* Where the servers come from. */
 enum origin {
     ORIGIN_URL,      /* somebody else's                                                     */
-    ORIGIN_SEALED,   /* the same, by TLS or through sentinels: no proxy can stand in for it */
+    ORIGIN_SEALED,   /* the same, with TLS or several servers: no proxy can stand in for it */
     ORIGIN_SERVER,   /* one of our own                                                      */
-    ORIGIN_FLEET     /* our own, with sentinels                                             */
+    ORIGIN_FLEET,    /* our own, with sentinels                                             */
+    ORIGIN_CLUSTER,  /* our own cluster                                                     */
+    ORIGIN_QUORUM    /* our own independent servers                                         */
 };
 
 /* "stop-holder,kill-waiter", "all", "none", "all,-flushall"; "-flushall" alone is that, too. "all"
@@ -37,6 +39,8 @@ struct nemesis_options {
     const char *client_name;     /* the name that the processes' connections give themselves   */
     struct server *server;       /* ORIGIN_SERVER; else NULL                                   */
     struct fleet *fleet;         /* ORIGIN_FLEET; else NULL                                    */
+    struct nodes *nodes;         /* ORIGIN_CLUSTER and ORIGIN_QUORUM; else NULL                */
+    const struct work *work;     /* with `nodes`                                               */
     bool replicated;             /* as in struct history                                       */
     int64_t lasts_ms;            /* the run: no master is replaced near its end                */
     struct place *places;        /* `processes` of them, shared with those                     */

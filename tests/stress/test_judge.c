@@ -1287,6 +1287,29 @@ static void test_each_broken_lock_is_found(void **state)
     }
 }
 
+static void test_a_cluster_and_a_quorum_must_survive_more(void **state)
+{
+    static const struct {
+        enum setup setup;
+        int fault;
+        bool survives;
+    } cases[] = {
+        {SETUP_ONE_MASTER, FAULT_FAILOVER, false}, {SETUP_ONE_MASTER, FAULT_LOSE_SERVER, false},
+        {SETUP_CLUSTER, FAULT_FAILOVER, true},     {SETUP_CLUSTER, FAULT_MOVE_SLOT, true},
+        {SETUP_CLUSTER, FAULT_KILL_MASTER, false}, {SETUP_QUORUM, FAULT_LOSE_SERVER, true},
+        {SETUP_QUORUM, FAULT_FLUSHALL, false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        clear(2, 1);
+        paper.history.setup = cases[i].setup;
+        hold(0, 10, 20, 100, 1);
+        write_fault(cases[i].fault, -1, 30, 40);
+        hold(1, 50, 60, 200, 2);
+        assert_bad(FINDING_OVERLAP, cases[i].survives);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1332,6 +1355,7 @@ int main(void)
         cmocka_unit_test(test_the_sweeps_decide_what_a_search_decides),
         cmocka_unit_test(test_a_lock_that_works_is_accepted),
         cmocka_unit_test(test_each_broken_lock_is_found),
+        cmocka_unit_test(test_a_cluster_and_a_quorum_must_survive_more),
     };
     return cmocka_run_group_tests(tests, setup, NULL);
 }

@@ -223,15 +223,18 @@ static void expect(const char *command, const char *answer)
 
 /* ----------------------------------------------------------------------------------- the list */
 
+/* Sets of faults. */
+enum { REFUSED = -1 };
+enum { FLEET = (1 << FAULT_MOVE_SLOT) - (1 << FAULT_FAILOVER) };
+enum { ALL = (1 << FAULT_FAILOVER) - 1 };
+enum { PROXY = (1 << FAULT_FAILOVER) - (1 << FAULT_PROXY_DELAY) };
+enum { CONSENT = 1 << FAULT_SCRIPT_FLUSH | 1 << FAULT_FLUSHALL | 1 << FAULT_CLIENT_PAUSE };
+enum { SERVER = 1 << FAULT_STOP_SERVER | 1 << FAULT_RESTART_SERVER | 1 << FAULT_LOSE_SERVER };
+enum { CLUSTER = (FLEET & ~(1 << FAULT_KILL_SENTINEL)) | 1 << FAULT_MOVE_SLOT };
+
 static void lists_are_read(void **state)
 {
     (void)state;
-    enum { REFUSED = -1 };
-    enum { FLEET = (1 << FAULT_COUNT) - (1 << FAULT_FAILOVER) };
-    enum { ALL = (1 << FAULT_COUNT) - 1 - FLEET };
-    enum { PROXY = (1 << FAULT_FAILOVER) - (1 << FAULT_PROXY_DELAY) };
-    enum { CONSENT = 1 << FAULT_SCRIPT_FLUSH | 1 << FAULT_FLUSHALL | 1 << FAULT_CLIENT_PAUSE };
-    enum { SERVER = 1 << FAULT_STOP_SERVER | 1 << FAULT_RESTART_SERVER | 1 << FAULT_LOSE_SERVER };
     static const struct {
         const char *list;
         enum origin origin;
@@ -241,6 +244,9 @@ static void lists_are_read(void **state)
         {"all", ORIGIN_URL, ALL & ~CONSENT & ~SERVER},
         {"all", ORIGIN_SEALED, ALL & ~CONSENT & ~SERVER & ~PROXY},
         {"all", ORIGIN_FLEET, (ALL & ~SERVER & ~PROXY & ~(1 << FAULT_FLUSHALL)) | FLEET},
+        {"all", ORIGIN_CLUSTER, (ALL & ~SERVER & ~PROXY & ~(1 << FAULT_FLUSHALL)) | CLUSTER},
+        {"all", ORIGIN_QUORUM, ALL & ~PROXY & ~(1 << FAULT_FLUSHALL)},
+        {"move-slot", ORIGIN_FLEET, REFUSED},
         {"none", ORIGIN_SERVER, 0},
         {"stop-holder", ORIGIN_SERVER, 1 << FAULT_STOP_HOLDER},
         {"stop-holder,proxy-cut", ORIGIN_SERVER, 1 << FAULT_STOP_HOLDER | 1 << FAULT_PROXY_CUT},

@@ -1,0 +1,208 @@
+#include "stress/mutex/strike.h"
+
+#include "stress/proxy.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    NODE_TIMEOUT_MS = 2000,
+    NODE_DOWN_MAX_MS = 7000,      /* a replica takes over after 3 to 5 s        */
+    FAILOVER_MS = 10000,          /* by then a planned failover has been given up */
+    MOVE_MAX_MS = 2000,
+    KEY_ONE_IN = 3,               /* of the steps of a move                     */
+    SERVER_DOWN_MAX_MS = 3000,
+    MAJORITY_ONE_IN = 4,          /* of the faults in a quorum                  */
+    UPTIME_ERROR_MS = 2000,       /* servers report whole seconds               */
+    GIVEN_UP_MS = 80000
+};
+
+static bool is_quorum(const struct nodes *nodes)
+{
+    return nodes->plan.servers > 0;
+}
+
+/* Replicas may take over only during a fault. Otherwise a busy machine could cause a failover, and
+ * lose locks, without the judge knowing of it. */
+bool strike_open_nodes(struct nodes *nodes, int servers, int64_t expiry_ms)
+{
+    static const struct nodes_plan cluster = {.masters = CLUSTER_MASTERS,
+                                              .replicas = CLUSTER_REPLICAS,
+                                              .durable = true,
+                                              .node_timeout_ms = NODE_TIMEOUT_MS,
+                                              .settings = "cluster-replica-no-failover yes"};
+    const struct nodes_plan quorum = {.servers = servers, .durable = true};
+    bool good = nodes_open(nodes, servers > 0 ? &quorum : &cluster);
+    if (is_quorum(nodes)) {
+        size_t length = strlen(nodes->url);
+        snprintf(nodes->url + length, sizeof nodes->url - length, "?abstain_ms=%" PRId64,
+                 expiry_ms);
+    }
+    return good;
+}
+
+int64_t strike_abstain_us(const struct nodes *nodes, int64_t expiry_ms)
+{
+    return is_quorum(nodes) ? (expiry_ms + UPTIME_ERROR_MS) * 1000 : 0;
+}
+
+static int below(struct strike *strike, int64_t limit)
+{
+    return (int)draw(&strike->dice, (uint64_t)limit);
+}
+
+/* The fault lasts for up to two leases, so that some locks outlive it and some do not. */
+static void last_for_leases(struct strike *strike, int64_t most_ms)
+{
+    int64_t span_ms = 2 * strike->work->expiry_ms;
+    strike->mend_at = strike->began + below(strike, span_ms < most_ms ? span_ms : most_ms) * 1000;
+}
+
+static void take_down(struct strike *strike, int node)
+{
+    struct member *member = &strike->nodes->members[node];
+    if (strike->fault == FAULT_STOP_SERVER || strike->fault == FAULT_STOP_MASTER) {
+        member_freeze(member);
+    } else {
+        member_kill(member);
+    }
+    if (strike->fault == FAULT_LOSE_SERVER) {
+        nodes_forget(strike->nodes, node);
+    }
+}
+
+static bool bring_back(struct nodes *nodes)
+{
+    for (int node = 0; node < nodes->count; node++) {
+        if (nodes->members[node].frozen) {
+            member_thaw(&nodes->members[node]);
+        } else if (nodes->members[node].pid == 0 && !nodes_begin(nodes, node)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------------------------- a quorum */
+
+/* Mostly hits a minority, which must not stop the locks. A majority must not break them. */
+static void begin_in_quorum(struct strike *strike)
+{
+    int count = strike->nodes->count;
+    int spare = (count - 1) / 2;
+    int victims = spare == 0 || below(strike, MAJORITY_ONE_IN) == 0
+                      ? spare + 1 + below(strike, count - spare)
+                      : 1 + below(strike, spare);
+    for (int node = 0; node < count; node++) {
+        if (below(strike, count - node) < victims) {
+            take_down(strike, node);
+            victims--;
+        }
+    }
+    last_for_leases(strike, SERVER_DOWN_MAX_MS);
+}
+
+/* ------------------------------------------------------------------------------------ a cluster */
+
+/* Finds the slot of one of the keys, its master and replica, and another master. */
+static bool aim(struct strike *strike)
+{
+    struct nodes_move *move = &strike->move;
+    char key[WORKER_KEY_MAX];
+    worker_key(strike->work, below(strike, strike->work->keys), key);
+    move->slot = nodes_slot(strike->nodes, key);
+    move->from = nodes_master(strike->nodes, move->slot);
+    strike->replica = nodes_replica(strike->nodes, move->from);
+    do {
+        move->to = nodes_master(strike->nodes, below(strike, NODES_SLOTS));
+    } while (move->to == move->from && move->to >= 0);
+    return strike->replica >= 0 && move->to >= 0;
+}
+
+static bool allow_failover(struct strike *strike, bool allowed)
+{
+    return nodes_ask(strike->nodes, strike->replica, NULL, 0,
+                     "CONFIG SET cluster-replica-no-failover %s", allowed ? "no" : "yes");
+}
+
+static enum strike_state begin_in_cluster(struct strike *strike)
+{
+    strike->mend_at = strike->began + below(strike, NODE_DOWN_MAX_MS) * 1000;
+    switch (strike->fault) {
+    case FAULT_MOVE_SLOT:
+        last_for_leases(strike, MOVE_MAX_MS);
+        return nodes_move_begin(strike->nodes, &strike->move) ? STRIKE_LASTS : STRIKE_FAILED;
+    case FAULT_FAILOVER:
+        strike->mend_at = strike->began;
+        return nodes_failover(strike->nodes, strike->replica, "") ? STRIKE_LASTS : STRIKE_OVER;
+    case FAULT_KILL_REPLICA:
+        take_down(strike, strike->replica);
+        return STRIKE_LASTS;
+    default:
+        take_down(strike, strike->move.from);
+        return allow_failover(strike, true) ? STRIKE_LASTS : STRIKE_FAILED;
+    }
+}
+
+/* ---------------------------------------------------------------------------------------- steps */
+
+/* nodes_settle notices a node that has ended by itself, and ignores it from then on. */
+static bool all_run(const struct nodes *nodes)
+{
+    for (int node = 0; node < nodes->count; node++) {
+        if (nodes->members[node].pid == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum strike_state strike_begin(struct strike *strike, int fault)
+{
+    if (!nodes_settle(strike->nodes, 0) || (!is_quorum(strike->nodes) && !aim(strike))) {
+        return all_run(strike->nodes) ? STRIKE_OVER : STRIKE_FAILED;
+    }
+    strike->fault = fault;
+    strike->began = now_us();
+    strike->mended = false;
+    if (!is_quorum(strike->nodes)) {
+        return begin_in_cluster(strike);
+    }
+    begin_in_quorum(strike);
+    return STRIKE_LASTS;
+}
+
+static bool mend(struct strike *strike)
+{
+    switch (strike->fault) {
+    case FAULT_MOVE_SLOT:
+        return nodes_move_end(strike->nodes, &strike->move);
+    case FAULT_KILL_MASTER:
+    case FAULT_STOP_MASTER:
+        return allow_failover(strike, false) && bring_back(strike->nodes);
+    default:
+        return bring_back(strike->nodes);
+    }
+}
+
+static bool awaits_failover(struct strike *strike)
+{
+    return strike->fault == FAULT_FAILOVER && now_us() < strike->began + FAILOVER_MS * 1000 &&
+           nodes_master(strike->nodes, strike->move.slot) != strike->replica;
+}
+
+/* A step that fails is repeated: on a busy machine the cluster can be down for a moment. */
+enum strike_state strike_step(struct strike *strike, bool hurry)
+{
+    if (strike->mended) {
+        if (!awaits_failover(strike) && nodes_settle(strike->nodes, 0)) {
+            return STRIKE_OVER;
+        }
+    } else if (hurry || now_us() >= strike->mend_at) {
+        strike->mended = mend(strike);
+    } else if (strike->fault == FAULT_MOVE_SLOT && below(strike, KEY_ONE_IN) == 0) {
+        nodes_move_key(strike->nodes, &strike->move, NULL);
+    }
+    bool crashed = strike->mended && !all_run(strike->nodes);
+    return crashed || now_us() >= strike->began + GIVEN_UP_MS * 1000 ? STRIKE_FAILED : STRIKE_LASTS;
+}

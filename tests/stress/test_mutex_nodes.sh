@@ -1,0 +1,87 @@
+#!/bin/sh
+# stress/mutex on a cluster and on a quorum: with private servers, into which it injects faults, and
+# with the user's.
+#
+#     sh tests/stress/test_mutex_nodes.sh build/mutex
+#
+# The program `nodes` is beside it. Half a minute. Needs redis-server, redis-cli, timeout and /proc.
+set -u
+
+mutex=${1:?usage: sh tests/stress/test_mutex_nodes.sh PATH-OF-MUTEX}
+. tests/tools/checks.sh
+
+happened() { grep -qE "\"($1)\": [1-9]" "$work/json"; }
+
+# passes WHAT FAULTS ARGUMENT...: a run in which one of these faults happens, and no rule is broken.
+# A run that was too short to prove that, on a slow machine, is followed by a longer one.
+passes() {
+    name=$1
+    faults=$2
+    shift 2
+    for seconds in 2 8 32; do
+        rm -f "$work/json"
+        run 180 "$mutex" --processes 6 --keys 3 --hold-us 10000 --seconds "$seconds" \
+            --json "$work/json" "$@"
+        [ -s "$work/json" ] && ! happened violations || break
+        ! happened acquisitions || ! happened "$faults" || break
+    done
+    check "$name: status 0" is "$status" 0
+    check "$name: $faults happened" happened "$faults"
+    leaves_nothing "$name"
+}
+
+# ---------------------------------------------------------------------------------- bad options
+
+for arguments in '--cluster --sentinel' '--quorum 3 --url redis://127.0.0.1:1' '--quorum 1' \
+    '--quorum 10' '--quorum 3 --holders 2' '--faults move-slot' '--cluster --faults stop-server' \
+    '--quorum 3 --faults failover' '--cluster --faults proxy-cut'; do
+    # shellcheck disable=SC2086 # several words are meant
+    run 20 "$mutex" $arguments
+    check "$arguments: status 2" is "$status" 2
+    check "$arguments: says why" says 'mutex: '
+done
+
+# ------------------------------------------------------------------------------ private servers
+
+passes 'slots move' move-slot --cluster --holders 2,shared --faults move-slot,kill-holder
+passes 'a master fails' 'failover|kill-master|stop-master' --cluster --replicas 1 \
+    --faults failover,kill-master,stop-master
+passes 'a quorum' '(stop|restart|lose)-server' --quorum 5
+
+# --------------------------------------------------------------------------- the user's servers
+
+# start_nodes ARGUMENT...: sets url.
+start_nodes() {
+    : >"$work/nodes"
+    "${mutex%/*}/nodes" --password secret "$@" <"$work/orders" >"$work/nodes" 2>&1 &
+    children=$!
+    exec 9>"$work/orders"
+    check "nodes $*: are up" until_true 60 grep -qx ok "$work/nodes"
+    url=$(sed -n 1p "$work/nodes")
+}
+
+stop_nodes() {
+    check "$1: our keys are gone" is "$(count_keys | sort -u)" 0
+    exec 9>&-
+    wait "$children"
+    children=
+}
+
+count_keys() {
+    sed -n 's/^[0-9]* [0-9]* [0-9]* //p' "$work/nodes" |
+        while read -r socket; do redis --no-auth-warning -a secret dbsize; done
+}
+
+mkfifo "$work/orders"
+start_nodes --cluster 3
+passes "the user's cluster" kill-clients --url "$url"
+passes 'a plain URL into it' 'kill-holder|kill-waiter' \
+    --url "$(echo "${url%%,*}" | sed 's/+cluster//')"
+stop_nodes "the user's cluster"
+
+start_nodes --servers 3
+passes "the user's quorum" kill-clients --url "$url?abstain_ms=0"
+stop_nodes "the user's quorum"
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
