@@ -1686,6 +1686,7 @@ static const error_case error_cases[] = {
     {"NOPROTO unsupported protocol version", REFUSAL},
     {"WRONGTYPE Operation against a key holding the wrong kind of value", REFUSAL},
     {"WRONGTYPE Operation against a key holding the wrong kind of value" SUFFIX, REFUSAL},
+    {"ERR Key should be of string type if conditions are specified", REFUSAL},
     {"CROSSSLOT Keys in request don't hash to the same slot", REFUSAL},
     {"ERR unknown command 'EVALSHA', with args beginning with: 'abc' '3' ", REFUSAL},
     {"ERR unknown command `EVALSHA`, with args beginning with: ", REFUSAL},
