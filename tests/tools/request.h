@@ -108,7 +108,13 @@ static inline const struct script *request_script(const struct request *request)
 }
 
 /* Kinds that the tests tell apart, whichever kind the library gives them. */
-enum { REQUEST_ASKING = 100, REQUEST_SLOTS, REQUEST_INFO_SERVER, REQUEST_DELETE_IF };
+enum {
+    REQUEST_ASKING = 100,
+    REQUEST_SLOTS,
+    REQUEST_INFO_SERVER,
+    REQUEST_DELETE_IF,
+    REQUEST_SET_IF
+};
 
 /* One of those, or of enum dlocki_command_kind; -1: the library has no such command. */
 static inline int request_kind(const struct request *request)
@@ -138,6 +144,9 @@ static inline int request_kind(const struct request *request)
         {"TIME", NULL, DLOCKI_COMMAND_QUERY},
     };
     const struct script *script = request_script(request);
+    if (word_is(request, 0, "SET") && word_is(request, 3, "IFEQ")) {
+        return REQUEST_SET_IF;
+    }
     for (size_t i = 0; i < sizeof plain / sizeof plain[0] && script == NULL; i++) {
         if (word_is(request, 0, plain[i].name) &&
             (plain[i].second == NULL || word_is(request, 1, plain[i].second))) {

@@ -203,6 +203,9 @@ void *shared_memory(size_t size);
 /* The shortest lease, wait or timeout within which a test may expect replies from a real server. */
 enum { SHORT_MS = 600 };
 
+/* A lease or a wait that outlasts any test. */
+enum { AMPLE_MS = 600000 };
+
 /* A time limit for much work, times the number of processes that now share each processor. */
 int64_t stretched(int64_t limit);
 

@@ -5,8 +5,7 @@
 #include "tests/live/features/version_0_2.h"
 #include "tests/live/ways.h"
 
-enum { WRITER = 0, READER = DLOCK_SHARED, PROCESSES = 6, ROUNDS = 60 };
-enum { LONG_MS = 600000, RENEWED_MS = 6000 };
+enum { WRITER = 0, READER = DLOCK_SHARED, PROCESSES = 6, ROUNDS = 60, RENEWED_MS = 6000 };
 
 static dlock_lock locks[4];
 static struct guest guests[3];
@@ -14,7 +13,7 @@ static struct guest guests[3];
 static const dlock_options *as(int32_t holders, int64_t wait_ms)
 {
     static dlock_options options;
-    options = (dlock_options){.expiry_ms = LONG_MS, .wait_ms = wait_ms, .holders = holders};
+    options = (dlock_options){.expiry_ms = AMPLE_MS, .wait_ms = wait_ms, .holders = holders};
     return &options;
 }
 
@@ -25,19 +24,19 @@ static void hold(dlock_factory *factory, dlock_lock *lock, int32_t holders)
 
 static void queue(struct live *live, int index, dlock_factory *factory, int32_t holders)
 {
-    guest_arrives(&live->server, "k", guests, index, factory, as(holders, LONG_MS));
+    guest_arrives(&live->server, "k", guests, index, factory, as(holders, AMPLE_MS));
 }
 
 static void await_grant(struct guest *guest)
 {
-    assert_true(guests_until(guest, 1, 1, LONG_MS));
+    assert_true(guests_until(guest, 1, 1, AMPLE_MS));
     assert_yes(guest->answer, &guest->lock);
 }
 
 static void seats_are_acquired_extended_listed_and_released(void **state)
 {
     struct live *live = live_of(state);
-    const dlock_options options = {.expiry_ms = LONG_MS, .holders = 3, .label = "export"};
+    const dlock_options options = {.expiry_ms = AMPLE_MS, .holders = 3, .label = "export"};
     dlock_info info;
     for (BOTH(way)) {
         for (int i = 0; i < 3; i++) {
@@ -49,7 +48,7 @@ static void seats_are_acquired_extended_listed_and_released(void **state)
         assert_yes(way->extend(live->factory, &locks[1], DLOCK_EXPIRY_MAX_MS), &locks[1]);
         assert_true(is_within_lease(&live->server, &locks[1], "k"));
         assert_yes(way->release(live->factory, &locks[1]), &locks[1]);
-        assert_in_range(server_integer(&live->server, "PTTL k"), 1, LONG_MS + 1);
+        assert_in_range(server_integer(&live->server, "PTTL k"), 1, AMPLE_MS + 1);
         assert_true(dlock_inspect_seat(live->factory, "k", 0, 1, &info, NULL));
         assert_true(info.seat == 2 && info.holders == 2 && strcmp(info.label, "export") == 0);
         assert_true(dlock_break(live->factory, "k", 0, NULL));
@@ -88,7 +87,7 @@ static int read_write_and_sit(void *url)
     for (int i = witness->started++; i < ROUNDS; i++) {
         int32_t holders = kinds[(size_t)i % COUNT(kinds)];
         int weight = holders == WRITER ? PROCESSES : 1;
-        child_check(dlock_acquire(factory, locks, "k", as(holders, LONG_MS)));
+        child_check(dlock_acquire(factory, locks, "k", as(holders, AMPLE_MS)));
         int seat = dlock_seat(locks);
         child_check(atomic_fetch_add(&witness->inside, weight) + weight <= PROCESSES);
         child_check(holders == READER || (seat >= 0 && seat < 3 && witness->taken[seat]++ == 0));
@@ -118,7 +117,7 @@ static int transfer(void *url)
     int to = (from + 1 + number / 3) % 3;
     const char *keys[] = {accounts[from], accounts[to]};
     for (int i = 0; i < ROUNDS; i++) {
-        child_check(dlock_acquire_all(factory, locks, keys, 2, as(WRITER, LONG_MS)));
+        child_check(dlock_acquire_all(factory, locks, keys, 2, as(WRITER, AMPLE_MS)));
         child_check(witness->taken[from]++ == 0 && witness->taken[to]++ == 0);
         pause_ms(1);
         child_check(--witness->taken[from] == 0 && --witness->taken[to] == 0);
@@ -171,7 +170,7 @@ static void several_keys_are_renewed_in_the_background(void **state)
 {
     struct live *live = live_of(state);
     const dlock_options options = {.expiry_ms = RENEWED_MS,
-                                   .wait_ms = LONG_MS,
+                                   .wait_ms = AMPLE_MS,
                                    .holders = READER,
                                    .auto_renew = true,
                                    .max_hold_ms = RENEWED_MS};
@@ -225,7 +224,7 @@ static void a_user_without_the_rights_to_share_still_locks_alone(void **state)
     await_grant(&guests[0]);
     assert_true(dlock_break(limited, "k", 0, NULL));
     check_nothing_was_denied(live);
-    assert_no(dlock_acquire(limited, locks, "k", as(READER, LONG_MS)), locks, DLOCK_REFUSED);
+    assert_no(dlock_acquire(limited, locks, "k", as(READER, AMPLE_MS)), locks, DLOCK_REFUSED);
     line_is_over(&live->server, "k");
     dlock_close(limited);
 }
@@ -269,7 +268,7 @@ static void without_memory_holders_renew_and_hand_over_but_none_is_added(void **
     assert_no(dlock_acquire(live->factory, &locks[2], "free", as(2, 0)), &locks[2],
               DLOCK_UNREACHABLE);
     assert_gone(&live->server, "free");
-    assert_yes(dlock_extend(&locks[0], 2 * LONG_MS), &locks[0]);
+    assert_yes(dlock_extend(&locks[0], 2 * AMPLE_MS), &locks[0]);
     assert_yes(dlock_release(&locks[1]), &locks[1]);
     await_grant(&guests[0]);
     assert_no(dlock_acquire(live->factory, &locks[2], "k", as(3, 0)), &locks[2], DLOCK_UNREACHABLE);
@@ -308,7 +307,7 @@ static void an_extend_writes_even_if_the_lease_is_long_enough(void **state)
     struct live *live = live_of(state);
     hold(live->factory, locks, READER);
     int64_t writes = server_info(&live->server, "persistence", "rdb_changes_since_last_save");
-    assert_yes(dlock_extend(locks, LONG_MS / 10), locks);
+    assert_yes(dlock_extend(locks, AMPLE_MS / 10), locks);
     assert_true(server_info(&live->server, "persistence", "rdb_changes_since_last_save") > writes);
 }
 
