@@ -11,7 +11,15 @@
 enum { SECONDS_MAX = 1000000000, LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS = 5000 };
 
 /* Long options without a letter. */
-enum { OPTION_LEASE = 256, OPTION_GRACE, OPTION_ON_LOST, OPTION_JSON, OPTION_KEEP, OPTION_HOLDERS };
+enum {
+    OPTION_LEASE = 256,
+    OPTION_GRACE,
+    OPTION_ON_LOST,
+    OPTION_JSON,
+    OPTION_KEEP,
+    OPTION_HOLDERS,
+    OPTION_NO_SCRIPTS
+};
 
 /* '+' stops at the first word that is not an option. ':' reports a missing value differently from
  * an unknown option. */
@@ -37,6 +45,7 @@ static const struct option names[] = {
     {"keep", required_argument, NULL, OPTION_KEEP},
     {"grace", required_argument, NULL, OPTION_GRACE},
     {"on-lost", required_argument, NULL, OPTION_ON_LOST},
+    {"no-scripts", no_argument, NULL, OPTION_NO_SCRIPTS},
     {"json", no_argument, NULL, OPTION_JSON},
     {NULL, 0, NULL, 0},
 };
@@ -45,7 +54,7 @@ static const char help[] =
     "usage: dlock [OPTION...] [--] KEY COMMAND [ARG...]   or   KEY -c 'SHELL LINE'\n"
     "       dlock [OPTION...] hold KEY | status KEY | break KEY | doctor [PREFIX]\n"
     "Runs COMMAND while holding the lock KEY, shared by all hosts that use one Redis.\n"
-    "  -u, --url URL       the Redis server (default: $DLOCK_URL, then $REDIS_URL)\n"
+    "  -u, --url URL       the Redis servers (default: $DLOCK_URL, then $REDIS_URL)\n"
     "  -w, --wait SECONDS  wait at most this long;  -n, --nonblock: do not wait\n"
     "  -s, --shared        lock for reading;  -x, --exclusive: for writing (default)\n"
     "      --holders N     allow N holders at a time, each with a seat from 0 to N-1\n"
@@ -55,6 +64,7 @@ static const char help[] =
     "                      the lock stays held until SECONDS after it was acquired\n"
     "      --on-lost WHAT  if the lock is lost: term (default), kill or ignore\n"
     "      --grace SECONDS time from TERM to KILL (default: 1/4 lease, at most 5)\n"
+    "      --no-scripts    for a server that forbids Lua: no fence and no queue\n"
     "  -v, --verbose;  -h, --help;  -V, --version;  --json (for status and doctor)\n"
     "hold    holds the lock until standard input (a pipe or terminal) ends\n"
     "status  shows the holders; exit status 0 if the lock is held, 1 if it is free\n"
@@ -64,8 +74,7 @@ static const char help[] =
     "Exit status: COMMAND's, or 1 lock is held, 64 usage, 69 no server, 71 system\n"
     "error, 75 lock lost, 77 refused, 126 or 127 cannot run COMMAND, 128+n signal n.\n"
     "If the lock is lost or dlock is killed, COMMAND and its descendants are ended.\n"
-    "Work can outlive the lock if it runs as another user, if the host was suspended,\n"
-    "or if dlock and its guard process are killed together. See man dlock.\n";
+    "See man dlock for the limits: other users' processes, suspend, a killed guard.\n";
 
 static void usage(const char *format, ...) __attribute__((format(printf, 1, 2), noreturn));
 
@@ -132,11 +141,7 @@ static enum on_lost read_on_lost(const char *text)
 /* Every user of this host can read our arguments, so copy the URL and erase it there. */
 static char *move_secret(char *argument)
 {
-    char *copy = strdup(argument);
-    if (copy == NULL) {
-        complain("%s", dlock_code_text(DLOCK_MEMORY));
-        exit(STATUS_SYSTEM);
-    }
+    char *copy = allocated(strdup(argument));
     for (volatile char *c = argument; *c != '\0'; c++) {
         *c = c == argument ? '*' : '\0';
     }
@@ -160,6 +165,9 @@ static void read_long_option(struct settings *settings, int option, char **argv)
         break;
     case OPTION_ON_LOST:
         settings->on_lost = read_on_lost(optarg);
+        break;
+    case OPTION_NO_SCRIPTS:
+        settings->no_scripts = true;
         break;
     case OPTION_JSON:
         settings->json = true;
@@ -300,11 +308,14 @@ static void read_command(struct settings *settings, char **rest, char *line)
 
 static void check_holders(const struct settings *settings)
 {
+    bool is_about_all = settings->action == ACTION_STATUS || settings->action == ACTION_BREAK;
+    if (settings->no_scripts && (is_about_all || wants_sharing(settings))) {
+        usage("status, break and several holders need scripts, so --no-scripts is not possible");
+    }
     if (settings->seats > 0 && settings->mode != MODE_NOT_GIVEN) {
         usage("--holders cannot be combined with -s or -x");
     }
-    if ((settings->seats > 0 || settings->mode == MODE_SHARED) &&
-        (settings->action == ACTION_STATUS || settings->action == ACTION_BREAK)) {
+    if ((settings->seats > 0 || settings->mode == MODE_SHARED) && is_about_all) {
         usage("status and break apply to all holders, so they take neither -s nor --holders");
     }
 }
@@ -346,13 +357,16 @@ static void find_url(struct settings *settings)
 
 static void check_key(const char *key)
 {
-    static const char *const schemes[] = {"redis://", "rediss://", "valkey://", "unix://"};
+    static const char *const schemes[] = {
+        "redis://",         "rediss://",         "valkey://",       "unix://",
+        "redis+cluster://", "rediss+cluster://", "redis-cluster://"};
     if (key == NULL || *key == '\0') {
         usage("the key is missing");
     }
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
         if (strncmp(key, schemes[i], strlen(schemes[i])) == 0) {
-            usage("the key looks like a server URL; pass the URL with -u");
+            usage("the key looks like a server URL; pass the URL with -u, and several URLs in "
+                  "quotes");
         }
     }
 }

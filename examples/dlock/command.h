@@ -4,7 +4,7 @@
  *   guard        ends the command in time       relay      passes TERM on once
  *   descendants  finds the command's processes  terminal   sets the foreground group
  *   signals      blocks and reads signals       tools      break, hold
- *   doctor       checks the server              server     reads INFO, settings and clocks
+ *   doctor       checks the servers             server     reads INFO, settings and clocks
  *   processes    lists all processes            system     what differs between systems
  *   library      compiles dlock.h               status     shows the holders */
 #ifndef COMMAND_H
@@ -51,6 +51,7 @@ struct settings {
     int32_t seats;        /* --holders; 0 = not given                                           */
     enum mode mode;
     int busy_status;
+    bool no_scripts;
     bool verbose;
     bool json;
     char *title;          /* the memory of argv, which ps shows                                 */
@@ -62,6 +63,14 @@ static inline int32_t holders_of(const struct settings *settings)
 {
     return settings->mode == MODE_SHARED ? DLOCK_SHARED : settings->seats;
 }
+
+static inline bool wants_sharing(const struct settings *settings)
+{
+    return settings->mode == MODE_SHARED || settings->seats > 1;
+}
+
+/* Returns the result of an allocation, or exits if it is NULL. */
+void *allocated(void *memory);
 
 /* Prints one line on standard error, with the program's name. */
 void complain(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -4,7 +4,7 @@ _dlock()
 {
     local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} first
     local options='--url --nonblock --wait --conflict-exit-code --command --lease --keep --on-lost
-        --grace --shared --exclusive --holders --json --verbose --help --version
+        --grace --shared --exclusive --holders --no-scripts --json --verbose --help --version
         -u -n -w -E -c -s -x -v -h -V'
     [[ $word != = ]] || word=
     [[ $before != = ]] || before=${COMP_WORDS[COMP_CWORD - 2]}

@@ -1,21 +1,28 @@
 /* doctor checks whether servers are set up well for locks. Each check prints one line: ok, warning
  * or problem, with the reason and advice. Each file has one job:
  *   doctor          prints, and picks the checks  doctor_locks   tries locks
- *   doctor_server   judges one server's settings */
+ *   doctor_server   judges one server's settings  doctor_cluster visits the masters
+ *   doctor_quorum   visits a quorum's servers */
 #ifndef DOCTOR_H
 #define DOCTOR_H
 
+#include "library.h"
 #include "server.h"
 
 enum level { LEVEL_OK, LEVEL_WARNING, LEVEL_PROBLEM };
 
 struct report {
     const struct settings *settings;
+    struct setup setup;
+    bool in_cluster;             /* redirections are followed               */
     struct server server;        /* the one that is being checked           */
-    const char *url;             /* has its login and TLS settings          */
+    struct value name;           /* its address, if it is one of several    */
+    char *url;                   /* allocated; has its login                */
+    dlock_config config;         /* has TLS files that are not in the URL   */
     struct clock_offset clock;   /* its clock, if has_clock                 */
     bool has_clock;
     bool mute;                   /* a release cannot notify the next waiter */
+    bool lacks_scripts;
     enum level worst;
     bool began;
 };
@@ -26,10 +33,24 @@ void say(struct report *report, enum level level, const char *subject, const cha
 /* Writes a key that no other client uses, and that begins with the user's prefix. */
 void make_test_key(const struct report *report, char key[DLOCK_KEY_MAX + 1]);
 
-/* Tries locks with this key, and deletes what they leave on the server. */
-void check_locks(struct report *report, const char *key);
+/* Closes report->server, and opens this one. False: report->server.error says why. */
+bool visit(struct report *report, const char *url, dlock_config config);
+
+/* Is a report possible? Not if the server is unreachable, or refuses the login, the key or every
+ * kind of lock. report->server.error then says why. */
+bool accepts_key(struct report *report, const char *key);
+
+/* check_lock tries an exclusive lock, and returns true if it works. check_locks also checks the
+ * other rights, and then calls delete_test_keys. */
+bool check_lock(struct report *report, const char *key);
+bool check_locks(struct report *report, const char *key);
+void delete_test_keys(struct report *report, const char *key);
 
 /* Checks the server's INFO, settings, clock and replicas. */
 void check_server(struct report *report);
+
+/* Each checks all servers. False: nothing was printed, and report->server.error says why. */
+bool check_cluster(struct report *report);
+bool check_quorum(struct report *report);
 
 #endif /* DOCTOR_H */

@@ -30,15 +30,44 @@ static void done(dlock_lock *lock, bool answer, void *user)
     *(bool *)user = answer;
 }
 
-/* Uses every right that a lock needs: acquires a lock, extends it, and hands it to a waiter. */
-static bool hand_over(dlock_factory *factory, const char *key, dlock_error *why)
+/* A quorum allows no lease that is longer than its abstain_ms. */
+static dlock_options test_options(const struct report *report)
 {
+    int64_t most_ms = report->setup.abstain_ms > 0 ? report->setup.abstain_ms : NEVER;
+    return (dlock_options){.expiry_ms = earlier(DLOCK_DEFAULT_EXPIRY_MS, most_ms),
+                           .no_fence = report->lacks_scripts};
+}
+
+/* Acquires, extends and releases the only kind of lock that works without scripts. */
+static bool lock_plainly(const struct report *report, const char *key, dlock_error *why)
+{
+    DLOCK_SCOPED(lock);
+    dlock_options options = test_options(report);
+    bool fine = dlock_acquire(report->server.factory, &lock, key, &options) &&
+                dlock_extend(&lock, 0) && dlock_release(&lock);
+    *why = *dlock_why(&lock);
+    return fine;
+}
+
+bool accepts_key(struct report *report, const char *key)
+{
+    dlock_error *why = &report->server.error;
+    dlock_inspect(report->server.factory, key, 0, NULL, why);
+    report->lacks_scripts = library_lacks_scripts(why);
+    return report->lacks_scripts ? lock_plainly(report, key, why) : why->code == DLOCK_OK;
+}
+
+/* Uses every right that a lock needs: acquires a lock, extends it, and hands it to a waiter. */
+static bool hand_over(const struct report *report, const char *key, dlock_error *why)
+{
+    dlock_factory *factory = report->server.factory;
     dlock_lock first = DLOCK_INIT;
     dlock_lock second = DLOCK_INIT;
-    dlock_options options = {.expiry_ms = 5000, .wait_ms = 4000};
+    dlock_options options = test_options(report);
     bool handed = false;
-    bool fine = dlock_acquire(factory, &first, key, NULL) && dlock_extend(&first, 0);
+    bool fine = dlock_acquire(factory, &first, key, &options) && dlock_extend(&first, 0);
     *why = *dlock_why(&first);
+    options.wait_ms = 4000;
     if (fine && dlock_acquire_start(factory, &second, key, &options, done, &handed)) {
         struct pollfd look = {dlock_fd(factory), POLLIN, 0};
         dlock_info info = {.waiters = 0};
@@ -62,18 +91,19 @@ static bool hand_over(dlock_factory *factory, const char *key, dlock_error *why)
     return fine;
 }
 
-static bool check_lock(struct report *report, const char *key)
+bool check_lock(struct report *report, const char *key)
 {
-    dlock_error why;
+    dlock_error *why = &report->server.error;
     int64_t took[TRIES];
-    if (!hand_over(report->server.factory, key, &why)) {
-        say(report, LEVEL_PROBLEM, "lock", "%s", why.text);
+    if (!accepts_key(report, key) || (!report->lacks_scripts && !hand_over(report, key, why))) {
+        say(report, LEVEL_PROBLEM, report->lacks_scripts ? "scripts" : "lock", "%s", why->text);
         return false;
     }
+    dlock_options options = test_options(report);
     for (int i = 0; i < TRIES; i++) {
         dlock_lock lock = DLOCK_INIT;
         int64_t began = now_us();
-        dlock_acquire(report->server.factory, &lock, key, NULL);
+        dlock_acquire(report->server.factory, &lock, key, &options);
         dlock_release(&lock);
         took[i] = now_us() - began;
     }
@@ -81,13 +111,21 @@ static bool check_lock(struct report *report, const char *key)
     say(report, took[TRIES / 2] > SLOW_US ? LEVEL_WARNING : LEVEL_OK, "lock",
         "acquired and released in %.2f ms, at most %.2f ms", (double)took[TRIES / 2] / 1000,
         (double)took[TRIES - 1] / 1000);
-    if (report->mute) {
+    return true;
+}
+
+static void check_rights(struct report *report)
+{
+    if (report->lacks_scripts) {
+        enum level level = report->settings->no_scripts ? LEVEL_OK : LEVEL_WARNING;
+        say(report, wants_sharing(report->settings) ? LEVEL_PROBLEM : level, "scripts",
+            "forbidden: only exclusive locks without fence, queue and label work (--no-scripts)");
+    } else if (report->mute) {
         say(report, LEVEL_WARNING, "rights",
             "a release cannot notify the next waiter: allow +publish +pubsub|numsub &dlock:*");
     } else {
         say(report, LEVEL_OK, "rights", "this user has every right that a lock needs");
     }
-    return true;
 }
 
 /* Uses every right that several holders need: acquires two seats, lengthens a lease, and reads a
@@ -118,11 +156,10 @@ static void check_sharing(struct report *report, const char *key)
 {
     static const char rights[] =
         "+zcount +zmscore +zrangebyscore +zremrangebyscore +pexpireat +hset +hget";
-    bool wanted = report->settings->mode == MODE_SHARED || report->settings->seats > 1;
     dlock_error why;
     if (share(report->server.factory, key, &why)) {
         say(report, LEVEL_OK, "sharing", "several clients can hold a lock together");
-    } else if (wanted) {
+    } else if (wants_sharing(report->settings)) {
         say(report, LEVEL_PROBLEM, "sharing", "needs %s: %s", rights, why.text);
     } else if (why.code == DLOCK_UNREACHABLE) {
         say(report, LEVEL_WARNING, "sharing", "not checked: %s", why.text);
@@ -132,17 +169,16 @@ static void check_sharing(struct report *report, const char *key)
     }
 }
 
-/* The fence would stay for a day. The names have the second form if the key has a hash tag. */
-static void delete_keys(dlock_factory *factory, const char *key)
+/* The fence would stay for a day. */
+void delete_test_keys(struct report *report, const char *key)
 {
     static const char *const parts[] = {"fence", "label"};
     char name[DLOCK_KEY_MAX + 32];
-    dlock_server_command(factory, "DEL", key, NULL, 0, NULL);
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        snprintf(name, sizeof name, "{%s}:%s", key, parts[i]);
-        dlock_server_command(factory, "DEL", name, NULL, 0, NULL);
-        snprintf(name, sizeof name, "%s:dlock:%s", key, parts[i]);
-        dlock_server_command(factory, "DEL", name, NULL, 0, NULL);
+    bool deleted = dlock_server_command(report->server.factory, "DEL", key, NULL, 0, NULL);
+    for (size_t i = 0; deleted && i < sizeof parts / sizeof parts[0]; i++) {
+        snprintf(name, sizeof name, library_key_has_tag(key) ? "%s:dlock:%s" : "{%s}:%s", key,
+                 parts[i]);
+        dlock_server_command(report->server.factory, "DEL", name, NULL, 0, NULL);
     }
 }
 
@@ -153,10 +189,15 @@ void make_test_key(const struct report *report, char key[DLOCK_KEY_MAX + 1])
              (int)getpid(), now_us());
 }
 
-void check_locks(struct report *report, const char *key)
+bool check_locks(struct report *report, const char *key)
 {
-    if (check_lock(report, key)) {
+    bool works = check_lock(report, key);
+    if (works) {
+        check_rights(report);
+    }
+    if (works && !report->lacks_scripts && report->setup.quorum == 0) {
         check_sharing(report, key);
     }
-    delete_keys(report->server.factory, key);
+    delete_test_keys(report, key);
+    return works;
 }

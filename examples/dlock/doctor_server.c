@@ -1,7 +1,6 @@
 /* Judges one server's INFO, settings, clock and replicas. */
 #include "doctor.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,10 +38,13 @@ static void check_version(struct report *report)
 
 static void check_role(struct report *report)
 {
-    if (strcmp(server_info(&report->server, "role").text, "master") != 0) {
+    if (report->in_cluster) {
+        say(report, LEVEL_OK, "role", "%s in a cluster", server_info(&report->server, "role").text);
+    } else if (strcmp(server_info(&report->server, "role").text, "master") != 0) {
         say(report, LEVEL_PROBLEM, "role", "a replica grants no locks: use its master's URL");
     } else if (number(report, "cluster_enabled") != 0) {
-        say(report, LEVEL_WARNING, "role", "a cluster node grants only the keys of its own slots");
+        say(report, LEVEL_WARNING, "role",
+            "a cluster node grants only the keys of its own slots: use redis+cluster://");
     } else {
         say(report, LEVEL_OK, "role", "master");
     }
@@ -71,8 +73,16 @@ static void check_memory(struct report *report)
 
 static void check_persistence(struct report *report)
 {
-    bool always = strcmp(server_setting(&report->server, "appendfsync").text, "always") == 0;
-    if (number(report, "aof_enabled") == 0) {
+    struct value fsync = server_setting(&report->server, "appendfsync");
+    bool always = strcmp(fsync.text, "always") == 0;
+    bool appends = number(report, "aof_enabled") != 0;
+    if (report->setup.abstain_ms > 0) {
+        say(report, LEVEL_OK, "persistence", "not needed: a restarted server abstains for %g s",
+            (double)report->setup.abstain_ms / 1000);
+    } else if (report->setup.quorum > 0 && !(appends && always)) {
+        say(report, appends && fsync.text[0] == '\0' ? LEVEL_WARNING : LEVEL_PROBLEM, "persistence",
+            "abstain_ms=0 is safe only with appendonly yes and appendfsync always");
+    } else if (!appends) {
         say(report, LEVEL_WARNING, "persistence",
             "a restart frees locks that are held: set appendonly yes");
     } else {
@@ -178,16 +188,6 @@ static void check_replica_lag(struct report *report, const char *name, const cha
     }
 }
 
-/* A replica can announce any text as its address. */
-static bool is_host(const char *text)
-{
-    const char *c = text;
-    while (isalnum((unsigned char)*c) || (*c != '\0' && strchr(".:-_%", *c) != NULL)) {
-        c++;
-    }
-    return c != text && *c == '\0';
-}
-
 /* Returns NULL, or the reason why the clock cannot be read. The caller closes replica->factory. */
 static const char *read_replica_clock(const struct report *report, const char *fields,
                                       struct server *replica, struct clock_offset *clock)
@@ -197,10 +197,12 @@ static const char *read_replica_clock(const struct report *report, const char *f
     if (!report->has_clock) {
         return "The master's clock is unknown.";
     }
-    if (!is_host(host.text) || port < 1 || port > 65535) {
+    if (!is_address(host.text, port)) {
         return "The master reports no valid address for this replica.";
     }
-    dlock_config config = {.host = host.text, .port = (int)port};
+    dlock_config config = report->config;
+    config.host = host.text;
+    config.port = (int)port;
     replica->factory = dlock_open(report->url, &config, &replica->error);
     if (replica->factory == NULL || !server_read_info(replica)) {
         return replica->error.text;
@@ -235,18 +237,16 @@ static void check_replica_clock(struct report *report, const char *name, const c
 static void check_each_replica(struct report *report)
 {
     for (int i = 0;; i++) {
-        char name[300];
+        char name[32];
         snprintf(name, sizeof name, "slave%d", i);
         struct value fields = server_info(&report->server, name);
         if (fields.text[0] == '\0') {
             return;
         }
-        struct value host = list_field(fields.text, "ip");
-        snprintf(name, sizeof name,
-                 strchr(host.text, ':') != NULL ? "[%.255s]:%.9s" : "%.255s:%.9s", host.text,
-                 list_field(fields.text, "port").text);
-        check_replica_lag(report, name, fields.text);
-        check_replica_clock(report, name, fields.text);
+        struct value address = address_text(list_field(fields.text, "ip").text,
+                                            strtol(list_field(fields.text, "port").text, NULL, 10));
+        check_replica_lag(report, address.text, fields.text);
+        check_replica_clock(report, address.text, fields.text);
     }
 }
 

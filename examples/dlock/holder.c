@@ -1,5 +1,6 @@
 #include "holder.h"
 
+#include "library.h"
 #include "system.h"
 
 #include <errno.h>
@@ -69,12 +70,15 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signa
 {
     char label[LABEL_MAX + 1];
     write_label(label, holder->settings);
+    bool no_scripts = holder->settings->no_scripts;
     dlock_options options = {.expiry_ms = holder->settings->lease_ms,
                              .wait_ms = wait_ms,
                              .auto_renew = true,
                              .on_lost = on_lost,
                              .user = holder,
-                             .label = label,
+                             .no_queue = no_scripts,
+                             .no_fence = no_scripts,
+                             .label = no_scripts ? NULL : label,
                              .holders = holders_of(holder->settings)};
     holder->asked_at = clock_ms();
     if (!dlock_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options, done,
@@ -115,6 +119,19 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal)
     return (wait_ms <= 0 && wait_ms != DLOCK_FOREVER) || acquire(holder, wait_ms, signal);
 }
 
+/* The library would refuse such a delay only after the command has run. */
+static bool can_keep(const struct holder *holder)
+{
+    int64_t abstain_ms = library_setup(holder->factory).abstain_ms;
+    if (abstain_ms > 0 && holder->settings->keep_ms > abstain_ms) {
+        complain("--keep is longer than the quorum's abstain_ms; set ?abstain_ms=%" PRId64
+                 " in the URL on all hosts",
+                 holder->settings->keep_ms);
+        return false;
+    }
+    return true;
+}
+
 static void tell_acquired(const struct holder *holder, int64_t took_ms)
 {
     char seat[24] = "";
@@ -139,6 +156,11 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         *status = status_of(settings, error.code);
         return false;
     }
+    if (!can_keep(holder)) {
+        dlock_close(holder->factory);
+        *status = STATUS_USAGE;
+        return false;
+    }
     if (dlock_fd(holder->factory) < 0 || !signals_open()) {
         complain("cannot wait for events: %s", strerror(errno));
         dlock_close(holder->factory);
@@ -160,6 +182,9 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
     }
     if (settings->verbose || (error.code != DLOCK_BUSY && error.code != DLOCK_TIMEOUT)) {
         complain("%s", error.text);
+    }
+    if (library_lacks_scripts(&error) && !settings->no_scripts && !wants_sharing(settings)) {
+        complain("if you need neither a fence nor a queue, try --no-scripts");
     }
     *status = status_of(settings, error.code);
     return false;

@@ -26,6 +26,15 @@ void complain(const char *format, ...)
     fprintf(stderr, "dlock: %s\n", text);
 }
 
+void *allocated(void *memory)
+{
+    if (memory == NULL) {
+        complain("%s", dlock_code_text(DLOCK_MEMORY));
+        exit(STATUS_SYSTEM);
+    }
+    return memory;
+}
+
 void set_private(const int ends[2], int flags)
 {
     for (int i = 0; i < 2; i++) {

@@ -1,5 +1,6 @@
 #include "server.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -31,8 +32,37 @@ struct value list_field(const char *list, const char *name)
     return find_value(list, name, '=', ",");
 }
 
+bool is_address(const char *host, long port)
+{
+    const char *c = host;
+    while (isalnum((unsigned char)*c) || (*c != '\0' && strchr(".:-_%", *c) != NULL)) {
+        c++;
+    }
+    return c != host && *c == '\0' && port >= 1 && port <= 65535;
+}
+
+struct value address_text(const char *host, long port)
+{
+    struct value value;
+    if (port == 0) {
+        snprintf(value.text, sizeof value.text, "%.255s", host);
+    } else {
+        snprintf(value.text, sizeof value.text,
+                 strchr(host, ':') != NULL ? "[%.255s]:%ld" : "%.255s:%ld", host, port);
+    }
+    return value;
+}
+
+/* A user may lack the right to one of the two commands. */
+bool server_replies(struct server *server)
+{
+    return dlock_server_command(server->factory, "TIME", NULL, NULL, 0, &server->error) ||
+           (server->error.code == DLOCK_REFUSED && server_read_info(server));
+}
+
 bool server_read_info(struct server *server)
 {
+    server->info[0] = '\0';
     return dlock_server_command(server->factory, "INFO", NULL, server->info, sizeof server->info,
                                 &server->error);
 }

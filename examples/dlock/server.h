@@ -22,6 +22,9 @@ struct clock_offset {
     int64_t error_ms;
 };
 
+/* False: the server cannot be reached, or refuses the login. */
+bool server_replies(struct server *server);
+
 bool server_read_info(struct server *server);
 bool server_read_clock(struct server *server, struct clock_offset *offset);
 struct value server_setting(struct server *server, const char *name);
@@ -31,5 +34,11 @@ struct value server_info(const struct server *server, const char *name);
 
 /* From a list "name=value,name=value", as INFO has for each replica. */
 struct value list_field(const char *list, const char *name);
+
+/* A server can announce any text as an address. */
+bool is_address(const char *host, long port);
+
+/* "host:port", or only the host if the port is 0. */
+struct value address_text(const char *host, long port);
 
 #endif /* SERVER_H */

@@ -21,11 +21,8 @@ static bool is_shared(const dlock_info *lock)
 
 static void add_seat(struct status *status, const dlock_info *seat)
 {
-    status->seats = realloc(status->seats, (size_t)(status->seat_count + 1) * sizeof *seat);
-    if (status->seats == NULL) {
-        complain("%s", dlock_code_text(DLOCK_MEMORY));
-        exit(STATUS_SYSTEM);
-    }
+    size_t size = (size_t)(status->seat_count + 1) * sizeof *seat;
+    status->seats = allocated(realloc(status->seats, size));
     status->seats[status->seat_count++] = *seat;
 }
 

@@ -45,8 +45,8 @@ for default in $defaults; do
         ;;
     *) field=$(echo "$default" | tr '[:upper:]' '[:lower:]') ;;
     esac
-    comment=$(sed -n "s|^ .* \**$field; *\(/\*.*0 = .*\)|\1|p" dlock.h)
-    echo "$comment" | grep -q "0 = $value\([^0-9]\|$\)"
+    comment=$(sed -n "/^ .* \**$field; *\/\*/{/\*\//!N; p}" dlock.h)
+    echo "$comment" | grep -q "0 = \(from the URL, or else \)\?$value\([^0-9]\|$\)"
     same "DLOCK_DEFAULT_$default is what the comment of $field says" $? 0
 done
 zeros=$(sed -n 's|^    [a-z].*/\*.*[ (]0 = \([0-9]\+\)[^0-9].*|\1|p' dlock.h | sort -u)
@@ -192,6 +192,11 @@ for kind in accepted:0 refused:1; do
         same "$string is ${kind%:*}" $? "${kind#*:}"
     done <"$work/strings"
 done
+
+sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/cluster-and-quorum.md >"$work/strings"
+while read -r string; do
+    check "$string is accepted" "$work/opens" "$string"
+done <"$work/strings"
 
 # --- CMake and Meson
 

@@ -106,3 +106,8 @@ exits() {
     is $? "$2"
 }
 leaves() { : >"$work/client.$1.end" && exits "$1" 0; }
+
+# documented_user [RULE...]: prints the ACL command of docs/operations.md, with these rules added.
+documented_user() {
+    echo "$(sed -n '/^    ACL SETUSER locker reset/,/^$/p' docs/operations.md | xargs) $*"
+}

@@ -81,11 +81,7 @@ check '--keep: both seats stay taken' is_busy --holders 2
 
 # --------------------------------------------------------------------------------------- rights
 
-# user [RULE...]: the user of docs/operations.md, with these rules added.
-user() {
-    rules=$(sed -n '/^    ACL SETUSER locker reset/,/^$/p' docs/operations.md | xargs)
-    echo "$rules $*" | redis >/dev/null
-}
+user() { documented_user "$@" | redis >/dev/null; }
 sharing=$(sed -n 's/^    ACL SETUSER locker +/+/p' docs/operations.md)
 DLOCK_URL=unix://locker:password@$socket
 user

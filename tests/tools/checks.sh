@@ -146,8 +146,8 @@ until_true() {
 launch_server() {
     launched=$work/$1
     shift
-    env ${preload:+LD_PRELOAD="$preload"} redis-server "$@" --unixsocket "$launched.sock" \
-        --dir "$work" >"$launched.log" 2>&1 &
+    env ${preload:+LD_PRELOAD="$preload"} "${server_program:-redis-server}" "$@" \
+        --unixsocket "$launched.sock" --dir "$work" >"$launched.log" 2>&1 &
     server_pid=$!
     until_true 60 eval 'has_exited "$server_pid" || server_replies' && server_replies
 }

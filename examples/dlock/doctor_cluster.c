@@ -1,0 +1,180 @@
+/* Checks a Redis Cluster: its slots, and then each master. Rights and settings are not shared
+ * between nodes, so each master gets its own test lock. */
+#include "doctor.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { NODES_TEXT_MAX = 1 << 20, KEY_TRIES = 32 * CLUSTER_SLOTS };
+
+/* From a line of CLUSTER NODES:
+ * id ip:port@bus[,hostname] flags master ping pong epoch link slot first-last [slot->-id] ... */
+struct node {
+    char host[256];               /* "": the node does not know its own address yet */
+    int port;
+    bool is_myself;
+    bool has_failed;
+    int slots;
+    int moving;
+    bool serves[CLUSTER_SLOTS];   /* without the slots that are moving away         */
+};
+
+/* A host name is preferred, because a certificate is more likely to contain it. */
+static void read_address(struct node *node, char *address)
+{
+    const char *comma = strchr(address, ',');
+    address[strcspn(address, "@,")] = '\0';
+    const char *colon = strrchr(address, ':');
+    if (colon != NULL && sscanf(colon, ":%6d", &node->port) == 1 &&
+        (comma == NULL || sscanf(comma + 1, "%255[^,]", node->host) != 1)) {
+        snprintf(node->host, sizeof node->host, "%.*s", (int)(colon - address), address);
+    }
+}
+
+static void read_slots(struct node *node, const char *word)
+{
+    bool moves = strstr(word, "->-") != NULL;
+    unsigned first = 0;
+    unsigned last = 0;
+    int numbers = sscanf(word + moves, "%5u-%5u", &first, &last);
+    last = numbers == 2 ? last : first;
+    for (unsigned slot = first; numbers > 0 && slot <= last && slot < CLUSTER_SLOTS; slot++) {
+        node->slots += !moves && !node->serves[slot];
+        node->serves[slot] = !moves;
+    }
+    node->moving += moves;
+}
+
+/* Reads one line, and advances `text`. False: there is none. */
+static bool next_node(const char **text, struct node *node)
+{
+    int field = 0;
+    memset(node, 0, sizeof *node);
+    for (*text += strspn(*text, " \n"); **text != '\0' && **text != '\n'; field++) {
+        char word[512];
+        size_t length = strcspn(*text, " \n");
+        snprintf(word, sizeof word, "%.*s", (int)length, *text);
+        *text += length + strspn(*text + length, " ");
+        if (field == 1) {
+            read_address(node, word);
+        } else if (field == 2) {
+            node->is_myself = strstr(word, "myself") != NULL;
+            node->has_failed = strstr(word, ",fail") != NULL;
+        } else if (field >= 8) {
+            read_slots(node, word);
+        }
+    }
+    return field > 0;
+}
+
+/* The caller frees the text. It is "" if the server does not give it. */
+static char *read_nodes(struct server *server)
+{
+    char *text = allocated(malloc(NODES_TEXT_MAX));
+    if (!dlock_server_command(server->factory, "CLUSTER NODES", NULL, text, NODES_TEXT_MAX,
+                              &server->error)) {
+        text[0] = '\0';
+    }
+    return text;
+}
+
+static void check_slots(struct report *report, const char *text)
+{
+    struct node node;
+    int masters = 0;
+    int slots = 0;
+    while (next_node(&text, &node)) {
+        masters += node.slots > 0;
+        slots += node.has_failed ? 0 : node.slots;
+        if (node.has_failed) {
+            say(report, LEVEL_WARNING, "cluster", "%s is reported as failing",
+                address_text(node.host, node.port).text);
+        }
+    }
+    if (slots < CLUSTER_SLOTS) {
+        say(report, LEVEL_PROBLEM, "cluster", "no working master for %d of %d slots",
+            CLUSTER_SLOTS - slots, CLUSTER_SLOTS);
+    } else {
+        say(report, LEVEL_OK, "cluster", "all slots are assigned, to %d master%s", masters,
+            masters == 1 ? "" : "s");
+    }
+}
+
+/* False: the user's prefix has a hash tag that belongs to another master. */
+static bool find_key(const struct report *report, const struct node *node,
+                     char key[DLOCK_KEY_MAX + 1])
+{
+    make_test_key(report, key);
+    size_t length = strlen(key);
+    for (int tries = library_key_has_tag(key) ? 1 : KEY_TRIES; tries > 0; tries--) {
+        snprintf(key + length, DLOCK_KEY_MAX + 1 - length, "-%x", tries);
+        if (node->serves[library_key_slot(key)]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only a master's own list shows which of its slots are moving. */
+static void check_master_slots(struct report *report, struct node *node)
+{
+    char key[DLOCK_KEY_MAX + 1];
+    char *nodes = read_nodes(&report->server);
+    struct node own;
+    for (const char *text = nodes; next_node(&text, &own);) {
+        if (own.is_myself) {
+            *node = own;
+        }
+    }
+    free(nodes);
+    if (node->moving > 0) {
+        say(report, LEVEL_WARNING, "slots",
+            "%d moving away; their locks cannot be acquired until the move has ended",
+            node->moving);
+    }
+    if (find_key(report, node, key)) {
+        check_locks(report, key);
+    }
+}
+
+static void check_master(struct report *report, struct node *node)
+{
+    dlock_config config = {.host = NULL};
+    report->name = (struct value){""};
+    if (node->host[0] != '\0' || !node->is_myself) {
+        config = (dlock_config){.host = node->host, .port = node->port};
+        report->name = address_text(node->host, node->port);
+        if (!is_address(node->host, node->port)) {
+            say(report, LEVEL_PROBLEM, "server", "the cluster has no valid address for a master");
+            return;
+        }
+    }
+    if (!visit(report, report->settings->url, config) || !server_replies(&report->server)) {
+        say(report, LEVEL_PROBLEM, "server", "%s", report->server.error.text);
+        return;
+    }
+    check_master_slots(report, node);
+    check_server(report);
+}
+
+bool check_cluster(struct report *report)
+{
+    char *nodes = read_nodes(&report->server);
+    struct node node;
+    bool is_listed = nodes[0] != '\0';
+    if (is_listed) {
+        check_slots(report, nodes);
+        if (!report->setup.is_cluster) {
+            say(report, LEVEL_WARNING, "url",
+                "a client may know only this node when it fails: write redis+cluster://HOST,HOST");
+        }
+    }
+    for (const char *text = nodes; next_node(&text, &node);) {
+        if (node.slots > 0) {
+            check_master(report, &node);
+        }
+    }
+    free(nodes);
+    return is_listed;
+}
