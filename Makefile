@@ -221,6 +221,7 @@ PARSING := $(call TESTS_IN,unit engine) test_live_acquire \
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
 # Those that also run on servers with DELEX and DELIFEQ.
 NEWEST := test_live_scripts test_live_features
+NEWEST += test_command_scriptless
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
 PORTS := musl armhf s390x
 
@@ -301,6 +302,10 @@ matrix: $(addprefix build/debug/,$(SERVED) $(NEWEST))
 matrix: $(PARSING:%=build/hiredis/%)  ## test other versions and systems
 	@DLOCK_SEEDS=1000 PARSING='$(PARSING)' SERVED='$(SERVED)' NEWEST='$(NEWEST)' \
 	    PORTS='$(PORTS)' sh tests/tools/matrix.sh run build/matrix
+
+# matrix.sh runs programs without arguments.
+build/debug/test_command_scriptless: tests/examples/test_command_scriptless.sh build/debug/dlock
+	@printf '#!/bin/sh\nexec sh %s %s\n' $^ >$@; chmod +x $@
 
 build/matrix/ready: tests/tools/matrix.sh | deps
 	@sh tests/tools/matrix.sh fetch build/matrix
