@@ -44,6 +44,10 @@ static const char *const orders[] = {
 /* One that holds and one that waits, without a real server. */
 #define IN_LINE "a\0\120\2ps\0pa\1\3\2ps\5pppo\0pps\105pt\0p"
 
+/* All servers grant whatever they are asked, or say that the lock is held. */
+#define YES "pu\0pu\0pu\0p"
+#define NO "pu\105pu\105pu\105pu\105p"
+
 struct conversation {
     const char *name;
     const char *steps;
@@ -125,6 +129,30 @@ static const struct conversation conversations[] = {
     SAID("no-memory", "\20\0m\1a\0\2\2pm\1" TALK "m\2r\0pm\1" TALK "m\0"),
     SAID("no-randomness", "\0\0n\1y\1" TRIES TRIES TRIES TRIES "n\0a\0\2\2ps\0p"),
     SAID("no-descriptor", "\0\0y\2a\0\2\2" TALK "ly\0t\11p" TALK),
+    SAID("readers",
+         "\0\0h\1a\0\0\2" TALK "a\1\0\2" TALK "i\0" S S "h\0a\2\3\2" TALK TALK "r\0r\1" TALK),
+    SAID("seats", "\0\0h\16a\0\0\2" TALK "a\1\20\2" TALK "a\2\3\2" TALK TALK "I\0" S S "r\1" TALK),
+    SAID("forged-seats", "\0\0h\2" IN_LINE "g\40pg\40pg\0pg\40pa\2\0\2ps\204p"),
+    SAID("seat-below-the-one-asked-for", "\0\0I\0s\0"),
+    SAID("adopted", "\0\0h\2v\0\0\2s\202r\0ps\0p"),
+    SAID("cluster-found", "\0\0a\0\2\2pd\25-MOVED 7629 n1:7000\r\n" YES "r\0" YES),
+    SAID("cluster-map", "\100\0a\0\2\2pd\116*1\r\n*4\r\n:0\r\n:16383\r\n*3\r\n$2\r\nn2\r\n:1\r\n"
+                        "$16\r\n0123456789abcdef\r\n*2\r\n$-1\r\n:7001\r\n" YES "r\0" YES),
+    SAID("cluster-slot-moves", "\120\0a\0\20\2" YES "x\0\0pu\137" YES "r\0pu\317pu\137" YES),
+    SAID("cluster-waiter-moves",
+         "\100\0h\2a\0\3\2" NO "t\14pu\0pu\57" NO "g\40" YES "q\0pu\317pt\7" YES),
+    SAID("cluster-down", "\101\0a\0\2\2" YES YES "q\0pu\337pe\1n\1pt\10pn\0t\12" YES),
+    SAID("cluster-replaced", "\100\0a\0\0\2" YES "t\15a\1\2\2ps\200s\0" YES),
+    SAID("quorum", "\102\0a\0\0\2" YES "x\0\3" YES "i\0u\0r\0" YES "b\0u\0"),
+    SAID("quorum-hand-off", "\123\0h\14a\0\123\2" NO NO "g\0k\1g\0pt\3" YES "t\15" YES "r\0" YES),
+    SAID("quorum-split", "\102\0a\0\3\2pu\0ps\0" NO "t\3" NO "t\10" NO "t\14" YES),
+    SAID("quorum-restart", "\102\0a\0\20\2" YES "e\0pt\15pt\0ps\4" YES "q\0" YES),
+    SAID("quorum-release-repeated", "\102\0a\0\0\2" YES "r\0pu\32pt\14pr\0" YES "a\1\40\2pu\32p"),
+    SAID("quorum-twins", "\102\0a\0\2\2pk\1s\20" YES),
+    SAID("quorum-info", "\102\0a\0\2\2pd\66$47\r\nrun_id:0123456789abcdef\r\n"
+                        "uptime_in_seconds:9999\r\n" YES),
+    SAID("no-scripts", "\0\0a\0\10\2ps\232ps\232ps\1ps\0px\0\4ps\0pr\0ps\0p"),
+    SAID("no-scripts-probe-cut", "\0\0a\0\16\2ps\232pe\1pt\10" YES YES),
     SAID("closed-with-debts", "\0\0a\0\0\2" TALK "e\0q\0pz" S S S S S),
 };
 
@@ -147,6 +175,11 @@ static const struct conversation calls[] = {
     SAID("told-later", "\0\0F\21\300a\0\1\4t\1t\3F\33\101t\2r\0t\3"),
     SAID("without-queue-or-fence", "\0\0a\0\10\2t\1a\1\7\2a\2\13\2t\3r\0t\5r\1t\5"),
     SAID("two-keys", "\0\0a\0\0\2a\3\0\12t\1a\1\3\2a\4\3\12t\1q\0q\3t\2q\1q\4t\1"),
+    SAID("readers", "\0\0h\1A\0\0\2A\1\0\0h\0a\2\3\2t\1h\1a\3\3\2a\4\23\0t\1i\0R\0t\7R\2t\7"),
+    SAID("seats", "\0\0h\16a\0\20\0a\1\0\2t\1a\2\3\3t\7I\0I\102R\1t\1h\3A\3\0\2X\3\2b\0t\1"),
+    SAID("adopted", "\0\0A\0\0\2v\0\1R\1h\6A\0\0\2A\1\0\2v\1\2X\2\2R\2"),
+    SAID("both-keys", "\0\0m\0A\1\0\10m\0m\14h\2m\10"),
+    SAID("no-scripts", "\200\0a\0\30\0t\1a\1\17\2t\6X\0\2x\0\1t\1r\0t\6R\1A\2\0\0"),
     SAID("tls", "\40\0w\1\24w\5\1w\7\2a\0\0\2a\3\0\12t\3a\1\3\2t\3r\0t\3r\1t\3"),
     SAID("tls-breaks", "\140\0a\0\0\2t\1w\2\200a\1\3\2t\1w\4\0r\0t\6w\3\240r\1t\6"),
 };
@@ -162,6 +195,11 @@ static const struct conversation streams[] = {
     SAID("again", "\6\3\1\4\0*1\r\n:2\r\n*1\r\n:3\r\n"),
     SAID("long-owner", "\11\3\1\4\0*4\r\n:5\r\n:7\r\n:0\r\n$65\r\n"
                        "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n"),
+    SAID("adopt", "\20\3\1\4\0*5\r\n:1\r\n:7\r\n:1000\r\n:5\r\n:2\r\n:0\r\n"),
+    SAID("grant-with-a-seat", "\13\3\1\4\0*3\r\n$7\r\nmessage\r\n$22\r\ndlock:0123456789abcdef\r\n"
+                              "$44\r\ng dl1-0123456789abcdeffedcba9876543210 7 5 3\r\n"),
+    SAID("write-join", "\14\1\307\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\350\3\0\0\0\0\0\0key"),
+    SAID("write-prolong", "\14\2\260\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\350\3\0\0\0\0\0\0key"),
     SAID("write-ask", "\14\1\7\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\350\3\0\0\0\0\0\0key"),
     SAID("write-ticket", "\14\3\17\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\350\3\0\0\0\0\0\0\0\0{a}b"),
     SAID("write-full", "\14\5\0\0\177\0\0\0\0\0\0\0\1\0\0\0\0\0\0\350\3\0\0\0\0\0\0key"),
@@ -200,11 +238,17 @@ static const struct text urls[] = {
     {"bad-database", "unix:///s?db=2147483648\n"},
     {"no-host", "redis://:" FUZZ_SECRET "@:1\n"},
     {"no-path", "unix://?db=1\n"},
+    {"cluster-of-three", "redis+cluster://:" FUZZ_SECRET "@a:7000,[::1],c/0\n\n\n\n\n{a}b"},
+    {"cluster-and-brace", "redis-cluster://a\n\n\n\n\na}b"},
+    {"quorum", "redis://:" FUZZ_SECRET "@a/1 unix:///s?abstain_ms=1000\t/t\n\n\n\n1000\nk"},
+    {"quorum-twins", "redis://a, redis://a:6379/1\n"},
+    {"quorum-of-nine", "/1 /2 /3 /4 /5 /6 /7 /8 /9\n\n\n\n\nk"},
     {"no-tls", "rediss://h\n"},
     {"options", "redis://h\n\n\n\n3 -1 250 50 -1 9000 15 50 50 3\nkey"},
     {"options-largest",
      "redis://h\n\n\n\n2592000000 2147483647 2147483647 2147483647 9223372036854775807 "
      "9223372036854775807 8 2147483647 2147483647 1\n{"},
+    {"holders-and-margin", "redis://h\n\n\n\n1000 0 0 0 0 0 4 0 0 0 1048576 654\nk"},
     {"options-too-large", "redis://h\n\n\n\n2592000001\nk"},
     {"options-negative", "redis://h\n\n\n\n1000 -2 -1 -1 -2 -1\nk"},
 };
@@ -351,7 +395,7 @@ static void seed_wire(int kind, bool fenced, const char *bytes, size_t count)
     while (fuzz_wire_modes[(int)start[0]] != kind) {
         start[0]++;
     }
-    if (seed_is_known(start[0], bytes, count)) {
+    if ((size_t)start[0] >= sizeof kinds / sizeof *kinds || seed_is_known(start[0], bytes, count)) {
         return;
     }
     file = seed_open("wire", kinds[(int)start[0]], name);

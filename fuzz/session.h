@@ -7,29 +7,35 @@
 #include "fuzz/fuzz.h"
 
 enum {
-    SOCKETS = 4,         /* that are open at the same time: two, and what is being replaced */
+    SOCKETS = 16,        /* that can be open at the same time */
     THINGS = 12,         /* descriptors of all kinds */
     COMMANDS = 256,      /* of one socket that are not answered */
-    OWNERS = 2048,
+    QUORUM = 3,          /* servers, whose ports are 1 and up */
+    OWNERS = 8192,
     GRANTS = 8,          /* fences that are remembered of one owner */
     DOWN_MAX = 200000,   /* bytes of the server that nobody has read */
     FIRST_FD = 1 << 20,  /* no descriptor of ours is so large: to write to it is nothing */
+    PORT_AT = offsetof(struct sockaddr_in, sin_port),
     SPINS = 20000
 };
 
 /* What the server is told of an owner, and what it said to him. */
 struct owner {
     char text[DLOCKI_OWNER_LENGTH + 1];
+    int server;
     int64_t expiry_ms;
     int64_t ends;   /* no lease that was granted lasts longer */
     int grants;
     uint64_t fences[GRANTS];
-    bool given_back;   /* a release with it has left */
+    int64_t seats[GRANTS];   /* that came with them; -1 = none */
+    int64_t holders;         /* that it asked with */
+    int releases;   /* that were sent, less the probes that got their replies */
 };
 
 struct sent {
     int kind;
     bool fenced;
+    bool plain;
     char letter;
     int64_t expiry_ms;
     int64_t at;   /* when its last byte left */
@@ -45,6 +51,7 @@ struct bytes {
 
 struct socket {
     int fd;   /* 0 = the slot is free */
+    int server;   /* of a quorum; else 0 */
     bool up;
     bool inbox;
     bool lost;     /* the witness cannot read on: nothing more is granted here */
@@ -70,6 +77,8 @@ struct world {
     int address_count;
     unsigned connects;  /* how the next ones go */
     long send_room;     /* -1 = any number of bytes, -2 = sending fails */
+    unsigned passed;    /* steps go to the connection that has this many newer ones */
+    bool is_quorum;
     bool no_random;
     bool no_descriptors;
     bool woken;
@@ -130,26 +139,30 @@ static inline void bytes_free(struct bytes *bytes)
 
 /* ---------------------------------------------------------------------------------- the witness */
 
-static inline int owner_index(const struct world *world, const char *text)
+static inline int owner_index(const struct world *world, int server, const char *text)
 {
     for (int i = world->owner_count - 1; i >= 0; i--) {
-        if (memcmp(world->owners[i].text, text, DLOCKI_OWNER_LENGTH) == 0) {
+        if (world->owners[i].server == server &&
+            memcmp(world->owners[i].text, text, DLOCKI_OWNER_LENGTH) == 0) {
             return i;
         }
     }
     return -1;
 }
 
-static inline const struct owner *owner_find(const struct world *world, const char *text)
+static inline const struct owner *owner_find(const struct world *world, int server,
+                                             const char *text)
 {
-    int i = strlen(text) == DLOCKI_OWNER_LENGTH ? owner_index(world, text) : -1;
+    int i = strlen(text) == DLOCKI_OWNER_LENGTH ? owner_index(world, server, text) : -1;
     return i >= 0 ? &world->owners[i] : NULL;
 }
 
-static inline bool owner_was_given(const struct owner *owner, uint64_t fence)
+/* Did the fence and the seat come in one grant? A sharer with no_fence hides its fence. */
+static inline bool owner_was_given(const struct owner *owner, uint64_t fence, int64_t seat)
 {
     for (int i = 0; i < owner->grants && i < GRANTS; i++) {
-        if (owner->fences[i] == fence) {
+        if ((owner->fences[i] == fence || (fence == 0 && owner->holders != 0)) &&
+            owner->seats[i] == seat) {
             return true;
         }
     }
@@ -162,9 +175,10 @@ static inline void owner_lasts(struct owner *owner, int64_t from, int64_t span)
     owner->ends = ends > owner->ends ? ends : owner->ends;
 }
 
-static inline void owner_given(struct owner *owner, uint64_t fence)
+static inline void owner_given(struct owner *owner, uint64_t fence, int64_t seat)
 {
-    if (!owner_was_given(owner, fence)) {
+    if (!owner_was_given(owner, fence, seat)) {
+        owner->seats[owner->grants % GRANTS] = seat;
         owner->fences[owner->grants % GRANTS] = fence;
         owner->grants++;
     }
@@ -179,10 +193,11 @@ static inline void witness_command(struct world *world, struct socket *socket,
     memset(sent, 0, sizeof *sent);
     sent->kind = command->kind;
     sent->fenced = command->fenced;
+    sent->plain = command->plain;
     sent->letter = command->letter;
     sent->expiry_ms = command->expiry_ms;
     sent->at = world->now;
-    sent->owner = command->owner != NULL ? owner_index(world, command->owner) : -1;
+    sent->owner = command->owner != NULL ? owner_index(world, socket->server, command->owner) : -1;
     socket->count++;
     socket->inbox = socket->inbox || command->kind == DLOCKI_COMMAND_SUBSCRIBE;
     if (command->owner != NULL && sent->owner < 0) {
@@ -191,13 +206,17 @@ static inline void witness_command(struct world *world, struct socket *socket,
         FUZZ_CHECK(dlocki_is_owner(command->owner, DLOCKI_OWNER_LENGTH));
         memset(owner, 0, sizeof *owner);
         memcpy(owner->text, command->owner, DLOCKI_OWNER_LENGTH);
+        owner->server = socket->server;
         sent->owner = world->owner_count++;
     }
-    if (command->kind == DLOCKI_COMMAND_ASK || command->kind == DLOCKI_COMMAND_SET) {
-        FUZZ_CHECK(!world->owners[sent->owner].given_back);   /* never used again */
+    if (command->kind == DLOCKI_COMMAND_ASK || command->kind == DLOCKI_COMMAND_SET ||
+        command->kind == DLOCKI_COMMAND_ADOPT) {
+        FUZZ_CHECK(world->owners[sent->owner].releases == 0);   /* never used again */
         world->owners[sent->owner].expiry_ms = command->expiry_ms;
-    } else if (command->kind == DLOCKI_COMMAND_RELEASE) {
-        world->owners[sent->owner].given_back = true;
+        world->owners[sent->owner].holders = command->holders;
+    } else if (command->kind == DLOCKI_COMMAND_RELEASE ||
+               (command->exactly && command->expiry_ms == 0)) {
+        world->owners[sent->owner].releases++;
     }
 }
 
@@ -233,36 +252,42 @@ static inline void witness_answer(struct world *world, struct socket *socket,
     socket->count--;
     socket->answered -= socket->answered > 0;
     if (sent->kind == DLOCKI_COMMAND_SET && reply->type == '+' && fuzz_word_is(reply, 0, "OK")) {
-        owner_given(owner, 0);
+        owner_given(owner, 0, -1);
         owner_lasts(owner, sent->at, sent->expiry_ms);
     } else if (sent->kind == DLOCKI_COMMAND_ASK && reply->type == ':' && n[0] > 0 && sent->fenced) {
-        owner_given(owner, (uint64_t)n[0]);
+        owner_given(owner, (uint64_t)n[0], owner->holders > 0 ? 0 : -1);
         owner_lasts(owner, sent->at, sent->expiry_ms);
-    } else if (sent->kind == DLOCKI_COMMAND_ASK && reply->type == '*' && reply->count == 4 &&
-               n[0] == 1) {
-        int64_t lease = n[2] >= 0 && n[2] < sent->expiry_ms ? n[2] : sent->expiry_ms;
-        owner_given(owner, sent->fenced ? (uint64_t)n[1] : 0);
+    } else if ((sent->kind == DLOCKI_COMMAND_ASK || sent->kind == DLOCKI_COMMAND_ADOPT) &&
+               reply->type == '*' && reply->count >= 4 && n[0] == 1) {
+        bool extended = sent->kind == DLOCKI_COMMAND_ADOPT;   /* its reply has the key's lease */
+        int64_t lease = !extended && n[2] >= 0 && n[2] < sent->expiry_ms ? n[2] : sent->expiry_ms;
+        owner_given(owner, sent->fenced ? (uint64_t)n[1] : 0, reply->count > 4 ? n[4] : -1);
         owner_lasts(owner, sent->at, lease);
-    } else if (sent->kind == DLOCKI_COMMAND_EXTEND && reply->type == ':' && n[0] == 1) {
+    } else if (sent->kind == DLOCKI_COMMAND_RELEASE && sent->plain && owner->grants == 0) {
+        owner->releases--;   /* it has only found out whether the server knows the command */
+    } else if (sent->kind == DLOCKI_COMMAND_EXTEND &&
+               (sent->plain ? fuzz_word_is(reply, 0, "OK") : reply->type == ':' && n[0] == 1)) {
         owner_lasts(owner, sent->at, sent->expiry_ms);
     }
 }
 
-/* The library has been told something. "g owner fence server-time" */
-static inline void witness_message(struct world *world, const struct fuzz_reply *reply)
+/* The library has been told something. "g owner fence server-time [seat]" */
+static inline void witness_message(struct world *world, int server, const struct fuzz_reply *reply)
 {
     char text[96] = {0};
     int index;
     uint64_t fence = 0;
+    int64_t seat = -1;
     if (reply->type != '*' || !fuzz_word_is(reply, 0, "message") || reply->count != 3 ||
         reply->lengths[2] < 40 || reply->lengths[2] >= sizeof text) {
         return;
     }
     memcpy(text, reply->texts[2], reply->lengths[2]);
-    index = owner_index(world, text + 2);
-    if (text[0] == 'g' && index >= 0 && sscanf(text + 38, " %" SCNu64 " ", &fence) == 1) {
+    index = owner_index(world, server, text + 2);
+    if (text[0] == 'g' && index >= 0 &&
+        sscanf(text + 38, " %" SCNu64 " %*s %" SCNd64, &fence, &seat) >= 1) {
         struct owner *owner = &world->owners[index];
-        owner_given(owner, fence);
+        owner_given(owner, fence, seat);
         owner_lasts(owner, world->now, owner->expiry_ms);
     }
 }
@@ -276,15 +301,18 @@ static inline void witness_reads(struct world *world, struct socket *socket, con
     }
     bytes_put(&socket->read, bytes, count);
     while (!socket->lost && socket->read.to > socket->read.from) {
-        struct fuzz_reply reply;
-        long used = fuzz_parse(socket->read.at + socket->read.from,
-                               socket->read.to - socket->read.from, &reply);
+        struct fuzz_reply reply = {0};
+        const char *next = socket->read.at + socket->read.from;
+        size_t left = socket->read.to - socket->read.from;
+        bool is_map =
+            socket->count > 0 && socket->commands[socket->first].kind == DLOCKI_COMMAND_MAP;
+        long used = is_map ? fuzz_skip(next, left) : fuzz_parse(next, left, &reply);
         if (used == 0) {
             break;
         }
         socket->lost = used < 0;
         if (used > 0 && socket->inbox && fuzz_word_is(&reply, 0, "message")) {
-            witness_message(world, &reply);
+            witness_message(world, socket->server, &reply);
         } else if (used > 0) {
             witness_answer(world, socket, &reply);
         }
@@ -355,7 +383,8 @@ static int world_resolve(void *world, const char *host, int port, dlocki_address
     }
     memset(found, 0, 2 * sizeof *found);
     found[0].length = sizeof(struct sockaddr_in);
-    found[1].length = sizeof(struct sockaddr_in);
+    memcpy((char *)&found[0].at + PORT_AT, &(uint16_t){(uint16_t)port}, sizeof(uint16_t));
+    found[1] = found[0];
     return world_of(world)->address_count;
 }
 
@@ -365,6 +394,8 @@ static int world_connect(void *world, const dlocki_address *address)
 {
     struct world *w = world_of(world);
     unsigned how = w->connects & 7;
+    uint16_t port;
+    memcpy(&port, (const char *)&address->at + PORT_AT, sizeof port);
     FUZZ_CHECK(address->length > 0);
     if (how == 1 || how == 5 || how == 7 || w->no_descriptors) {
         return how == 1 || how == 7 ? -ECONNREFUSED : -EMFILE;
@@ -374,12 +405,12 @@ static int world_connect(void *world, const dlocki_address *address)
         if (socket->fd == 0) {
             memset(socket, 0, sizeof *socket);
             socket->fd = world_fd_new(w);
+            socket->server = w->is_quorum ? port - 1 : 0;
             socket->connects_at = how == 4 ? DLOCKI_NEVER : how == 0 ? w->now : w->now + 30;
             socket->connect_errno = how == 3 || how == 6 ? ECONNREFUSED : 0;
             return socket->fd;
         }
     }
-    FUZZ_CHECK(!"more connections than a factory may have");
     return -EMFILE;
 }
 
@@ -566,18 +597,28 @@ static const dlocki_kernel world_kernel = {
 
 /* ----------------------------------------------------------------------------------- the server */
 
-/* The connection of the commands, or the inbox, that came last; NULL: there is none. */
-static inline struct socket *world_side(struct world *world, bool inbox)
+/* The connection of the commands, or the inbox, that came last before `fd`; NULL: there is none. */
+static inline struct socket *world_newest(struct world *world, bool inbox, int fd)
 {
     struct socket *newest = NULL;
     for (int i = 0; i < SOCKETS; i++) {
         struct socket *socket = &world->sockets[i];
-        if (socket->fd != 0 && socket->up && socket->inbox == inbox &&
+        if (socket->fd != 0 && socket->up && socket->inbox == inbox && socket->fd < fd &&
             (newest == NULL || socket->fd > newest->fd)) {
             newest = socket;
         }
     }
     return newest;
+}
+
+/* The connection that the steps mean. */
+static inline struct socket *world_side(struct world *world, bool inbox)
+{
+    struct socket *socket = world_newest(world, inbox, INT_MAX);
+    for (unsigned i = 0; i < world->passed && socket != NULL; i++) {
+        socket = world_newest(world, inbox, socket->fd);
+    }
+    return socket;
 }
 
 static inline void server_say(struct socket *socket, const char *bytes, size_t count)
@@ -595,7 +636,7 @@ static inline void server_error(struct socket *socket, unsigned which)
         "BUSY Redis is busy running a script.",
         "OOM command not allowed when used memory > 'maxmemory'.",
         "READONLY You can't write against a read only replica.",
-        "MOVED 1 " FUZZ_SERVER_WORD ":1",
+        "MOVED " FUZZ_SERVER_WORD ":1",
         "NOAUTH Authentication required.",
         "NOPERM this user has no permissions " FUZZ_SERVER_WORD,
         "WRONGTYPE Operation against a key " FUZZ_SERVER_WORD,
@@ -612,6 +653,48 @@ static inline void server_error(struct socket *socket, unsigned which)
     server_say(socket, line, (size_t)length);
 }
 
+/* What the node of a cluster says instead of a reply. The key "k" is in slot 7629. */
+static inline void server_redirect(struct socket *socket, unsigned which)
+{
+    static const char *const lines[16] = {
+        "MOVED 7629 n0:7000", "MOVED 7629 n1:7000",
+        "MOVED 7629 n2:7000", "MOVED 7629 :7001",
+        "ASK 7629 n0:7000",   "ASK 7629 n1:7000",
+        "ASK 7629 n2:7000",   "MOVED 0 ::1:7000",
+        "MOVED 7629 ?:7000",  "MOVED 16384 n1:7000",
+        "MOVED 7629 n1:0",    "ASK",
+        "TRYAGAIN x",         "CLUSTERDOWN x",
+        "CROSSSLOT x",        "ERR Script attempted to access a non local key",
+    };
+    char line[80];
+    server_say(socket, line, (size_t)snprintf(line, sizeof line, "-%s\r\n", lines[which]));
+}
+
+/* CLUSTER SLOTS, with two masters. `how` selects their hosts, and `much` their ids. */
+static inline int server_map(unsigned how, unsigned much, char *line, size_t size)
+{
+    static const char *const hosts[] = {"$2\r\nn0", "$2\r\nn1", "$2\r\nn2", "$2\r\nn0",
+                                        "$-1",      "$1\r\n?",  "$0\r\n",   ":1"};
+    int length = snprintf(line, size, "*2\r\n");
+    for (unsigned i = 0; i < 2; i++) {
+        length += snprintf(line + length, size - (size_t)length,
+                           "*3\r\n:%u\r\n:%u\r\n*4\r\n%s\r\n:7000\r\n$40\r\n%016x%024d\r\n*0\r\n",
+                           8192 * i, 8192 * i + 8191, hosts[(how + i) & 7], much + i, 0);
+    }
+    return length;
+}
+
+/* INFO server */
+static inline int server_age(int id, unsigned how, char *line, size_t size)
+{
+    static const char *const uptimes[] = {"86400", "86400", "601", "600",
+                                          "0",     "-1",    "",    "99999999999"};
+    char text[96];
+    int length = snprintf(text, sizeof text, "run_id:%016d%024d\r\nuptime_in_seconds:%s\r\n", id, 0,
+                          uptimes[how]);
+    return snprintf(line, size, "$%d\r\n%s\r\n", length, text);
+}
+
 static inline int64_t server_us(const struct world *world)
 {
     return INT64_C(1700000000000000) + world->now * 1000 + world->jump_us;
@@ -622,6 +705,12 @@ static inline int server_ask(struct world *world, const struct sent *sent, unsig
 {
     static const int64_t leases[] = {100, 0, 1, 5000, 30000, -1, 600000, 20};
     int64_t fence = (int64_t)++world->fence;
+    if (how < 5 && much >= 8) {   /* with a seat, which may not be a valid one */
+        return snprintf(line, size,
+                        "*5\r\n:1\r\n:%" PRId64 "\r\n:%" PRId64 "\r\n:%" PRId64 "\r\n:%d\r\n",
+                        sent->fenced ? fence : 0, much == 8 ? sent->expiry_ms : leases[much & 7],
+                        server_us(world), (int)how - 1);
+    }
     if (how < 4 && sent->fenced) {
         return snprintf(line, size, ":%" PRId64 "\r\n", fence);
     }
@@ -641,61 +730,79 @@ static inline int server_ask(struct world *world, const struct sent *sent, unsig
     return snprintf(line, size, "*1\r\n:%d\r\n", how == 8 ? 2 : 3);
 }
 
-/* One answer to the oldest command that has none. */
-static inline void server_answer(struct world *world, struct socket *socket, unsigned how)
+/* Five values, or also the number of sharers, or also a seat. */
+static inline int server_inspect(unsigned how, unsigned much, char *line, size_t size)
+{
+    static const char *const more[] = {"", ":2\r\n", ":2\r\n:1\r\n"};
+    return snprintf(line, size, "*%u\r\n:%d\r\n:%d\r\n:%u\r\n$5\r\now\tn!\r\n$0\r\n\r\n%s",
+                    5 + much % 3, how < 4 ? 1000 : -2, how < 2 ? 77 : 0, much, more[much % 3]);
+}
+
+/* Writes a reply that is not an error, and returns its length. */
+static inline int server_reply(struct world *world, const struct socket *socket,
+                               const struct sent *sent, unsigned how, unsigned much, char *line,
+                               size_t size)
 {
     static const int flags[] = {1, 0, 2, 3, 5, 9, 15, 7};
     static const int extends[] = {1, 1, 1, 1, 0, 0, 2, -1};
+    switch (sent->kind == DLOCKI_COMMAND_EXTEND && sent->plain ? DLOCKI_COMMAND_SET : sent->kind) {
+    case DLOCKI_COMMAND_ASK:
+    case DLOCKI_COMMAND_ADOPT:
+        return server_ask(world, sent, how, much, line, size);
+    case DLOCKI_COMMAND_SET:
+        return snprintf(line, size, how < 5 ? "+OK\r\n" : "$-1\r\n");
+    case DLOCKI_COMMAND_EXTEND:
+        return snprintf(line, size, ":%d\r\n", extends[how & 7]);
+    case DLOCKI_COMMAND_RELEASE:
+    case DLOCKI_COMMAND_BREAK:
+        return snprintf(line, size, ":%d\r\n", flags[how & 7]);
+    case DLOCKI_COMMAND_INSPECT:
+        return server_inspect(how, much, line, size);
+    case DLOCKI_COMMAND_AGE:
+        return server_age(socket->server + (int)much, how, line, size);
+    case DLOCKI_COMMAND_MAP:
+        return server_map(how, much, line, size);
+    case DLOCKI_COMMAND_ROLE:
+        return snprintf(line, size, "$11\r\nrole:%s\r\n", how < 7 ? "master" : "slave ");
+    case DLOCKI_COMMAND_PING:
+        return snprintf(line, size, socket->inbox ? "*2\r\n$4\r\npong\r\n$0\r\n\r\n" : "+PONG\r\n");
+    case DLOCKI_COMMAND_SUBSCRIBE:
+        return snprintf(line, size, "*3\r\n$9\r\nsubscribe\r\n$22\r\ndlock:%016x\r\n:%d\r\n", 64,
+                        how < 7 ? 1 : 2);
+    default:
+        return snprintf(line, size, "+OK\r\n");
+    }
+}
+
+/* One answer to the oldest command that has none. */
+static inline void server_answer(struct world *world, struct socket *socket, unsigned how)
+{
     char line[256];
-    const struct sent *sent;
-    int length = 0;
     unsigned much = how >> 4;
     how &= 15;
     if (socket == NULL || socket->answered >= socket->count) {
         return;
     }
-    sent = &socket->commands[(socket->first + socket->answered) % COMMANDS];
-    socket->answered++;
-    if (how >= 10 || (how >= 8 && sent->kind != DLOCKI_COMMAND_ASK)) {
+    const struct sent *sent = &socket->commands[(socket->first + socket->answered++) % COMMANDS];
+    if (how >= 14) {
+        server_redirect(socket, much);
+    } else if (how >= 10 || (how >= 8 && sent->kind != DLOCKI_COMMAND_ASK)) {
         server_error(socket, much);
-        return;
+    } else {
+        server_say(socket, line,
+                   (size_t)server_reply(world, socket, sent, how, much, line, sizeof line));
     }
-    switch (sent->kind) {
-    case DLOCKI_COMMAND_ASK:
-        length = server_ask(world, sent, how, much, line, sizeof line);
-        break;
-    case DLOCKI_COMMAND_SET:
-        length = snprintf(line, sizeof line, how < 5 ? "+OK\r\n" : "$-1\r\n");
-        break;
-    case DLOCKI_COMMAND_EXTEND:
-        length = snprintf(line, sizeof line, ":%d\r\n", extends[how & 7]);
-        break;
-    case DLOCKI_COMMAND_RELEASE:
-    case DLOCKI_COMMAND_BREAK:
-        length = snprintf(line, sizeof line, ":%d\r\n", flags[how & 7]);
-        break;
-    case DLOCKI_COMMAND_INSPECT:
-        length =
-            snprintf(line, sizeof line, "*5\r\n:%d\r\n:%d\r\n:%u\r\n$5\r\now\tn!\r\n$0\r\n\r\n",
-                     how < 4 ? 1000 : -2, how < 2 ? 77 : 0, much);
-        break;
-    case DLOCKI_COMMAND_ROLE:
-        length = snprintf(line, sizeof line, "$11\r\nrole:%s\r\n", how < 7 ? "master" : "slave ");
-        break;
-    case DLOCKI_COMMAND_PING:
-        length = snprintf(line, sizeof line,
-                          socket->inbox ? "*2\r\n$4\r\npong\r\n$0\r\n\r\n" : "+PONG\r\n");
-        break;
-    case DLOCKI_COMMAND_SUBSCRIBE:
-        length =
-            snprintf(line, sizeof line, "*3\r\n$9\r\nsubscribe\r\n$22\r\ndlock:%016x\r\n:%d\r\n",
-                     64, how < 7 ? 1 : 2);
-        break;
-    default:
-        length = snprintf(line, sizeof line, "+OK\r\n");
-        break;
+}
+
+/* Answers on all connections: commands about locks with `how`, and all others with success. */
+static inline void server_answer_all(struct world *world, unsigned how)
+{
+    for (struct socket *socket = world->sockets; socket < world->sockets + SOCKETS; socket++) {
+        while (socket->answered < socket->count) {
+            int kind = socket->commands[(socket->first + socket->answered) % COMMANDS].kind;
+            server_answer(world, socket, kind >= DLOCKI_COMMAND_SET ? how : 0);
+        }
     }
-    server_say(socket, line, (size_t)length);
 }
 
 /* A message for one of those who asked last: a grant, or something like it. */
@@ -736,6 +843,9 @@ static inline void server_tell(struct world *world, struct socket *inbox, unsign
         memset(payload + 30, 'z', 8);   /* no owner of anybody's */
         break;
     default:
+        if ((how & 32) != 0) {
+            length += sprintf(payload + length, " %d", (int)(world->fence % 4));   /* a seat */
+        }
         break;
     }
     length =
@@ -748,13 +858,12 @@ static inline void server_tell(struct world *world, struct socket *inbox, unsign
 static inline void server_raw(struct socket *socket, struct fuzz_input *input)
 {
     size_t count = fuzz_byte(input);
-    struct fuzz_reply reply;
     size_t from = 0;
     long used = 1;
     count = count < input->left ? count : input->left;
     server_say(socket, (const char *)input->at, count);
     while (socket != NULL && from < count && used > 0) {   /* so many answers were that */
-        used = fuzz_parse((const char *)input->at + from, count - from, &reply);
+        used = fuzz_skip((const char *)input->at + from, count - from);
         from += used > 0 ? (size_t)used : 0;
         socket->answered += used > 0 && socket->answered < socket->count;
     }
@@ -783,42 +892,24 @@ static inline void world_passes(struct world *world, unsigned how)
     world->now = to < world->limit ? to : world->limit;
 }
 
-/*  d n ...  n bytes on the commands' connection      D n ...  on the inbox
- *  F n c    n KiB of a byte on the former
- *  s how    an answer on the former                  o how    on the latter
- *  g how    a message on the inbox                   e how    a connection ends
- *  n how    how connecting goes from now on          w n      how much sending takes
- *  t how    time passes                              j how    the server's clock jumps
- *  y how    randomness and descriptors are there, or not
- *  S n      what a real server says: only in fuzz/record.c */
-static void world_step(struct world *world, char step, struct fuzz_input *input)
+/* The steps that take one byte. */
+static inline void world_act(struct world *world, char step, unsigned how)
 {
     struct socket *link = world_side(world, false);
     struct socket *inbox = world_side(world, true);
     struct socket *side = link;
-    unsigned how;
-    if (step == 'd' || step == 'D') {
-        server_raw(step == 'd' ? link : inbox, input);
-        return;
-    }
-    if (step == 'F') {
-        server_flood(link, input);
-        return;
-    }
-    if (step == 'S' && world_recorder != NULL) {
-        world_recorder->says(world, input);
-        return;
-    }
-    if (strchr("sogenwtjy", step) == NULL || step == 0) {
-        return;   /* no step: the next byte may be one */
-    }
-    how = fuzz_byte(input);
     switch (step) {
     case 's':
         server_answer(world, link, how);
         break;
     case 'o':
         server_answer(world, inbox, how);
+        break;
+    case 'u':
+        server_answer_all(world, how);
+        break;
+    case 'k':
+        world->passed = how & 3;
         break;
     case 'g':
         server_tell(world, inbox, how);
@@ -845,6 +936,28 @@ static void world_step(struct world *world, char step, struct fuzz_input *input)
         world->no_random = (how & 1) != 0;
         world->no_descriptors = (how & 2) != 0;
         break;
+    }
+}
+
+/*  d n ...  n bytes on the commands' connection      D n ...  on the inbox
+ *  F n c    n KiB of a byte on the former
+ *  s how    an answer on the former                  o how    on the latter
+ *  g how    a message on the inbox                   e how    a connection ends
+ *  n how    how connecting goes from now on          w n      how much sending takes
+ *  t how    time passes                              j how    the server's clock jumps
+ *  y how    randomness and descriptors are there, or not
+ *  u how    answers on all connections               k n      steps skip the n newest connections
+ *  S n      what a real server says: only in fuzz/record.c */
+static void world_step(struct world *world, char step, struct fuzz_input *input)
+{
+    if (step == 'd' || step == 'D') {
+        server_raw(world_side(world, step == 'D'), input);
+    } else if (step == 'F') {
+        server_flood(world_side(world, false), input);
+    } else if (step == 'S' && world_recorder != NULL) {
+        world_recorder->says(world, input);
+    } else if (step != 0 && strchr("sogenwtjyuk", step) != NULL) {   /* else the next byte may be */
+        world_act(world, step, fuzz_byte(input));
     }
 }
 

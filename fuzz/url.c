@@ -108,6 +108,9 @@ static char *write_options(char *to, const dlocki_url *url)
             to = write_coded(to + sprintf(to, "&%s=", names[i]), url->tls[i], strlen(url->tls[i]));
         }
     }
+    if (url->abstain_ms != 0) {
+        to += sprintf(to, "&abstain_ms=%" PRId64, dlocki_most(url->abstain_ms, 0));
+    }
     if (url->is_sentinel) {
         to = write_coded(to + sprintf(to, "&sentinel_user="), url->sentinel_username,
                          strlen(url->sentinel_username));
@@ -129,7 +132,9 @@ static char *url_again(const dlocki_url *url)
                   url->places->is_unix ? "unix"
                   : url->is_tls        ? "valkeys"
                                        : "valkey",
-                  url->is_sentinel ? "-sentinel://" : "://");
+                  url->is_sentinel  ? "-sentinel://"
+                  : url->is_cluster ? "-cluster://"
+                                    : "://");
     if (url->has_password || url->username_length > 0) {
         to = write_coded(to, url->username, url->username_length);
         if (url->has_password) {
@@ -166,6 +171,7 @@ static void url_check(const dlocki_url *url)
     FUZZ_CHECK(url->password_length <= DLOCKI_SECRET_MAX);
     FUZZ_CHECK(url->has_password || url->password_length == 0);
     FUZZ_CHECK(url->database >= 0 && url->database <= INT32_MAX);
+    FUZZ_CHECK(!url->is_cluster || (url->database == 0 && !url->is_sentinel));
     if (url->places->is_unix) {
         struct sockaddr_un address;
         FUZZ_CHECK(url->places->host[0] == '/' && length < sizeof address.sun_path &&
@@ -189,6 +195,8 @@ static void repeats_check(const char *says, const char *url)
         "redis://user:pass%40word@host:6379/0",
         "redis+sentinel://host:26379,host:26379/name",
         "redis+sentinel://",
+        "redis+cluster://host:6379,host:6379",
+        "redis+cluster://",
         "redis://host:6379",
         "redis://[::1]:6379",
         "unix:///path?db=0",
@@ -320,6 +328,17 @@ static void slot_part(const char *key, size_t length, const char **part, size_t 
     }
 }
 
+/* CRC-16/XMODEM, bit by bit. */
+static int slot_of(const char *part, size_t count)
+{
+    unsigned crc = 0;
+    for (size_t bit = 0; bit < 8 * count; bit++) {
+        unsigned top = (crc >> 15 ^ (unsigned char)part[bit / 8] >> (7 - bit % 8)) & 1;
+        crc = (crc << 1 ^ top * 0x1021) & 0xffff;
+    }
+    return (int)(crc % 16384);
+}
+
 /* The helpers share a slot with their key wherever that can be, and differ from it. */
 static void helpers_check(const char *key, size_t length)
 {
@@ -340,6 +359,7 @@ static void helpers_check(const char *key, size_t length)
     FUZZ_CHECK(word.type == '$' && word.lengths[0] > length);
     slot_part(key, length, &parts[0], &counts[0]);
     slot_part(word.texts[0], word.lengths[0], &parts[1], &counts[1]);
+    FUZZ_CHECK(dlocki_key_slot(key, length) == slot_of(parts[0], counts[0]));
     FUZZ_CHECK(dlocki_key_has_tag(key, length) == (counts[0] != length));
     if (counts[0] != length || memchr(key, '}', length) == NULL) {
         FUZZ_CHECK(counts[0] == counts[1] && memcmp(parts[0], parts[1], counts[0]) == 0);
@@ -373,12 +393,41 @@ static void told_done(dlock_lock *lock, bool answer, void *user)
     FUZZ_CHECK(!dlock_is_pending(lock));
 }
 
+static bool margin_is_legal(const dlock_options *options, int64_t expiry)
+{
+    int64_t usable = expiry - expiry / 100 - 2 - (options->auto_renew ? expiry / 3 : 0);
+    return options->margin_ms == 0 || (options->margin_ms > 0 && options->margin_ms < usable);
+}
+
 static bool options_are_legal(const dlock_options *options)
 {
     int64_t expiry = options->expiry_ms == 0 ? DLOCK_DEFAULT_EXPIRY_MS : options->expiry_ms;
     return expiry >= 3 && expiry <= DLOCK_EXPIRY_MAX_MS && options->retry_count >= -1 &&
            options->retry_delay_ms >= 0 && options->retry_jitter_ms >= 0 &&
-           options->wait_ms >= -1 && options->max_hold_ms >= 0;
+           options->wait_ms >= -1 && options->max_hold_ms >= 0 &&
+           options->holders >= DLOCK_SHARED && options->holders <= 1 << 20 &&
+           margin_is_legal(options, expiry);
+}
+
+static bool quorum_allows(const dlocki_quorums *quorums, const dlock_options *options)
+{
+    int64_t expiry = options->expiry_ms == 0 ? DLOCK_DEFAULT_EXPIRY_MS : options->expiry_ms;
+    return quorums == NULL || ((options->holders == 0 || options->holders == 1) &&
+                               (quorums->abstain_ms == 0 || expiry <= quorums->abstain_ms));
+}
+
+/* Error texts name the server, whatever it is called. */
+static bool hosts_look_secret(const dlock_factory *factory)
+{
+    const dlocki_quorums *quorums = factory->quorums;
+    bool found = false;
+    for (int i = 0; i < (quorums != NULL ? quorums->count : factory->url.place_count); i++) {
+        const char *host =
+            (quorums != NULL ? quorums->urls[i].places : &factory->url.places[i])->host;
+        found = found || strstr(host, FUZZ_SECRET) != NULL ||
+                strstr(host, FUZZ_SERVER_WORD) != NULL || strstr(host, "dl1-") != NULL;
+    }
+    return found;
 }
 
 /* One lock is started, and the factory closed. */
@@ -388,11 +437,9 @@ static void lock_try(dlock_factory *factory, struct nowhere *world, struct told 
     char *copy = fuzz_copy(key, length, options->key_length == 0 ? 1 : 0);
     dlock_lock lock = DLOCK_INIT;
     size_t real = options->key_length == 0 ? strlen(copy) : options->key_length;
-    bool legal = options_are_legal(options) && real > 0 && real <= DLOCK_KEY_MAX;
-    /* Texts name the server, whatever it is called. */
-    bool repeats = strstr(factory->url.places->host, FUZZ_SECRET) != NULL ||
-                   strstr(factory->url.places->host, FUZZ_SERVER_WORD) != NULL ||
-                   strstr(factory->url.places->host, "dl1-") != NULL;
+    bool legal = options_are_legal(options) && quorum_allows(factory->quorums, options) &&
+                 real > 0 && real <= DLOCK_KEY_MAX;
+    bool repeats = hosts_look_secret(factory);
     bool begun = dlock_acquire_start(factory, &lock, copy, options, told_done, told);
     FUZZ_CHECK(begun == legal);
     if (begun) {
@@ -440,6 +487,29 @@ static bool config_is_legal(const dlock_config *config, const dlocki_url *url)
            !url->is_tls;   /* this program has no OpenSSL */
 }
 
+/* Each URL of a quorum that was opened is valid alone, means the same there, and names a server
+ * of its own. */
+static void quorum_check(const dlock_factory *factory, const dlocki_part *parts, int count,
+                         const dlock_config *config)
+{
+    FUZZ_CHECK(count <= 9 && factory->node_count == count && 2 * factory->quorums->need > count);
+    for (int i = 0; i < count; i++) {
+        const dlocki_node *node = factory->nodes[i];
+        char *text = fuzz_copy(parts[i].from, dlocki_length(parts[i]), 1);
+        dlocki_url *url = url_try(text);
+        FUZZ_CHECK(url != NULL && !url->is_sentinel && !url->is_cluster &&
+                   config_is_legal(config, url));
+        FUZZ_CHECK(dlocki_is_place(&node->place, url->places) &&
+                   node->url->database == url->database);
+        FUZZ_CHECK(config->password != NULL || strcmp(node->url->password, url->password) == 0);
+        for (int j = 0; j < i; j++) {
+            FUZZ_CHECK(!dlocki_is_place(&factory->nodes[j]->place, url->places));
+        }
+        free(url);
+        free(text);
+    }
+}
+
 /* Cuts the next line off; NULL: it is empty. The caller frees it. */
 static char *line_take(struct fuzz_input *input)
 {
@@ -452,12 +522,12 @@ static char *line_take(struct fuzz_input *input)
     return line;
 }
 
-/* The numbers of a line, in the order of the structs: options, timeouts, key_length. */
+/* The numbers of a line: options, timeouts, key_length, holders and margin. */
 static void numbers_take(const char *line, dlock_options *options, dlock_config *config)
 {
-    long long n[10] = {0};
+    long long n[12] = {0};
     const char *at = line != NULL ? line : "";
-    for (int i = 0; i < 10 && *at != 0; i++) {
+    for (int i = 0; i < 12 && *at != 0; i++) {
         char *end;
         n[i] = strtoll(at, &end, 10);
         at = end != at ? end : at + 1;
@@ -475,6 +545,8 @@ static void numbers_take(const char *line, dlock_options *options, dlock_config 
     config->connect_timeout_ms = (int32_t)n[7];
     config->command_timeout_ms = (int32_t)n[8];
     options->key_length = (size_t)(n[9] & 2047);
+    options->holders = (int32_t)n[10];
+    options->margin_ms = n[11];
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -500,7 +572,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         options.key_length = input.left;
     }
     factory = dlocki_open_in(&nowhere_kernel, &world, url_text, &config, &error);
-    FUZZ_CHECK((factory != NULL) == (url != NULL && config_is_legal(&config, url)));
+    dlocki_part parts[DLOCKI_QUORUM_MAX + 1];
+    int count = dlocki_urls_split(url_text, parts);
+    if (count == 0) {
+        FUZZ_CHECK((factory != NULL) == (url != NULL && config_is_legal(&config, url)));
+    } else if (factory != NULL) {
+        quorum_check(factory, parts, count, &config);
+    } else {
+        repeats_check(error.text, url_text);
+    }
     FUZZ_CHECK(world.looks == 0);
     fuzz_text_check(&error);
     if (factory != NULL) {

@@ -47,10 +47,11 @@ static void verdict_check(const struct mode *mode, const dlocki_verdict *verdict
         [DLOCKI_COMMAND_SET] = 1u << DLOCKI_VERDICT_GRANTED | 1u << DLOCKI_VERDICT_HELD,
         [DLOCKI_COMMAND_ASK] = 1u << DLOCKI_VERDICT_GRANTED | 1u << DLOCKI_VERDICT_HELD |
                                1u << DLOCKI_VERDICT_AGAIN | 1u << DLOCKI_VERDICT_REFUSED,
+        [DLOCKI_COMMAND_ADOPT] = 1u << DLOCKI_VERDICT_GRANTED | 1u << DLOCKI_VERDICT_FLAGS,
         [DLOCKI_COMMAND_EXTEND] = 1u << DLOCKI_VERDICT_FLAGS,
         [DLOCKI_COMMAND_RELEASE] = 1u << DLOCKI_VERDICT_FLAGS,
         [DLOCKI_COMMAND_INSPECT] = 1u << DLOCKI_VERDICT_SEEN,
-        [DLOCKI_COMMAND_BREAK] = 1u << DLOCKI_VERDICT_FLAGS,
+        [DLOCKI_COMMAND_BREAK] = 1u << DLOCKI_VERDICT_FLAGS | 1u << DLOCKI_VERDICT_REFUSED,
     };
     const unsigned errors = 1u << DLOCKI_VERDICT_LATER | 1u << DLOCKI_VERDICT_REFUSED |
                             1u << DLOCKI_VERDICT_NOSCRIPT | 1u << DLOCKI_VERDICT_DOUBT;
@@ -62,19 +63,22 @@ static void verdict_check(const struct mode *mode, const dlocki_verdict *verdict
     FUZZ_CHECK(verdict->score >= 0 && verdict->score < DLOCKI_NUMBER_MAX && verdict->place >= 0);
     FUZZ_CHECK(verdict->lease_ms >= (verdict->kind == DLOCKI_VERDICT_SEEN ? -2 : -1));
     FUZZ_CHECK(verdict->now_us >= 0);
-    FUZZ_CHECK((verdict->says != NULL) ==
-               (verdict->kind >= DLOCKI_VERDICT_LATER && verdict->kind < DLOCKI_VERDICT_GARBAGE));
+    FUZZ_CHECK(verdict->seat >= -1 && verdict->seat < DLOCKI_SEATS && verdict->holders >= 0);
+    bool is_data =
+        verdict->kind == DLOCKI_VERDICT_HELD && verdict->foreign && verdict->lease_ms < 0;
+    FUZZ_CHECK((verdict->says != NULL) == (is_data || (errors >> verdict->kind & 1u) != 0));
     if (verdict->says != NULL) {
         FUZZ_CHECK(strstr(verdict->says, FUZZ_SERVER_WORD) == NULL);
     }
     if (verdict->kind == DLOCKI_VERDICT_GRANTED) {
-        bool fenced = mode->kind == DLOCKI_COMMAND_ASK && mode->fenced;
+        bool fenced = mode->kind != DLOCKI_COMMAND_SET && mode->fenced;
         FUZZ_CHECK(fenced ? verdict->fence > 0 : verdict->fence == 0);
     } else if (verdict->kind == DLOCKI_VERDICT_FLAGS) {
         FUZZ_CHECK(verdict->flags >= 0);
         FUZZ_CHECK(verdict->flags <= (mode->kind == DLOCKI_COMMAND_EXTEND ? 1 : 15));
+        FUZZ_CHECK(verdict->flags == 0 || mode->kind != DLOCKI_COMMAND_ADOPT);
         FUZZ_CHECK((verdict->flags & 12) == 0 ||
-                   ((verdict->flags & 1) == 1 && (verdict->flags & 12) != 12));
+                   ((verdict->flags & 3) != 0 && (verdict->flags & 12) != 12));
     } else if (verdict->kind == DLOCKI_VERDICT_SEEN) {
         FUZZ_CHECK(verdict->owner != NULL && verdict->owner_length <= 64);
     }
@@ -93,8 +97,9 @@ static bool is_granted(const struct mode *mode, const struct fuzz_reply *reply,
         return n[0] >= INT64_C(1) << 32 && verdict->fence == (uint64_t)n[0] &&
                verdict->lease_ms == mode->expiry_ms && verdict->now_us == 0;
     }
-    return reply->type == '*' && reply->count == 4 && n[0] == 1 && n[3] > 0 &&
-           !(reply->is_text[0] || reply->is_text[1] || reply->is_text[2] || reply->is_text[3]) &&
+    return reply->type == '*' && (reply->count == 4 || reply->count == 5) && n[0] == 1 &&
+           n[3] > 0 && verdict->seat == (reply->count == 5 ? n[4] : -1) &&
+           memchr(reply->is_text, true, sizeof reply->is_text) == NULL &&
            verdict->fence == (uint64_t)n[1] && verdict->lease_ms == n[2] && verdict->now_us == n[3];
 }
 
@@ -107,7 +112,7 @@ static bool is_held(const struct mode *mode, const struct fuzz_reply *reply,
     }
     return reply->type == '*' && reply->count == 6 && n[0] == 0 && verdict->lease_ms == n[1] &&
            verdict->now_us == n[2] && verdict->score == n[3] && verdict->place == n[4] &&
-           verdict->foreign == (n[5] == 1);
+           verdict->foreign == ((n[5] & 1) != 0);
 }
 
 /* The verdict against the reply as it is read here. */
@@ -128,14 +133,17 @@ static void verdict_compare(const struct mode *mode, const char *bytes, size_t c
         FUZZ_CHECK(fits && reply.type == ':' && verdict->flags == reply.numbers[0]);
         break;
     case DLOCKI_VERDICT_SEEN:
-        FUZZ_CHECK(fits && reply.type == '*' && reply.count == 5 && reply.is_text[3] &&
-                   reply.is_text[4]);
+        FUZZ_CHECK(fits && reply.type == '*' && reply.count >= 5 && reply.count <= 7 &&
+                   reply.is_text[3] && reply.is_text[4]);
         FUZZ_CHECK(verdict->lease_ms == reply.numbers[0] &&
                    verdict->fence == (uint64_t)reply.numbers[1] &&
                    verdict->place == reply.numbers[2]);
         FUZZ_CHECK(verdict->owner_length == reply.lengths[3] &&
                    memcmp(verdict->owner, reply.texts[3], reply.lengths[3]) == 0);
         FUZZ_CHECK(verdict->label_length == reply.lengths[4] && verdict->label_length <= 64);
+        FUZZ_CHECK(verdict->holders ==
+                   (reply.count > 5 ? reply.numbers[5] : reply.numbers[0] != -2));
+        FUZZ_CHECK(verdict->seat == (reply.count > 6 ? reply.numbers[6] : -1));
         break;
     case DLOCKI_VERDICT_FINE:
         if (mode->kind == DLOCKI_COMMAND_ROLE) {
@@ -150,6 +158,18 @@ static void verdict_compare(const struct mode *mode, const char *bytes, size_t c
     default:
         break;
     }
+}
+
+/* The numbers of a grant: "fence time", and perhaps " seat". */
+static void grant_check(const dlocki_message *message, const char *bytes, size_t count)
+{
+    char *text = fuzz_copy(bytes, count, 1);
+    int64_t n[3] = {0, 0, -1};
+    FUZZ_CHECK(strspn(text, "0123456789 ") == count);
+    FUZZ_CHECK(sscanf(text, "%" SCNd64 " %" SCNd64 " %" SCNd64, &n[0], &n[1], &n[2]) >= 2);
+    FUZZ_CHECK(message->fence == (uint64_t)n[0] && message->now_us == n[1] &&
+               message->seat == n[2]);
+    free(text);
 }
 
 /* What holds for every message, and what it says against what came. */
@@ -195,6 +215,7 @@ static void message_check(const dlocki_message *message, const char *bytes, size
                    message->now_us < DLOCKI_NUMBER_MAX);
         snprintf(payload, sizeof payload, "g %.36s ", message->owner);
         FUZZ_CHECK(reply.lengths[2] > 39 && memcmp(reply.texts[2], payload, 39) == 0);
+        grant_check(message, reply.texts[2] + 39, reply.lengths[2] - 39);
         break;
     }
 }
@@ -347,6 +368,7 @@ static void command_check(const dlocki_command *command, const char *bytes, size
     FUZZ_CHECK(fuzz_command_look(&words, &seen) && seen.kind == command->kind);
     FUZZ_CHECK(seen.key_length == command->key_length &&
                memcmp(seen.key, command->key, seen.key_length) == 0);
+    FUZZ_CHECK(!command->seated || seen.seat == command->seat);
     if (command->kind == DLOCKI_COMMAND_INSPECT || command->kind == DLOCKI_COMMAND_BREAK) {
         return;
     }
@@ -356,19 +378,38 @@ static void command_check(const dlocki_command *command, const char *bytes, size
     }
     if (command->kind == DLOCKI_COMMAND_ASK) {
         FUZZ_CHECK(seen.fenced == command->fenced && seen.letter == command->letter);
+        FUZZ_CHECK(seen.holders == command->holders);
     } else if (command->kind == DLOCKI_COMMAND_RELEASE) {
         FUZZ_CHECK(seen.letter == command->letter);
     } else if (command->kind == DLOCKI_COMMAND_EXTEND) {
         FUZZ_CHECK(seen.has_label == (command->label != NULL) && seen.exactly == command->exactly);
+        FUZZ_CHECK((seen.holders != 0) == (command->holders != 0));
     }
     FUZZ_CHECK(command->kind == DLOCKI_COMMAND_SET || seen.whole == command->whole);
+}
+
+/* Makes it the command of a reader, or of the holder of a seat. */
+static void command_share(dlocki_command *command, unsigned how)
+{
+    static const int32_t holders[] = {0, DLOCK_SHARED, 2, DLOCKI_SEATS};
+    command->holders = holders[how];
+    if (command->holders != 0) {
+        command->fenced = true;
+        command->letter = command->letter != 0 ? 's' : 0;
+    }
+    command->seated = command->holders > 0 && (command->kind == DLOCKI_COMMAND_EXTEND ||
+                                               command->kind == DLOCKI_COMMAND_INSPECT);
+    command->seat = command->holders - 1;
 }
 
 /* Commands into a buffer that has bytes in it already, some of them sent. */
 static void write_try(struct fuzz_input *input)
 {
     dlocki_out *out = (dlocki_out *)calloc(1, sizeof *out);
-    dlocki_command command = {.kind = DLOCKI_COMMAND_SET + (int)(fuzz_byte(input) % 6)};
+    static const int kinds[] = {
+        DLOCKI_COMMAND_SET,     DLOCKI_COMMAND_ASK,   DLOCKI_COMMAND_EXTEND, DLOCKI_COMMAND_RELEASE,
+        DLOCKI_COMMAND_INSPECT, DLOCKI_COMMAND_BREAK, DLOCKI_COMMAND_ADOPT};
+    dlocki_command command = {.kind = kinds[fuzz_byte(input) % (sizeof kinds / sizeof *kinds)]};
     unsigned flags = fuzz_byte(input);
     size_t full;
     char *key;
@@ -383,6 +424,7 @@ static void write_try(struct fuzz_input *input)
     command.letter = (char)((flags & 4) == 0 ? 0 : (flags & 8) != 0 ? 'n' : 'g');
     command.label = (flags & 16) != 0 ? "a label" : NULL;
     command.exactly = (flags & 32) != 0;
+    command_share(&command, flags >> 6);
     command.owner = owner;
     command.key_length = input->left < DLOCK_KEY_MAX ? input->left : DLOCK_KEY_MAX;
     command.key_length = command.key_length > 0 ? command.key_length : 1;
