@@ -62,11 +62,12 @@ enum { SHARINGS = 3 }; /* a reader, the last seat, a gap among the seats */
 /* Holds one lock for each of SHARINGS, `count` - 1 times. */
 class sharers {
 public:
-    sharers(const char *url, int32_t count) : count_(count), factory_(open_factory(url))
+    sharers(const char *url, int32_t count)
+        : count_(count), seats_(std::max(2, count)), factory_(open_factory(url))
     {
         hold_all_but(0, "orders:51", DLOCK_SHARED);
-        hold_all_but(count - 1, "orders:52", count);
-        hold_all_but(count / 2, "orders:53", count);
+        hold_all_but(count - 1, "orders:52", seats_);
+        hold_all_but(count / 2, "orders:53", seats_);
     }
     ~sharers() { dlock_close(factory_); }
     sharers(const sharers &) = delete;
@@ -82,8 +83,8 @@ public:
 
     std::vector<batch> batches() const
     {
-        return {pairs("orders:51", DLOCK_SHARED), pairs("orders:52", count_),
-                pairs("orders:53", count_)};
+        return {pairs("orders:51", DLOCK_SHARED), pairs("orders:52", seats_),
+                pairs("orders:53", seats_)};
     }
 
 private:
@@ -104,6 +105,7 @@ private:
 
     std::deque<dlock_lock> locks_; /* a handle in use must not move */
     int32_t count_;
+    int32_t seats_; /* a single seat would be an exclusive lock */
     dlock_factory *factory_;
 };
 

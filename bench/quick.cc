@@ -613,7 +613,7 @@ bool print_sharing_times()
     const double targets[SHARINGS] = {1.3, 1.3, 1.45};
     printf("\ntime of a shared pair; exclusive = 1\n%7s %12s  %-19s  %-19s  %s\n", "holders",
            "exclusive", "a reader", "the last seat", "a gap among the seats");
-    for (int32_t holders : {4, 64, 1000}) {
+    for (int32_t holders : {1, 4, 64, 1000}) {
         sharers others(server.url().c_str(), holders);
         std::vector<batch> batches = others.batches();
         batches.push_back(others.pairs("orders:42", 0));
