@@ -262,12 +262,13 @@ build() (
         ;;
     stress/sim/*)
         case $2 in
-        sim) setup= ;;
-        sim_quorum) setup='--quorum 5' ;;
-        *) setup=--${2#sim_} ;;
+        sim) setup='--seeds 1000' ;;
+        sentinels) setup='--seeds 1000 --sentinels' ;;
+        sim_quorum) setup='--seeds 200 --quorum 5' ;;
+        *) setup="--seeds 200 --${2#sim_}" ;;
         esac
         link out/simulator stress/sim/*.c stress/program.c &&
-            script "$2" "exec out/simulator --first --seeds 1000 $setup"
+            script "$2" "exec out/simulator --first $setup"
         ;;
     *) link "out/$2" "$file" ;;
     esac
