@@ -23,7 +23,8 @@ static struct client *entering;
 static int64_t draw_expiry_ms(struct client *client)
 {
     int64_t scale_ms = client->expiry_scale_ms;
-    return one_in(client->world, 16) ? between(client->world, 10, LONGEST * scale_ms)
+    int64_t least_ms = client->world->quorum.is_far ? FAR_LEASE_MS : 10;
+    return one_in(client->world, 16) ? between(client->world, least_ms, LONGEST * scale_ms)
                                      : between(client->world, scale_ms / 2, 2 * scale_ms);
 }
 
@@ -222,6 +223,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->misled = false;
     hand->excused = false;
     hand->struck = false;
+    memset(hand->struck_on, 0, sizeof hand->struck_on);
     hand->forgotten = false;
     hand->ousted = false;
     hand_begin(hand, ASKING);
@@ -275,7 +277,7 @@ static void hand_extend(struct hand *hand)
 {
     struct world *world = hand->client->world;
     int64_t expiry_ms =
-        one_in(world, 3) ? 0 : draw_expiry_ms(hand->client) + 2 * hand->options.margin_ms;
+        one_in(world, 3) ? 0 : most(draw_expiry_ms(hand->client), 4 * hand->options.margin_ms);
     hand_begin(hand, EXTENDING);
     hand->extended = true;
     tell(world, "client %d.%d: extend by %d", hand->client->number, hand->number, (int)expiry_ms);
@@ -297,7 +299,7 @@ static void hand_leave(struct hand *hand)
          may_forget ? "forget" : "release");
     if (may_forget) {
         judge_forgotten(hand);
-        if (world->permits != 0) {
+        if (world->permits != 0 && world->quorum.need == 0) {
             adoption_offer(hand);
         }
         dlock_forget(hand->lock);

@@ -22,6 +22,9 @@ static bool has_part(const struct world *world, int fault)
 {
     bool is_plain = fault == FAULT_FAILOVER || fault == FAULT_MOVE || fault == FAULT_STRAY;
     bool sets_clock = fault == FAULT_CLOCK_BACK || fault == FAULT_CLOCK_AHEAD;
+    if (fault == FAULT_MINORITY || (fault == FAULT_MOVE && world->quorum.need > 0)) {
+        return false; /* quorum_begin draws the minority, and its servers have no replicas */
+    }
     if (fault >= FAULT_SWITCH) {
         return fault >= FAULT_RESHARD ? world->cluster.stands : world->fleet.stands;
     }
@@ -330,7 +333,7 @@ static void delete_key(struct world *world, struct server *server)
     } else {
         (void)snprintf(key, sizeof key,
                        holders.shared && one_in(world, 4) ? "{lock%d}:fence" : "lock%d", lock);
-        judge_strike_holders(world, &holders, false);
+        judge_strike_holders(world, server, lock, false);
     }
     tell(world, "server %d: DEL %s", server->number, key);
     server_obey(world, server, 2, words);
@@ -527,7 +530,7 @@ static void heal(struct world *world)
         for (int j = 0; j < SERVERS; j++) {
             int64_t *hindered = &world->clients[i].hindered_until[j];
             int64_t *strays = &world->clients[i].strays_until[j];
-            *hindered = least(*hindered, world->now);
+            *hindered = least(*hindered, world->quorum.need > 0 ? world->strict_at : world->now);
             *strays = least(*strays, world->now);
         }
     }

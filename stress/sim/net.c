@@ -102,7 +102,8 @@ int net_connect(struct client *client, int server, bool counts)
     pipe_hold(&socket->down, client->clogged_until[server], world->now);
     socket->connects_at =
         most(world->now, client->clogged_until[server]) + 2 * travel_us(world, socket);
-    if (world->now < world->servers[server].down_until) {
+    if (world->now < world->servers[server].down_until || world->servers[server].gone) {
+        socket->connects_at += world->servers[server].gone == GONE_SILENT ? 60 * SECOND : 0;
         socket->connect_errno = ECONNREFUSED;
     } else {
         socket->served = true;

@@ -178,6 +178,22 @@ static bool is_redirection(const char *reply)
             strncmp(reply, "-TRYAGAIN", 9) == 0 || strncmp(reply, "-CLUSTERDOWN", 12) == 0);
 }
 
+/* Sets what the server is, and what it lacks, as seen through this connection. */
+static void switch_for(struct world *world, struct server *server, const struct socket *socket)
+{
+    switch_all(server, world->now);
+    model_switches(server->model)->no_epoch = world->clients[socket->client].no_epoch;
+    if (socket->model.machine != MODEL_SERVER) {
+        model_switches(server->model)->read_only = true;
+    }
+    if (world->cluster.stands) {
+        cluster_show(world, socket);
+    } else if (world->quorum.need > 0) {
+        model_switches(server->model)->run_id = server->run_id;
+        model_switches(server->model)->started_us = server_clock(server, server->started_at);
+    }
+}
+
 static void server_execute(struct world *world, struct server *server, struct socket *socket,
                            const struct order *order)
 {
@@ -185,11 +201,7 @@ static void server_execute(struct world *world, struct server *server, struct so
     int64_t clock = server_clock(server, world->now);
     struct scene scene;
     reply->length = 0;
-    switch_all(server, world->now);
-    model_switches(server->model)->no_epoch = world->clients[socket->client].no_epoch;
-    if (socket->model.machine != MODEL_SERVER) {
-        model_switches(server->model)->read_only = true;
-    }
+    switch_for(world, server, socket);
     if (world->now < server->away_until) {
         net_reply(world, socket, server->turns_away, strlen(server->turns_away));
         return;
@@ -201,9 +213,6 @@ static void server_execute(struct world *world, struct server *server, struct so
             world->now < world->clients[socket->client].strays_until[server->number]) {
             socket->model.machine = MODEL_STRANGER;
         }
-    }
-    if (world->cluster.stands) {
-        cluster_show(world, socket);
     }
     judge_before(world, server, order, &scene);
     model_execute(server->model, &socket->model, order->request.count, order->request.words,
@@ -314,6 +323,9 @@ void server_reboot(struct world *world, struct server *server, int64_t lasts_us)
     server->down_until = world->now + lasts_us;
     hinder(world, ALL, server->number, server->down_until);
     server->stopped_until = 0;
+    if (world->quorum.need > 0) {
+        quorum_restart(world, server, world->now);
+    }
 }
 
 void server_part(struct world *world, struct model *memory)

@@ -33,12 +33,15 @@ static const struct {
     [KIND_SENTINELS] = {"sentinels", " --sentinels", 4},
     [KIND_SHARED] = {"sharers", " --shared", 8},
     [KIND_CLUSTER] = {"clusters", " --cluster", 16},
+    [KIND_QUORUM_3] = {"3 servers", " --quorum 3", 50},
+    [KIND_QUORUM_5] = {"5 servers", " --quorum 5", 50},
 };
 
 static struct settings {
     int64_t seed;      /* -1: none was given, as for the others */
     int64_t seeds;
     int64_t seconds;
+    int64_t quorum;
     bool wanted[KINDS];
     enum kind kind;
     bool trials;
@@ -51,7 +54,7 @@ static const char usage[] =
     "usage: sim [options]\n"
     "\n"
     "Tests the rules of dlock.h in thousands of simulated runs, called lives. In each\n"
-    "life a few clients and one to three servers run in virtual time, while they are\n"
+    "life a few clients and one to five servers run in virtual time, while they are\n"
     "stopped and killed and their connections fail. A judge that knows the true time\n"
     "checks every step. The same seed with the same options gives the same life.\n"
     "Unless one kind of life is chosen, some seeds run the other kinds in addition.\n"
@@ -62,6 +65,7 @@ static const char usage[] =
     "  --sentinels     run only lives with sentinels and failovers\n"
     "  --shared        run only lives with readers, writers and permits\n"
     "  --cluster       run only lives in a cluster, with moving slots and failovers\n"
+    "  --quorum N      run only lives with a quorum of N servers: 3 or 5\n"
     "  --faults LIST   comma-separated faults, \"all\" or \"none\" (default: all)\n"
     "  --first         stop at the first life that breaks a rule, not the tenth\n"
     "  --list-faults   list the faults\n"
@@ -107,7 +111,8 @@ static const struct setting options[] = {
     {"first", .given = &settings.first},
     {"shared", .given = &settings.wanted[KIND_SHARED]},
     {"cluster", .given = &settings.wanted[KIND_CLUSTER]},
-    {NULL},
+    {"quorum", .number = &settings.quorum, 1},
+    {.name = NULL},
 };
 
 static bool choose_faults(const char *list)
@@ -138,6 +143,12 @@ static bool choose_faults(const char *list)
 
 static bool choose_kind(void)
 {
+    if (settings.quorum != 0 && settings.quorum != 3 && settings.quorum != 5) {
+        complain("--quorum must be 3 or 5");
+        return false;
+    }
+    settings.wanted[KIND_QUORUM_3] = settings.quorum == 3;
+    settings.wanted[KIND_QUORUM_5] = settings.quorum == 5;
     for (enum kind kind = 0; kind < KINDS; kind++) {
         if (settings.wanted[kind] && settings.kind != KIND_PLAIN) {
             complain("%s and%s exclude each other; see sim --help", kinds[settings.kind].option + 1,

@@ -231,10 +231,7 @@ static bool loses_its_master(struct world *world, bool excuse)
     return could_renew(world, world->now);
 }
 
-static const struct trial {
-    bool (*is_blamed)(struct world *world, bool excuse);
-    const char *excuse;
-} fleet_trials[] = {
+static const struct trial fleet_trials[] = {
     {closes_an_old_connection, "the old connection that it closes was never used"},
     {closes_an_unused_connection, "the unused connection that it closes has timed out"},
     {is_delayed_into_the_calm, "a delay outlasts the faults"},
@@ -288,5 +285,6 @@ bool trials_run(struct world *world, FILE *out)
     bool all = usher_trials_run(world, out);
     all &= trials_try(world, KIND_SENTINELS, fleet_trials, out);
     all &= trials_try(world, KIND_CLUSTER, cluster_trials, out);
+    all &= trials_try(world, KIND_QUORUM_5, quorum_trials, out);
     return all;
 }

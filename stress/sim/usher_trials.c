@@ -3,7 +3,7 @@
 
 /* A holder is a letter and its seat, a waiter a letter and its limit. A reader has * for both, and
  * a writer that holds the lock has ! for a seat. The command is always that of owner a. */
-static const struct trial {
+static const struct outcomes {
     enum command command;
     const char *before;
     const char *line;
@@ -33,7 +33,7 @@ static void holders_parse(const char *text, struct holders *holders)
     }
 }
 
-static void scene_parse(const struct trial *trial, const char *after, struct scene *scene)
+static void scene_parse(const struct outcomes *trial, const char *after, struct scene *scene)
 {
     static struct place place = {.given = 1};
     *scene = (struct scene){.place = &place,
@@ -57,7 +57,7 @@ static bool is_blamed(struct world *world, enum command command, const struct sc
 
 static bool blames_the_key(struct world *world, int64_t ends_us, uint64_t fence)
 {
-    static const struct trial hand_off = {.before = "a!", .line = "b*"};
+    static const struct outcomes hand_off = {.before = "a!", .line = "b*"};
     struct scene scene;
     scene_parse(&hand_off, "b*", &scene);
     scene.before.fence = 0;
@@ -68,7 +68,7 @@ static bool blames_the_key(struct world *world, int64_t ends_us, uint64_t fence)
 
 static bool blames_an_extend(struct world *world, bool haunted)
 {
-    static const struct trial extend = {COMMAND_EXTEND, "b!", .line = "a2"};
+    static const struct outcomes extend = {COMMAND_EXTEND, "b!", .line = "a2"};
     struct scene scene;
     scene_parse(&extend, "b!", &scene);
     scene.haunted = haunted;
@@ -86,7 +86,7 @@ bool usher_trials_run(struct world *world, FILE *out)
         trial_report(out, blames_an_extend(world, false) && !blames_an_extend(world, true),
                      "client", "the ticket that it has while it extends came back in a failover");
     for (size_t i = 0; i < sizeof trials / sizeof *trials; i++) {
-        const struct trial *trial = &trials[i];
+        const struct outcomes *trial = &trials[i];
         struct scene right;
         struct scene wrong;
         scene_parse(trial, trial->right, &right);

@@ -13,18 +13,26 @@ struct hand *hand_of(struct world *world, const char *owner)
         struct client *client = &world->clients[i];
         for (int j = 0; j < client->hand_count && client->alive; j++) {
             struct hand *hand = &client->hands[j];
-            if (hand->doing != IDLE && strcmp(hand->lock->_owner, owner) == 0) {
-                return hand;
+            for (int k = 0; k < world->server_count && hand->doing != IDLE;
+                 k += world->factory_count) {
+                if (strcmp(lock_owner_on(hand, k), owner) == 0) {
+                    return hand;
+                }
             }
         }
     }
     return NULL;
 }
 
-void judge_strike_holders(struct world *world, const struct holders *holders, bool breaks)
+void judge_strike_holders(struct world *world, struct server *server, int lock, bool breaks)
 {
-    for (int i = 0; i < holders->count; i++) {
-        struct hand *hand = hand_of(world, holders->all[i].owner);
+    struct holders holders;
+    holders_read(world, server, lock, &holders);
+    if (world->quorum.need > 0) {
+        quorum_strike(world, server, lock);
+    }
+    for (int i = 0; i < holders.count; i++) {
+        struct hand *hand = hand_of(world, holders.all[i].owner);
         if (hand != NULL) {
             judge_strike_hand(hand);
             hand->ousted = hand->ousted || breaks;
@@ -34,24 +42,26 @@ void judge_strike_holders(struct world *world, const struct holders *holders, bo
 
 /* ------------------------------------------------------------------------------ what was undone */
 
-struct undone *undone_find(struct world *world, const char *owner)
+struct undone *undone_find(struct world *world, int server, const char *owner)
 {
     for (int i = 0; i < UNDONE; i++) {   /* the second half of an owner is its own */
-        if (memcmp(world->undone[i].owner + 20, owner + 20, OWNER_LENGTH - 20) == 0) {
+        if (memcmp(world->undone[i].owner + 20, owner + 20, OWNER_LENGTH - 20) == 0 &&
+            (world->quorum.need == 0 || world->undone[i].server == server)) {
             return &world->undone[i];
         }
     }
     return NULL;
 }
 
-static struct undone *undone_add(struct world *world, const char *owner)
+static struct undone *undone_add(struct world *world, int server, const char *owner)
 {
-    struct undone *undone = undone_find(world, owner);
+    struct undone *undone = undone_find(world, server, owner);
     if (undone == NULL) {
         undone = &world->undone[world->undone_next++ % UNDONE];
         memcpy(undone->owner, owner, sizeof undone->owner);
         undone->astray = false;
     }
+    undone->server = server;
     undone->late = false;
     undone->redone = false;
     return undone;
@@ -68,10 +78,12 @@ void judge_recall(struct world *world, struct server *server)
 void judge_forgotten(struct hand *hand)
 {
     struct world *world = hand->client->world;
-    const char *owner = dlock_owner(hand->lock);
-    if (owner[0] != 0 && !was_left(world, owner)) {
-        memcpy(world->left[world->left_count++ % UNDONE], owner, OWNER_LENGTH + 1);
-        undone_add(world, owner)->late = true;
+    for (int i = 0; i < world->server_count && dlock_owner(hand->lock)[0] != 0; i++) {
+        const char *owner = lock_owner_on(hand, i);
+        if (owner[0] != 0 && !was_left(world, owner)) {
+            memcpy(world->left[world->left_count++ % UNDONE], owner, OWNER_LENGTH + 1);
+            undone_add(world, i, owner)->late = true;
+        }
     }
 }
 
@@ -119,7 +131,7 @@ void judge_before(struct world *world, struct server *server, const struct order
     line_read(server, queue, order, &scene->line);
     holders_read(world, server, order->key, &scene->before);
     if (order->command == COMMAND_BREAK) {
-        judge_strike_holders(world, &scene->before, true);
+        judge_strike_holders(world, server, order->key, true);
     }
 }
 
@@ -177,18 +189,21 @@ static void note_grants(struct world *world, struct server *server, const struct
         struct hand *hand;
         if (holder_find(&scene->before, holder->owner) != NULL) {
             holder->granted_at = known != NULL ? known->granted_at : 0;
+            holder->hand = known != NULL ? known->hand : NULL;
             continue;
         }
-        hand = hand_of(world, holder->owner);
+        hand = holder->hand = hand_of(world, holder->owner);
         holder->granted_at = world->now;
         world->counts->grants++;
         world->counts->joined += scene->after.count > 1;
         world->counts->handed_over += strcmp(holder->owner, order->owner) != 0;
-        note_fence(scene->place, fence_stored(world, server, order->key));
-        if (hand != NULL && !is_brief(server, holder, hand)) {
+        if (hand != NULL && world->quorum.need > 0) {
+            hand->served_at = least(hand->served_at, world->now);
+        } else if (hand != NULL && !is_brief(server, holder, hand)) {
             note_turn(hand, holder->owner);
         }
     }
+    note_fence(scene->place, fence_stored(world, server, order->key));
     scene->place->holders = scene->after;
 }
 
@@ -239,7 +254,7 @@ void judge_astray(struct world *world, struct server *server, const struct order
         judge_fences(world, &world->servers[0]);
     }
     if (order->command == COMMAND_GIVE_BACK) {
-        struct undone *undone = undone_add(world, order->owner);
+        struct undone *undone = undone_add(world, server->number, order->owner);
         undone->late = true;
         undone->astray = true;
     }
@@ -268,7 +283,7 @@ static bool came_late(const struct socket *socket)
  * when the undo's connection was made: else the PING in front of that undo finds it executed. */
 static void judge_late(struct world *world, const struct socket *socket, const struct order *order)
 {
-    struct undone *undone = undone_find(world, order->owner);
+    struct undone *undone = undone_find(world, socket->server, order->owner);
     if (undone != NULL) {
         undone->late = true;
         undone->redone = !undone->astray && undone->server == socket->server &&
@@ -310,10 +325,10 @@ static void judge_ask(struct world *world, struct server *server, const struct s
     if ((holds && holder_find(&scene->before, order->owner) == NULL) || lines_up) {
         judge_late(world, socket, order);
         if (came_late(socket)) {
-            undone_add(world, order->owner)->late = true;
+            undone_add(world, server->number, order->owner)->late = true;
         }
     }
-    if (hand == NULL) {
+    if (hand == NULL || world->quorum.need > 0) {
         return;
     }
     judge_pace(world, hand, scene, place);
@@ -376,14 +391,17 @@ void judge_after(struct world *world, struct server *server, const struct socket
     holders_read(world, server, order->key, &scene->after);
     scene->can_serve = scene->can_serve && server->reply.bytes[0] != '-';
     judge_admission(world, order, scene);
-    judge_departures(world, socket, order, scene);
+    if (world->quorum.need > 0) {
+        judge_quorum_command(world, server, order, scene);
+    } else {
+        judge_departures(world, socket, order, scene);
+    }
     note_grants(world, server, order, scene);
     if (order->command == COMMAND_ASK || order->command == COMMAND_SET) {
         judge_ask(world, server, socket, order, scene);
     } else if (order->command == COMMAND_GIVE_BACK && server->reply.bytes[0] == ':') {
-        struct undone *undone = undone_add(world, order->owner);
+        struct undone *undone = undone_add(world, server->number, order->owner);
         undone->connected_at = socket->connects_at;
-        undone->server = socket->server;
     }
     if (misled != NULL && misled->doing == ASKING) {
         misled->misled = true;

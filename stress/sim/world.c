@@ -90,16 +90,23 @@ static void draw_setup(struct world *world, enum kind kind)
     memset(&world->fleet, 0, sizeof world->fleet);
     world->fleet.stands = led;
     world->cluster = (struct cluster){.stands = kind == KIND_CLUSTER};
+    world->quorum = (struct quorum){.need = kind == KIND_QUORUM_5   ? 3
+                                            : kind == KIND_QUORUM_3 ? 2
+                                                                    : 0};
     world->client_count = (int)between(world, 2, CLIENTS);
     world->factory_count =
         kind == KIND_PLAIN && one_in(world, 3) ? (int)between(world, 2, FACTORIES) : 1;
-    world->server_count = kind == KIND_CLUSTER ? SHARDS : world->factory_count;
+    world->server_count = kind == KIND_CLUSTER     ? SHARDS
+                          : world->quorum.need > 0 ? 2 * world->quorum.need - 1
+                                                   : world->factory_count;
     world->machine_count = led ? MACHINES : world->server_count;
     world->lock_count = one_in(world, 2) ? 1 : (int)between(world, 2, LOCKS);
     world->permits = 0;
     if (kind == KIND_SHARED || (kind == KIND_CLUSTER && one_in(world, 3))) {
         world->permits = one_in(world, 3) ? DLOCK_SHARED : (int)between(world, 2, 4);
         world->writers = (int)between(world, 2, 12);
+    } else if (world->quorum.need > 0 && one_in(world, 3)) {
+        world->permits = world->writers = 1; /* only margins, labels and several keys */
     }
 }
 
@@ -135,6 +142,8 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
         fleet_begin(world);
     } else if (world->cluster.stands) {
         cluster_begin(world);
+    } else if (world->quorum.need > 0) {
+        quorum_begin(world, scale_ms);
     }
     memset(world->clients, 0, sizeof world->clients);
     for (int i = 0; i < world->client_count; i++) {

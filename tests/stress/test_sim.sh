@@ -29,7 +29,7 @@ check '--list-faults: names them' says '^failover '
 
 for arguments in --seeds '--seeds 0' '--seeds x' '--seeds 3x' '--seconds 0' '--seed -1' --what now \
     '--faults what' '--faults cut,,' '--seed 1 --seeds 2' '--seconds 1 --seeds 2' \
-    '--shared --sentinels'; do
+    '--shared --sentinels' '--quorum 4' '--cluster --quorum 3'; do
     # shellcheck disable=SC2086 # several words are meant
     run 300 "$sim" $arguments
     check "$arguments: status 2" is "$status" 2
@@ -88,6 +88,12 @@ check '--cluster: status 0' is "$status" 0
 check '--cluster: slots move, and masters change' says 'reshard [0-9]+, promote [0-9]+, takeover'
 check '--cluster: no lock is lost by that' says '^excused  *0 locks'
 
+for servers in 3 5; do
+    run 300 "$sim" --seeds 8 --quorum $servers
+    check "--quorum $servers: status 0" is "$status" 0
+    check "--quorum $servers: a minority is gone in some lives" says ' minority [1-9]'
+done
+
 run 300 "$sim" --seeds 50 --faults none
 check '--faults none: status 0' is "$status" 0
 check '--faults none: none' says '^faults *$'
@@ -135,10 +141,10 @@ finds() {
     shift 2
     run 300 "$work/$defect/sim" --seeds 1000 --first "$@"
     check "$defect: status 1" is "$status" 1
-    check "$defect: says what" says '^FAILED seed [0-9]*( --sentinels)?: '
+    check "$defect: says what" says '^FAILED seed [0-9]*( --[^:]*)?: '
     check "$defect: shows it" says '  BROKEN: '
     check "$defect: stops at the first" says 'broken in 1 li'
-    # shellcheck disable=SC2046 # the seed, and perhaps --sentinels
+    # shellcheck disable=SC2046 # the seed, and perhaps the kind of life
     run 300 "$work/$defect/sim" --seed $(sed -n 's/^FAILED seed \([^:]*\):.*/\1/p' "$out")
     check "$defect: again, with its seed" is "$status" 1
 }
@@ -147,7 +153,7 @@ finds drift 's/^    return expiry_ms \/ 100 + 2;/    return -expiry_ms \/ 10;/'
 finds undo 's/^#define DLOCKI_DO_UNDO 2u /#define DLOCKI_DO_UNDO 0u /'
 finds silence 's/? DLOCKI_LOOK_MS + stagger :/? DLOCKI_NEVER :/'
 finds deafness 's/^\( *\)\(factory->inbox\.\|inbox->\)stale = true;/\1(void)0;/'
-finds untruth '/^static bool dlocki_answer_collect/,/^}/{
+finds untruth '/^static .* dlocki_answer_collect/,/^}/{
     s/^    if (/&false \&\& /
     }'
 finds first-vote '/^static void dlocki_votes_count/,/^}/{
