@@ -569,6 +569,61 @@ static void a_call_without_memory_for_a_node_fails_and_the_next_one_works(void *
     }
 }
 
+/* The second extend is sent while the first one's WAIT is open, so it needs another WAIT. */
+static void a_master_is_polled_until_its_replicas_have_confirmed_every_extend(void **state)
+{
+    (void)state;
+    cluster_begin(0);
+    join(NULL, &(dlock_config){.replicas = 1});
+    world_switches(on(HOME))->replicas = 1;
+    world_switches(on(TARGET))->replicas = 1;
+    assert_true(within(2 * SETTLE, crowd_acquire(&the_crowd, 0, "a", RENEWED)));
+    struct call *first = holder_in(0, ONCE);
+    struct call *second = crowd_take(&the_crowd, 0, "{k}2", ONCE);
+    assert_yes(dlock_extend(&first->lock, 0), &first->lock);   /* loads the script */
+    first->told = 0;
+    assert_true(dlock_extend_start(&first->lock, 0, crowd_done, first));
+    assert_yes(dlock_extend(&second->lock, 0), &second->lock);
+    assert_succeeds(0, first);
+    servers_end();
+}
+
+static void a_holder_that_waited_learns_of_a_break_while_another_master_is_in_use(void **state)
+{
+    (void)state;
+    cluster_begin(2);
+    assert_true(within(2 * SETTLE, crowd_acquire(&the_crowd, 1, "a", RENEWED)));
+    struct call *holder = holder_in(0, ONCE);
+    struct call *waiter = waiter_in(1, PATIENT);
+    assert_hands_over(SETTLE, holder, waiter);
+    run(SETTLE);
+    the_world.judge = NULL;
+    assert_true(dlock_break(the_crowd.factories[0], "k", 0, NULL));
+    run(SETTLE);
+    assert_false(dlock_is_acquired(&waiter->lock));
+    servers_end();
+}
+
+static void fail_open_covers_only_those_of_several_keys_whose_master_is_dead(void **state)
+{
+    (void)state;
+    static const char *const keys[] = {"a", "k", "{a}2"};
+    static dlock_lock locks[COUNT(keys)];
+    const dlock_options options = {.expiry_ms = LEASE, .wait_ms = 500, .fail_open = true};
+    dlock_factory *factory = cluster_begin(2);
+    struct call *holder = holder_in(1, ONCE);
+    several_kill(TARGET);
+    assert_no(dlock_acquire_all(factory, locks, keys, COUNT(keys), &options), locks, DLOCK_TIMEOUT);
+    assert_yes(dlock_release(&holder->lock), &holder->lock);
+    int64_t began = the_world.now;
+    assert_yes(dlock_acquire_all(factory, locks, keys, COUNT(keys), &options), locks);
+    assert_in_range(the_world.now - began, 0, options.wait_ms + SETTLE);
+    for (size_t i = 0; i < COUNT(keys); i++) {
+        assert_int_equal(dlock_is_degraded(&locks[i]), master_of(keys[i]) == TARGET);
+    }
+    servers_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -600,6 +655,9 @@ int main(void)
         cmocka_unit_test(a_useless_map_is_ignored),
         cmocka_unit_test(a_map_may_pause_or_end_after_any_byte),
         cmocka_unit_test(a_call_without_memory_for_a_node_fails_and_the_next_one_works),
+        cmocka_unit_test(a_master_is_polled_until_its_replicas_have_confirmed_every_extend),
+        cmocka_unit_test(a_holder_that_waited_learns_of_a_break_while_another_master_is_in_use),
+        cmocka_unit_test(fail_open_covers_only_those_of_several_keys_whose_master_is_dead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

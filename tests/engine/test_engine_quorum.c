@@ -655,6 +655,28 @@ static void a_holder_that_was_paused_beyond_its_validity_does_not_get_the_lock_b
     }
 }
 
+/* ------------------------------------------------------------------------------- a blocked loop */
+
+static void fail_open_does_not_apply_if_a_blocked_loop_reads_the_replies_late(void **state)
+{
+    (void)state;
+    works_again(quorum_begin("hhh", 1), "other");
+    struct call *call = ask_for(0, WITH(.fail_open = true));
+    world_sleep(&the_world, BOUND + 1);
+    assert_fails(0, call, DLOCK_BUSY);
+    quorum_end();
+}
+
+static void a_release_succeeds_if_a_blocked_loop_reads_the_replies_late(void **state)
+{
+    (void)state;
+    struct call *call = quorum_holder("...", ONCE);
+    crowd_release(call);
+    world_sleep(&the_world, BOUND + 1);
+    assert_succeeds(0, call);
+    quorum_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -693,6 +715,8 @@ int main(void)
         cmocka_unit_test(a_renewal_that_gets_no_reply_is_repeated_in_time),
         cmocka_unit_test(max_hold_ms_counts_from_the_acquire_on_every_server),
         cmocka_unit_test(a_holder_that_was_paused_beyond_its_validity_does_not_get_the_lock_back),
+        cmocka_unit_test(fail_open_does_not_apply_if_a_blocked_loop_reads_the_replies_late),
+        cmocka_unit_test(a_release_succeeds_if_a_blocked_loop_reads_the_replies_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
