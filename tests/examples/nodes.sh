@@ -1,6 +1,6 @@
 #!/bin/sh
 # A cluster or several servers for a test, which reads this file with "." after command.sh.
-# shellcheck disable=SC2154
+# shellcheck disable=SC2016,SC2034,SC2154
 
 # start_nodes ARGUMENT...: runs tests/tools/nodes_main.c, and sets DLOCK_URL.
 start_nodes() {
