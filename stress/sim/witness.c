@@ -299,8 +299,9 @@ static void judge_place(struct world *world, struct hand *hand, const struct soc
                         const struct order *order)
 {
     double score = order->score;
-    if (!order->has_ticket || !socket->open || strcmp(order->owner, hand->granted) == 0) {
-        return;   /* it does not want to line up now; or that was long ago */
+    if (!order->has_ticket || hand->ousted || !socket->open ||
+        strcmp(order->owner, hand->granted) == 0) {
+        return;   /* it does not queue now, its grant was broken, or that was long ago */
     }
     if (hand->score > 0 && (score == 0 || score > hand->score)) {
         find(world, "client %d.%d has given up its place in line for lock%d", hand->client->number,
