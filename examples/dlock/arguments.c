@@ -34,6 +34,7 @@ static const struct option names[] = {
     {"url", required_argument, NULL, 'u'},
     {"verbose", no_argument, NULL, 'v'},
     {"help", no_argument, NULL, 'h'},
+    {"h", no_argument, NULL, 'h'},   /* this abbreviation is older than --holders */
     {"version", no_argument, NULL, 'V'},
     {"exclusive", no_argument, NULL, 'x'},
     {"close", no_argument, NULL, 'o'},
