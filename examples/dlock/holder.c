@@ -96,8 +96,8 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signa
 }
 
 /* The first attempt shows whether the server is reachable, so that dlock does not wait forever for
- * a mistyped host name. With -w, dlock waits for the server too. */
-static bool acquire_in_time(struct holder *holder, struct signal *signal)
+ * a mistyped host name. With -w, dlock waits for the server too. `error` receives the result. */
+static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_error *error)
 {
     const struct settings *settings = holder->settings;
     const dlock_error *why = dlock_why(&holder->lock);
@@ -106,6 +106,7 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal)
     if (!acquire(holder, 0, signal)) {
         return false;
     }
+    *error = *why;
     if (wait_ms == 0 ||
         (why->code != DLOCK_BUSY && (why->code != DLOCK_UNREACHABLE || wait_ms == DLOCK_FOREVER))) {
         return true;
@@ -115,8 +116,19 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal)
     }
     if (wait_ms != DLOCK_FOREVER) {
         wait_ms -= clock_ms() - began;
+        if (wait_ms <= 0) {
+            return true;
+        }
     }
-    return (wait_ms <= 0 && wait_ms != DLOCK_FOREVER) || acquire(holder, wait_ms, signal);
+    if (!acquire(holder, wait_ms, signal)) {
+        return false;
+    }
+    /* If no server failed, but the time left was too short for a reply, the first result stays. */
+    if (why->code != DLOCK_UNREACHABLE || why->node >= 0 || wait_ms == DLOCK_FOREVER ||
+        wait_ms >= DLOCK_DEFAULT_COMMAND_TIMEOUT_MS) {
+        *error = *why;
+    }
+    return true;
 }
 
 /* The library would refuse such a delay only after the command has run. */
@@ -167,14 +179,13 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         *status = STATUS_SYSTEM;
         return false;
     }
-    bool ended = !acquire_in_time(holder, &signal);
+    bool ended = !acquire_in_time(holder, &signal, &error);
     if (!ended && dlock_is_acquired(&holder->lock)) {
         if (settings->verbose) {
             tell_acquired(holder, clock_ms() - began);
         }
         return true;
     }
-    error = *dlock_why(&holder->lock);
     dlock_close(holder->factory);
     if (ended) {
         *status = signal_status(&signal);

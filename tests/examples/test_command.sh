@@ -52,6 +52,10 @@ before=$(date +%s%N)
 run_beside "$dlock" -w 0.7 "$key" true
 check '-w 0.7: status 1' is "$status" 1
 check '-w 0.7: not before that' [ $(($(date +%s%N) - before)) -ge 700000000 ]
+for ms in 1 2 3 1 2 3 1 2 3 1 2 3 1 2 3 4 5 6 7 8 9; do
+    [ "$status" -ne 1 ] || run_beside "$dlock" -w "0.00$ms" "$key" true
+done
+check '-w that ends before the second reply: status 1' is "$status" 1
 run_beside "$dlock" status "$key"
 check 'status: says who holds it' says "  by       $(uname -n | cut -c 1-40)"
 check 'status: by process and command, without its arguments' \
