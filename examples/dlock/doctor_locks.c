@@ -116,6 +116,14 @@ bool check_lock(struct report *report, const char *key)
 
 static void check_rights(struct report *report)
 {
+    /* A test lock works without these two. */
+    bool cannot_follow =
+        report->in_cluster && (library_is_refused(report->server.factory, "ASKING") ||
+                               library_is_refused(report->server.factory, "CLUSTER SLOTS"));
+    if (cannot_follow) {
+        say(report, LEVEL_PROBLEM, "rights",
+            "locks can fail in a failover or while a slot moves: allow +cluster|slots +asking");
+    }
     if (report->lacks_scripts) {
         enum level level = report->settings->no_scripts ? LEVEL_OK : LEVEL_WARNING;
         say(report, wants_sharing(report->settings) ? LEVEL_PROBLEM : level, "scripts",
@@ -123,7 +131,7 @@ static void check_rights(struct report *report)
     } else if (report->mute) {
         say(report, LEVEL_WARNING, "rights",
             "a release cannot notify the next waiter: allow +publish +pubsub|numsub &dlock:*");
-    } else {
+    } else if (!cannot_follow) {
         say(report, LEVEL_OK, "rights", "this user has every right that a lock needs");
     }
 }

@@ -50,3 +50,12 @@ bool library_lacks_scripts(const dlock_error *error)
 {
     return error->code == DLOCK_REFUSED && strstr(error->text, dlocki_says_scriptless) != NULL;
 }
+
+bool library_is_refused(dlock_factory *factory, const char *command)
+{
+    char unwanted = '\0';
+    dlocki_query query = {command, {&unwanted, 1, 0}};
+    dlock_error error;
+    return !dlocki_question(factory, NULL, 0, DLOCKI_EVENT_QUERY, &query, &error) &&
+           error.code == DLOCK_REFUSED;
+}

@@ -33,4 +33,7 @@ bool library_key_has_tag(const char *key);
 /* Is this the error of a server that forbids scripts? */
 bool library_lacks_scripts(const dlock_error *error);
 
+/* Sends a command that dlock_server_command() does not offer. Does the server refuse it? */
+bool library_is_refused(dlock_factory *factory, const char *command);
+
 #endif /* LIBRARY_H */

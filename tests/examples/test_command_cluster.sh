@@ -64,6 +64,12 @@ ask 2 acl setuser default +@all >/dev/null
 run 120 "$dlock" doctor -u "redis+cluster://locker:password@$(address_of 0)" orders:
 check 'doctor without CLUSTER NODES: says so, and tries a lock' \
     eval 'finds warning cluster && says "+cluster|nodes" && finds ok rights'
+ask 0 acl setuser locker '+cluster|nodes' >/dev/null
+ask 1 acl setuser locker '-cluster|slots' >/dev/null
+ask 2 acl setuser locker -asking >/dev/null
+run 120 "$dlock" doctor -u "redis+cluster://locker:password@$(address_of 0)" orders:
+check 'doctor: the rights for failovers and moves' \
+    eval 'finds_at 0 ok rights && finds_at 1 problem rights && finds_at 2 problem rights'
 
 ask 0 cluster setslot 7 migrating "$(ask 1 cluster myid)" >/dev/null
 run 120 "$dlock" doctor
