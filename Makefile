@@ -195,8 +195,8 @@ SEEDED := $(filter-out test_model,$(call TESTS_WITH,DLOCK_SEEDS))
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
     $(call TESTS_IN,engine unit)
 CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh rooms.sh)
-CORE := 'tests/stress/test_any_short.sh build/debug/any build/debug/any-dlock' \
-    $(CORE_TESTS:%=build/debug/%) $(CORE_SCRIPTS) \
+CONTROLS = 'tests/stress/test_any_short.sh build/$(1)/any build/$(1)/any-dlock'
+CORE := $(call CONTROLS,debug) $(CORE_TESTS:%=build/debug/%) $(CORE_SCRIPTS) \
     'tests/stress/test_sim_short.sh build/debug/sim 60' $(call REPLAY,debug,--mutations 20)
 # make test-rest
 REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
@@ -208,10 +208,11 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
     'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
     $(SEEDED:%=build/release/%) $(call REPLAY,debug) $(wildcard tests/tools/test_*.sh)
 # make test-all: both, without the short runs of what REST runs at full length.
-ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS)
+ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS) \
+    $(call CONTROLS,debug)
 SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' $(call WHOLE,asan) \
     $(addprefix build/asan/,$(call TESTS_IN,stress live tools engine unit)) \
-    'tests/stress/test_any_short.sh build/asan/any build/asan/any-dlock' \
+    $(call CONTROLS,asan) \
     $(call REPLAY,asan,--mutations 50)
 # Tests in which a process has several threads.
 THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))

@@ -137,7 +137,8 @@ void measure_many_masters(double seconds)
 
 /* --------------------------------------------------------------------------------------- quorum */
 
-/* Sends SET NX PX, and then compare-and-delete, to five servers. Each step ends at the third reply. */
+/* Sends SET NX PX, and then compare-and-delete, to five servers. Each step ends at the third
+ * reply. */
 class bare_quorum {
 public:
     explicit bare_quorum(group *servers)
