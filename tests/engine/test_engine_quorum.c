@@ -107,17 +107,17 @@ static void a_call_ends_with_the_reply_that_decides_it(void **state)
     dlock_factory *factory = quorum_begin(".....", 1);
     dlock_lock *lock = new_handle();
     works_again(factory, "k");
-    set_distances("90910", 10);
+    set_distances("09910", 10);   /* BUSY also needs the first server, which decides a split */
     int64_t began = the_world.now;
     assert_yes(dlock_acquire(factory, lock, "k", WITH(.no_fence = true)), lock);
     assert_int_equal(dlock_fence(lock), 0);
     assert_yes(dlock_extend(lock, 0), lock);
     assert_yes(dlock_release(lock), lock);
-    strike(".h.hh");
+    strike("h..hh");
     assert_no(dlock_acquire(factory, lock, "k", ONCE), lock, DLOCK_BUSY);
     assert_int_equal(the_world.now - began, 4 * (20 + TRIP));
     run(2 * PAUSE);
-    assert_stored(".h.hh");
+    assert_stored("h..hh");
     quorum_end();
 }
 

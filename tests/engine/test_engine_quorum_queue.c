@@ -371,6 +371,66 @@ static void three_waiters_that_split_the_servers_are_all_served(void **state)
     }
 }
 
+/* `split`: for each server, the client whose request arrives first, or a fault. */
+static void split_single_attempts(const char *split)
+{
+    quorum_begin(".....", 3);
+    for (int client = 0; client < 3; client++) {
+        works_again(the_crowd.factories[client], "warm");
+    }
+    run(SETTLE);
+    for (int i = 0; i < 5; i++) {
+        server_strike(i, split[i] > '9' ? split[i] : '.');
+    }
+    for (int client = 0; client < 3; client++) {
+        for (int i = 0; i < 5; i++) {
+            server_at(i)->latency_ms = split[i] == '0' + client ? 0 : 10;
+        }
+        ask_for(client, ONCE);
+        run(0);
+    }
+}
+
+static void one_of_the_single_attempts_that_split_the_servers_succeeds(void **state)
+{
+    static const char *const splits[] = {"00112", "01122", "21100", "k0011",
+                                         "s0011", "0112s", "ks012"};
+    (void)state;
+    for (size_t i = 0; i < sizeof splits / sizeof splits[0]; i++) {
+        int winner = *strpbrk(splits[i], "012") - '0';
+        split_single_attempts(splits[i]);
+        assert_succeeds(REPLY / 2, &the_crowd.calls[winner]);
+        assert_fails(0, &the_crowd.calls[(winner + 1) % 3], DLOCK_BUSY);
+        assert_fails(0, &the_crowd.calls[(winner + 2) % 3], DLOCK_BUSY);
+        quorum_end();
+    }
+}
+
+static void a_single_attempt_waits_for_the_server_that_decides_a_split(void **state)
+{
+    (void)state;
+    quorum_begin(".hhhh", 1);
+    set_distances("20000", 10);
+    struct call *call = ask_for(0, ONCE);
+    run(60);
+    strike(".ffff");
+    assert_succeeds(PAUSE, call);
+    quorum_end();
+}
+
+static void a_tie_break_against_a_real_holder_ends_with_busy(void **state)
+{
+    (void)state;
+    quorum_begin(".hhkk", 1);
+    join(NULL, &(dlock_config){.connect_timeout_ms = 40, .command_timeout_ms = 40});
+    for (int i = 0; i < 3; i++) {   /* the defaults, short time-outs, a short lease */
+        struct call *call = ask_for(i % 2, &(dlock_options){.expiry_ms = i < 2 ? LEASE : 80});
+        assert_fails(PAUSE, call, DLOCK_BUSY);
+        assert_stored(".hh..");
+    }
+    quorum_end();
+}
+
 static void a_waiter_gives_distant_servers_time_for_their_grants(void **state)
 {
     (void)state;
@@ -588,6 +648,9 @@ int main(void)
         cmocka_unit_test(the_first_waiter_is_not_overtaken_while_a_minority_is_free),
         cmocka_unit_test(a_partial_grant_that_was_broken_is_acquired_again),
         cmocka_unit_test(three_waiters_that_split_the_servers_are_all_served),
+        cmocka_unit_test(one_of_the_single_attempts_that_split_the_servers_succeeds),
+        cmocka_unit_test(a_single_attempt_waits_for_the_server_that_decides_a_split),
+        cmocka_unit_test(a_tie_break_against_a_real_holder_ends_with_busy),
         cmocka_unit_test(a_waiter_gives_distant_servers_time_for_their_grants),
         cmocka_unit_test(the_fence_is_the_median_if_all_servers_reply),
         cmocka_unit_test(a_majority_stores_the_fence_before_the_caller_gets_it),
