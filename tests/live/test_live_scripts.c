@@ -766,6 +766,17 @@ static void a_leave_takes_its_ticket_off(void **state)
     live_end(live);
 }
 
+static void a_leave_fails_if_it_cannot_remove_its_ticket(void **state)
+{
+    struct live *live = live_of(state);
+    char text[256];
+    server_do(&live->server, "MSET k theirs {k}:queue x");
+    server_text(&live->server, text, sizeof text, "EVAL %s 3 k {k}:queue {k}:fence %s %s",
+                DLOCKI_LUA_RELEASE, WAITER, WAITER " 7000 g");
+    assert_non_null(strstr(text, "WRONGTYPE"));
+    live_end(live);
+}
+
 /* What release answers: 1 was ours, 4 handed over, 8 could not notify. */
 static void a_release_says_what_it_did(void **state)
 {
@@ -831,6 +842,7 @@ int main(void)
         LIVE(an_ask_again_by_the_holder_tells_what_is_left_and_changes_nothing),
         LIVE(a_quorums_ask_passes_the_line),
         LIVE(a_leave_takes_its_ticket_off),
+        LIVE(a_leave_fails_if_it_cannot_remove_its_ticket),
         LIVE(a_release_says_what_it_did),
     };
     return run_side_by_side(tests, COUNT(tests), 4);
