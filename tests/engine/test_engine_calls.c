@@ -223,6 +223,21 @@ static void a_renewal_whose_reply_is_read_after_the_validity_revives_nothing(voi
     scene_end();
 }
 
+static void a_new_connection_forgets_the_last_callers_buffer(void **state)
+{
+    dlock_factory *factory = crowd_begin(1, LATENCY)->factories[0];
+    char reply[256];
+    (void)state;
+    assert_true(dlock_server_command(factory, "INFO", "replication", reply, sizeof reply, NULL));
+    server_dies(&the_world);
+    server_revives(&the_world);
+    strcpy(reply, "reused");
+    run(1000);
+    works_again(factory, "k");
+    assert_string_equal(reply, "reused");
+    scene_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +255,7 @@ int main(void)
         cmocka_unit_test(close_in_a_callback_stops_renewals_and_fails_the_call),
         cmocka_unit_test(a_late_reply_is_not_written_to_the_callers_buffer),
         cmocka_unit_test(a_renewal_whose_reply_is_read_after_the_validity_revives_nothing),
+        cmocka_unit_test(a_new_connection_forgets_the_last_callers_buffer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
