@@ -282,6 +282,8 @@ run() {
         export CMOCKA_TEST_ABORT=1
         # shellcheck disable=SC3045 # every shell of Linux has it
         ulimit -c 0
+        # shellcheck disable=SC3045
+        [ ! -f "$work/claims/$2/cpu" ] || ulimit -t "$(cat "$work/claims/$2/cpu")"
         exec timeout -k 5 "$(stretched "$3")" "out/$2" >"out/$2.log" 2>&1 </dev/null
     ) &
     program=$!
@@ -310,8 +312,13 @@ is_green() {
     claim=$work/claims/$1
     if mkdir "$claim" 2>/dev/null; then
         since=$(date +%s)
+        times >"$claim/times"
         if build "$work/base" "$1" >"$work/base/out/$1.log" 2>&1 && run "$work/base" "$1" 600; then
             echo $((10 + 4 * ($(date +%s) - since))) >"$claim/new"
+            # On a busy machine that limit is long, so processor time ends a mutant that spins.
+            times >>"$claim/times"
+            awk -F '[ms]' 'NR % 2 == 0 { used = 60 * ($1 + $3) + $2 + $4 - used }
+                END { print int(10 + 4 * used) }' "$claim/times" >"$claim/cpu"
         else
             sed 's/^/    /' "$work/base/out/$1.log" | tail -n 12 >&2
             echo red >"$claim/new"
