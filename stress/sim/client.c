@@ -65,6 +65,10 @@ static dlock_options draw_options(struct hand *hand)
         options.retry_delay_ms = (int32_t)between(world, 20, 20 + client->expiry_scale_ms);
         options.retry_jitter_ms = (int32_t)pick(world, 50);
     }
+    /* A quorum grants no lease that is shorter than two round trips, so this would never end. */
+    if (world->quorum.need > 0 && (options.wait_ms < 0 || options.retry_count < 0)) {
+        options.expiry_ms = most(options.expiry_ms, 40);
+    }
     options.no_queue = one_in(world, 8);
     if (client->expiry_scale_ms >= SLOW_MS && (counts || options.no_queue) && !one_in(world, 4)) {
         options.retry_delay_ms = client->expiry_scale_ms / 4;   /* who polls fills the trace */

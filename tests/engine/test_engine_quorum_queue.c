@@ -624,6 +624,15 @@ static void clients_that_start_together_all_get_their_turns(void **state)
     }
 }
 
+static void the_wait_for_a_silent_server_does_not_outlast_a_short_lease(void **state)
+{
+    (void)state;
+    quorum_begin(".k.sh", 1);
+    struct call *call = ask_for(0, &(dlock_options){.expiry_ms = 80});
+    assert_fails(PAUSE, call, DLOCK_BUSY);
+    quorum_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -660,6 +669,7 @@ int main(void)
         cmocka_unit_test(no_single_fault_breaks_a_hand_off),
         cmocka_unit_test(calls_of_one_factory_that_queue_at_the_same_instant_keep_their_order),
         cmocka_unit_test(clients_that_start_together_all_get_their_turns),
+        cmocka_unit_test(the_wait_for_a_silent_server_does_not_outlast_a_short_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
