@@ -33,9 +33,9 @@ PREFIX ?= /usr/local
 Q := $(if $(V),,@)
 
 VERSION := $(shell sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
-SOURCES := $(sort $(shell find dlock.h tests fuzz stress examples bench \
+SOURCES := $(sort $(shell find dlock.h cli tests fuzz stress examples bench \
     -name '*.[ch]' -o -name '*.cc'))
-SCRIPTS := $(wildcard tests/*/*.sh stress/any/workers/*.sh fuzz/*.sh .ci/run)
+SCRIPTS := $(wildcard tools/*.sh tests/*/*.sh stress/any/workers/*.sh fuzz/*.sh .ci/run)
 # $(call TESTS_IN,folders): the programs with tests that stand there. Each is built as build/*/NAME.
 TESTS_IN = $(basename $(notdir $(wildcard $(1:%=tests/%/test_*.c))))
 # $(call TESTS_WITH,text): those whose source contains the text.
@@ -83,11 +83,11 @@ HOMEBREW := $(shell brew --prefix 2>/dev/null)
 HIREDIS_CFLAGS += $(HOMEBREW:%=-I%/include)
 HIREDIS_LIBS += $(HOMEBREW:%=-L%/lib)
 endif
-# The model of a server, tests/tools/model.c, runs the scripts with it.
+# The model of a server, tests/model/model.c, runs the scripts with it.
 LUA_CFLAGS := $(shell pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
 LUA_LIBS := $(shell pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)
 %/model.o: OUR_FLAGS += $(LUA_CFLAGS)
-# Programs with TLS: the command, what asks for it in its own file, and what has stress/link.o.
+# Programs with TLS: the command, what asks for it in its own file, and what has servers/link.o.
 # replay_* is a fuzz target.
 SECURED := dlock $(basename $(notdir $(shell grep -l 'define DLOCK_TLS' \
     tests/*/test_*.c fuzz/*.c bench/*.cc)))
@@ -106,20 +106,21 @@ BENCH_LIBS := -lbenchmark
 export CC CXX HIREDIS_CFLAGS HIREDIS_LIBS TLS_LIBS
 
 # What all tests are linked with, and what the programs of several files are made of.
-SHARED := tests/tools/support.o tests/tools/model.o
 OBJECTS_IN = $(patsubst %.c,%.o,$(wildcard $(1:%=%/*.c)))
-FLEET := tests/tools/fleet.o tests/tools/members.o
-NODES := tests/tools/nodes.o tests/tools/members.o
-MUTEX := $(call OBJECTS_IN,stress stress/mutex) $(FLEET) $(NODES)
-NETWORK := $(call OBJECTS_IN,stress stress/network)
-SIM := $(call OBJECTS_IN,stress/sim) stress/program.o tests/tools/model.o
-ANY := $(call OBJECTS_IN,stress/any) $(addprefix stress/,program.o relay.o server.o)
-COMMAND := $(call OBJECTS_IN,examples/dlock)
+RELAY := tests/servers/relay.o
+SHARED := $(call OBJECTS_IN,tests/support) $(RELAY) tests/model/model.o
+FLEET := tests/servers/fleet.o tests/servers/members.o
+NODES := tests/servers/nodes.o tests/servers/members.o
+MUTEX := $(call OBJECTS_IN,stress/shared/* stress/mutex tests/servers)
+NETWORK := $(call OBJECTS_IN,stress/shared/* stress/network) $(RELAY)
+SIM := $(call OBJECTS_IN,stress/sim stress/shared/program) tests/model/model.o
+ANY := $(call OBJECTS_IN,stress/any stress/shared/program) stress/shared/servers/server.o $(RELAY)
+COMMAND := $(call OBJECTS_IN,cli)
 
 # $(call LINK,configuration,libraries) makes $@ of the objects $^.
 LINK = $($(1)_FLAGS) $(LDFLAGS) -o $@ $^ $(2) $(if $(filter %/support.o,$^),-lcmocka) \
     $(if $(filter %/model.o,$^),$(LUA_LIBS) -lm) $(or $($(1)_LIBS),$(HIREDIS_LIBS)) \
-    $(if $(filter %/stress/link.o,$^)$(filter $(SECURED),$(@F)),$(TLS_LIBS)) -lpthread $(LDLIBS)
+    $(if $(filter %/servers/link.o,$^)$(filter $(SECURED),$(@F)),$(TLS_LIBS)) -lpthread $(LDLIBS)
 
 # Of two sources with one name, calls.c and calls.cc, the first rule takes its own.
 define CONFIGURATION
@@ -133,10 +134,10 @@ build/$(1)/%.o: %.c | deps
 	    $$(CPPFLAGS) $$(CFLAGS) -c -o $$@ $$<
 build/$(1)/test_%: build/$(1)/test_%.o $(SHARED:%=build/$(1)/%)
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1))
-$(addprefix build/$(1)/,sentinels $(call TESTS_WITH,tools/fleet.h)): $(FLEET:%=build/$(1)/%)
-$(addprefix build/$(1)/,nodes $(call TESTS_WITH,tools/nodes.h)): $(NODES:%=build/$(1)/%)
-build/$(1)/nodes: build/$(1)/tests/tools/nodes_main.o
-build/$(1)/sentinels: build/$(1)/tests/tools/sentinels.o
+$(addprefix build/$(1)/,sentinels $(call TESTS_WITH,servers/fleet.h)): $(FLEET:%=build/$(1)/%)
+$(addprefix build/$(1)/,nodes $(call TESTS_WITH,servers/nodes.h)): $(NODES:%=build/$(1)/%)
+build/$(1)/nodes: build/$(1)/tests/servers/programs/nodes.o
+build/$(1)/sentinels: build/$(1)/tests/servers/programs/sentinels.o
 $(patsubst %,build/$(1)/%,$(call TESTS_IN,stress)): \
     $(patsubst %,build/$(1)/%,$(filter-out %/mutex.o,$(MUTEX)))
 build/$(1)/mutex: $(MUTEX:%=build/$(1)/%)
@@ -177,7 +178,7 @@ build/%/any-clock.so: stress/any/preload/clock.c | deps
 # suites that take longest. Where a list is a function, its argument is the configuration.
 
 # RUNNER=true builds the programs of a target and does not run them.
-RUNNER := sh tests/tools/run.sh
+RUNNER := sh tools/run.sh
 # $(call BUILT_FOR,suites): the programs that they name.
 BUILT_FOR = $(filter-out %/,$(filter build/%,$(subst ',,$(1))))
 # The fuzzers' seeds, and every input that once found a bug. The second argument is for options.
@@ -186,7 +187,7 @@ REPLAY = $(foreach target,$(TARGETS),'build/$(1)/replay_$(target) $(2) fuzz/corp
 WHOLE = 'tests/examples/test_dinner.sh build/$(1)/dinner' \
     'tests/examples/test_examples.sh build/$(1)/' \
     $(patsubst %,'% build/$(1)/mutex',$(wildcard tests/stress/test_mutex*.sh)) \
-    $(patsubst %,'% build/$(1)/dlock',$(wildcard tests/examples/test_command*.sh))
+    $(patsubst %,'% build/$(1)/dlock',$(wildcard tests/cli/test_command*.sh))
 UNNAMED = $(addprefix build/$(1)/,$(EXAMPLES) sentinels nodes)
 # Tests of random schedules; DLOCK_SEEDS sets their number.
 SEEDED := $(filter-out test_model,$(call TESTS_WITH,DLOCK_SEEDS))
@@ -206,12 +207,12 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_network.sh build/debug/network' \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(TESTS))) \
     'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
-    $(SEEDED:%=build/release/%) $(call REPLAY,debug) $(wildcard tests/tools/test_*.sh)
+    $(SEEDED:%=build/release/%) $(call REPLAY,debug)
 # make test-all: both, without the short runs of what REST runs at full length.
 ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS) \
     $(call CONTROLS,debug)
 SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' $(call WHOLE,asan) \
-    $(addprefix build/asan/,$(call TESTS_IN,stress live tools engine unit)) \
+    $(addprefix build/asan/,$(call TESTS_IN,stress live model engine unit)) \
     $(call CONTROLS,asan) \
     $(call REPLAY,asan,--mutations 50)
 # Tests in which a process has several threads.
@@ -227,7 +228,7 @@ NEWEST += test_command_scriptless
 PORTS := musl armhf s390x
 
 # --- dependencies ------------------------------------------------------------------------------
-# For each target: what it needs, and the Debian package for it, as tests/tools/deps.sh reads them.
+# For each target: what it needs, and the Debian package for it, as tools/deps.sh reads them.
 
 NEEDS_cc := $(firstword $(CC))=$(patsubst cc,gcc,$(notdir $(firstword $(CC)))) stdio.h=libc6-dev \
     hiredis/hiredis.h=libhiredis-dev
@@ -276,7 +277,7 @@ NEEDS_deps := $(foreach target,$(DEPS_FOR),$(NEEDS_$(target)))
 NEEDS := $(sort $(foreach goal,$(patsubst build/fuzz/%,fuzz,$(MAKECMDGOALS)),$(NEEDS_$(goal))))
 
 deps:  ## install the packages for all targets, or those in DEPS_FOR
-	@sh tests/tools/deps.sh install $(NEEDS)
+	@sh tools/deps.sh install $(NEEDS)
 
 # --- what people run ---------------------------------------------------------------------------
 
@@ -302,14 +303,14 @@ tsan: $(THREADED:%=build/tsan/%)  ## run the tests that use threads under Thread
 matrix: $(addprefix build/debug/,$(SERVED) $(NEWEST))
 matrix: $(PARSING:%=build/hiredis/%)  ## test other versions and systems
 	@DLOCK_SEEDS=1000 PARSING='$(PARSING)' SERVED='$(SERVED)' NEWEST='$(NEWEST)' \
-	    PORTS='$(PORTS)' sh tests/tools/matrix.sh run build/matrix
+	    PORTS='$(PORTS)' sh tools/matrix.sh run build/matrix
 
 # matrix.sh runs programs without arguments.
-build/debug/test_command_scriptless: tests/examples/test_command_scriptless.sh build/debug/dlock
+build/debug/test_command_scriptless: tests/cli/test_command_scriptless.sh build/debug/dlock
 	@printf '#!/bin/sh\nexec sh %s %s\n' $^ >$@; chmod +x $@
 
-build/matrix/ready: tests/tools/matrix.sh | deps
-	@sh tests/tools/matrix.sh fetch build/matrix
+build/matrix/ready: tools/matrix.sh | deps
+	@sh tools/matrix.sh fetch build/matrix
 $(TESTS:%=build/hiredis/%.o) $(SHARED:%=build/hiredis/%): | build/matrix/ready
 $(EXAMPLES:%=build/hiredis/examples/%.o): | build/matrix/ready
 
@@ -331,14 +332,14 @@ stress-any: build/release/any  ## test any lock, in any language: LOCK='./my-wor
 	@build/release/any --lock "$$ANY_LOCK" $(STRESS_FLAGS)
 
 stress-peers: build/release/any build/release/any-dlock  ## tabulate popular locks under faults
-	@sh tests/tools/npm.sh >&2
+	@sh tools/npm.sh >&2
 	@/usr/bin/python3 stress/any/peers.py $^ $(STRESS_FLAGS)
 
 sim: build/release/sim  ## simulate clients, servers and faults (SIM_FLAGS)
 	@build/release/sim $(SIM_FLAGS)
 
 mutants: deps  ## check that the tests catch planted bugs (MUTANTS_FLAGS)
-	@sh tests/tools/mutants.sh $(MUTANTS_FLAGS)
+	@sh tools/mutants.sh $(MUTANTS_FLAGS)
 
 COVERING := guard $(call TESTS_IN,unit engine live)
 COVERED := $(patsubst %,build/coverage/%,$(COVERING) $(TARGETS:%=replay_%))
@@ -347,7 +348,7 @@ coverage: $(COVERED)  ## measure line and branch coverage of the header
 	@LLVM_PROFILE_FILE='$(CURDIR)/build/coverage/%m%c.profraw' DLOCK_SEEDS=4000 \
 	    $(RUNNER) build/coverage/log $(COVERING:%=build/coverage/%) \
 	    $(call REPLAY,coverage); \
-	tested=$$?; sh tests/tools/coverage.sh build/coverage $(COVERED) && exit $$tested
+	tested=$$?; sh tools/coverage.sh build/coverage $(COVERED) && exit $$tested
 
 build/release/bench/%.o: OUR_FLAGS += -DBENCH_BUILD='"$(release_FLAGS)"'
 bench: $(BENCHES:%=build/release/%)  ## run the benchmarks (BENCH_FLAGS)
@@ -357,7 +358,7 @@ bench-quick: build/release/bench/quick  ## check the cost of a lock against benc
 	@build/release/bench/quick bench/limits.txt
 
 bench-peers: $(PEERS:%=build/release/%)  ## compare dlock with other lock libraries
-	@sh tests/tools/npm.sh
+	@sh tools/npm.sh
 	@NODE_PATH='$(CURDIR)/build/neighbours/node_modules' build/release/bench/peers/peers $(BENCH_FLAGS)
 
 # --- lint --------------------------------------------------------------------------------------
@@ -405,14 +406,14 @@ build/lint/clang++-%.o: tests/building/compile/calls.cc
 	$(Q)clang++ $(CLANGXX_WARNINGS) $(STRICT)
 
 lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings, formatting and shell syntax
-	@sh tests/tools/format.sh check $(SOURCES) || bad=1; \
-	sh tests/tools/mutants.sh --check || bad=1; \
+	@sh tools/format.sh check $(SOURCES) || bad=1; \
+	sh tools/mutants.sh --check || bad=1; \
 	! LC_ALL=C.UTF-8 grep -nE '.{101}' $(SOURCES) $(SCRIPTS) Makefile || bad=1; \
 	for file in $(SCRIPTS); do $$(sed -n "1s/^#!//p" $$file) -n $$file || bad=1; done; \
 	if [ "$$bad" ]; then exit 1; fi; echo 'lint: clean'
 
 format: deps  ## format the sources
-	@sh tests/tools/format.sh fix $(SOURCES)
+	@sh tools/format.sh fix $(SOURCES)
 
 # --- for other programs ------------------------------------------------------------------------
 
@@ -421,8 +422,8 @@ format: deps  ## format the sources
 INSTALLED := dlock.h=include/dlock.h LICENSE=share/doc/dlock/copyright \
     cmake/dlock-config.cmake=share/cmake/dlock/dlock-config.cmake \
     cmake/dlock-config-version.cmake=share/cmake/dlock/dlock-config-version.cmake
-INSTALLED_COMMAND := examples/dlock/dlock.1=share/man/man1/dlock.1 \
-    examples/dlock/dlock.bash=share/bash-completion/completions/dlock
+INSTALLED_COMMAND := cli/dlock.1=share/man/man1/dlock.1 \
+    cli/dlock.bash=share/bash-completion/completions/dlock
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
 # $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no
@@ -431,7 +432,7 @@ COPY = for pair in $(1); do file=$$root/$${pair\#*=}; mkdir -p "$${file%/*}"; \
     install -m 644 "$${pair%=*}" "$$file"; done
 # Puts the command into the directory $work: the one in build/ if that is up to date. A new one is
 # not built there, because after `sudo make install` build/ would belong to root.
-GET_COMMAND = if [ "$$(find dlock.h examples/dlock/*.[ch] -newer build/release/dlock 2>&1)" ]; \
+GET_COMMAND = if [ "$$(find dlock.h cli/*.[ch] -newer build/release/dlock 2>&1)" ]; \
     then $(CC) -std=gnu11 -I. $(release_FLAGS) $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) \
     -o "$$work/dlock" $(COMMAND:.o=.c) $(HIREDIS_LIBS) $(TLS_LIBS) -lpthread $(LDLIBS); \
     else cp build/release/dlock "$$work"; fi
@@ -452,7 +453,7 @@ install:  ## install the header and the command in DESTDIR/PREFIX
 	    $(call COPY,$(INSTALLED_COMMAND)); \
 	    echo "installed the command: $$root/bin/dlock"; \
 	else \
-	    missing=$$(sh tests/tools/deps.sh missing $(NEEDS_command)); \
+	    missing=$$(sh tools/deps.sh missing $(NEEDS_command)); \
 	    why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
 	    [ -z "$$missing" ] || \
 	        why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"; \

@@ -7,7 +7,7 @@
 #include "dlock.h"
 
 #include "pairs.h"
-#include "tests/tools/nodes.h"
+#include "tests/servers/nodes.h"
 
 #include <atomic>
 #include <thread>

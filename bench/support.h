@@ -39,7 +39,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/tools/servers.h"
+#include "tests/servers/servers.h"
 
 /* ----------------------------------------------------------------------- heap allocations */
 

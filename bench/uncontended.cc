@@ -23,7 +23,7 @@
 #include "dlock.h"
 
 #include "support.h"
-#include "tests/tools/certificates.h"
+#include "tests/support/certificates.h"
 
 #include <algorithm>
 #include <functional>

@@ -6,7 +6,7 @@
  * spread. A command that takes longer holds the lock until it ends. If the command fails, the lock
  * is released, and a host that starts later tries again.
  *
- * This short example has limits that `dlock --keep` (examples/dlock) does not have:
+ * This short example has limits that `dlock --keep` (in cli/) does not have:
  * - If the lock is lost, it ends only the command's process group. Programs that run under timeout,
  *   setsid or a shell with job control are in other groups.
  * - If job is killed with KILL, the command is killed, but the command's children are not.

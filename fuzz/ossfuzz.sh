@@ -33,7 +33,7 @@ for source in fuzz/*.c; do
     libraries="$(static hiredis) -lpthread"
     compile "$source"
     if [ "$target" = ops ]; then
-        compile tests/tools/model.c
+        compile tests/model/model.c
         objects="$objects $work/model.o"
         libraries="$libraries $(static lua5.1) $(static ssl) $(static crypto) -lcmocka -lm -ldl"
         libraries="$libraries -Wl,-rpath,\$ORIGIN/lib"

@@ -6,7 +6,7 @@
 #include "stress/any/report.h"
 #include "stress/any/scenarios.h"
 #include "stress/any/story.h"
-#include "stress/program.h"
+#include "stress/shared/program/program.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 
 #include "stress/any/gate.h"
 #include "stress/any/lines.h"
-#include "stress/server.h"
+#include "stress/shared/servers/server.h"
 
 struct backend {
     struct timeline *timeline;

@@ -1,6 +1,6 @@
 #include "stress/any/report.h"
 
-#include "stress/program.h"
+#include "stress/shared/program/program.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "stress/any/story.h"
 
 #include "stress/any/scenarios.h"
-#include "stress/program.h"
+#include "stress/shared/program/program.h"
 
 #include <ctype.h>
 #include <errno.h>

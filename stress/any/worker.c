@@ -1,6 +1,6 @@
 #include "stress/any/worker.h"
 
-#include "tests/tools/servers.h"
+#include "tests/servers/servers.h"
 
 #include <inttypes.h>
 

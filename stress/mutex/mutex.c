@@ -6,14 +6,14 @@
  * which everybody notes what happened. A nemesis stops and kills processes, servers and
  * connections meanwhile. The verdict is made from the tapes when all is over. */
 #include "dlock.h"
-#include "stress/crew.h"
-#include "stress/judge.h"
-#include "stress/link.h"
+#include "stress/shared/workers/crew.h"
+#include "stress/shared/judge/judge.h"
+#include "stress/shared/servers/link.h"
 #include "stress/mutex/nemesis.h"
-#include "stress/picture.h"
-#include "stress/program.h"
-#include "stress/server.h"
-#include "stress/worker.h"
+#include "stress/shared/judge/picture.h"
+#include "stress/shared/program/program.h"
+#include "stress/shared/servers/server.h"
+#include "stress/shared/workers/worker.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 #include "stress/mutex/nemesis.h"
 
-#include "stress/link.h"
-#include "stress/proxy.h"
-#include "stress/witness.h"
+#include "stress/shared/servers/link.h"
+#include "stress/shared/servers/proxy.h"
+#include "stress/shared/workers/witness.h"
 
 #include <signal.h>
 #include <stdarg.h>

@@ -9,8 +9,8 @@
 #define NEMESIS_H
 
 #include "stress/mutex/strike.h"
-#include "stress/server.h"
-#include "tests/tools/fleet.h"
+#include "stress/shared/servers/server.h"
+#include "tests/servers/fleet.h"
 
 #include <stdio.h>
 

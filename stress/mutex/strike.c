@@ -1,6 +1,6 @@
 #include "stress/mutex/strike.h"
 
-#include "stress/proxy.h"
+#include "stress/shared/servers/proxy.h"
 
 #include <inttypes.h>
 #include <string.h>

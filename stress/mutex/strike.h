@@ -3,8 +3,8 @@
 #ifndef STRIKE_H
 #define STRIKE_H
 
-#include "stress/worker.h"
-#include "tests/tools/nodes.h"
+#include "stress/shared/workers/worker.h"
+#include "tests/servers/nodes.h"
 
 enum { CLUSTER_MASTERS = 3, CLUSTER_REPLICAS = 1 };
 

@@ -1,7 +1,7 @@
 #define _GNU_SOURCE   /* setns, unshare */
 #include "stress/network/hosts.h"
 
-#include "stress/crew.h"
+#include "stress/shared/workers/crew.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -4,10 +4,10 @@
  * Each case (cases.c) is played in a process of its own, by hosts of its own, which are network
  * namespaces behind a switch that does what networks do (switch.c). They end with the last process
  * on them, whatever ended that. */
-#include "stress/crew.h"
+#include "stress/shared/workers/crew.h"
 #include "stress/network/hosts.h"
 #include "stress/network/stage.h"
-#include "stress/program.h"
+#include "stress/shared/program/program.h"
 
 #include <errno.h>
 #include <inttypes.h>

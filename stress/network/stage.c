@@ -1,10 +1,10 @@
 #include "stress/network/stage.h"
 
 #include "dlock.h"
-#include "stress/crew.h"
+#include "stress/shared/workers/crew.h"
 #include "stress/network/hosts.h"
-#include "stress/picture.h"
-#include "stress/server.h"
+#include "stress/shared/judge/picture.h"
+#include "stress/shared/servers/server.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
 #ifndef NETWORK_STAGE_H
 #define NETWORK_STAGE_H
 
-#include "stress/judge.h"
+#include "stress/shared/judge/judge.h"
 #include "stress/network/switch.h"
 
 /* Where the server is for clients. NAMED_URL is found by what stage_name() says. */

@@ -1,8 +1,8 @@
 #define _GNU_SOURCE   /* ppoll */
 #include "stress/network/switch.h"
 
-#include "stress/proxy.h"
-#include "stress/witness.h"
+#include "stress/shared/servers/proxy.h"
+#include "stress/shared/workers/witness.h"
 
 #include <poll.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * Each life is one seed: a few clients with the real library in them, servers that run its real
  * scripts, virtual time, and faults (world.h). A life that breaks a rule can be lived again, and
  * tells then what happened in it. */
-#include "stress/program.h"
+#include "stress/shared/program/program.h"
 #include "stress/sim/world.h"
 
 #include <inttypes.h>

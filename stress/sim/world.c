@@ -1,6 +1,6 @@
 /* Time, chance, and the life from its beginning to its end. */
 #include "stress/sim/world.h"
-#include "tests/tools/random.h"
+#include "tests/support/random.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 here=tests/building/compile
 libraries=${HIREDIS_LIBS:--lhiredis}
 TLS_LIBS=${TLS_LIBS:--lssl -lcrypto}
-. tests/tools/checks.sh
+. tests/support/checks.sh
 
 # compile FILE: an object of it, by $c or $cxx, with their standards $c_std and $cxx_std and $flags.
 # Strict standards hide POSIX's names, so POSIX is asked for.

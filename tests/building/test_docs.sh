@@ -3,7 +3,7 @@
 # is true. What the pages show is compiled, and run where a server is all that it needs.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/tools/checks.sh
+. tests/support/checks.sh
 pages="README.md $(echo docs/*.md)"
 reference=docs/reference.md
 
@@ -332,7 +332,8 @@ done
 for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     # Flags of other programs.
     case $word in --cflags | --libs | --depth | --daemonize | --health-*) continue ;; esac
-    check "some program knows $word" grep -rqF -- "$word" examples stress bench tests/tools
+    check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
+        tests/servers tests/support
 done
 
 # shellcheck disable=SC2086 # words

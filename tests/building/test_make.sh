@@ -3,7 +3,7 @@
 # where the command cannot be built. It works in a copy, with stand-ins for the compiler and apt.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/tools/checks.sh
+. tests/support/checks.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS
 mkdir "$work/copy" "$work/bin"
 tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/copy"
@@ -80,7 +80,7 @@ installs_only_the_header no-such-option LDFLAGS=--no-such-option
 # mutants_check SED TEXT: after this change of the header, the check of the list says the text.
 mutants_check() {
     sed "$1" "$work/prefix/include/dlock.h" >dlock.h
-    run 60 sh tests/tools/mutants.sh --check
+    run 60 sh tools/mutants.sh --check
     check "mutants.sh --check: $2" eval "is $status 2 && says '$2'"
 }
 mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/d' 'not found in dlock.h'

@@ -3,7 +3,7 @@
 # functions, as long as none is declared ahead; this sees to the rest.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/tools/checks.sh
+. tests/support/checks.sh
 
 # none WHAT LINES: there are no such lines.
 none() {

@@ -3,7 +3,7 @@
 # fetch it from a git repository; it is installed, by a tarball and a package too, and found again.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/tools/checks.sh
+. tests/support/checks.sh
 unset MAKEFLAGS MAKELEVEL GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE
 export CFLAGS=-O0 # the command is built twice
 version=$(sed 's/.* - v//; s/ .*//; q' dlock.h)
@@ -133,6 +133,9 @@ root="$work/a root"
 does 'make dist' "make -C '$repository' dist
     mkdir '$work/unpacked' '$root'
     tar -xf '$repository/build/dlock-$version.tar.gz' -C '$work/unpacked'"
+does 'the command still builds from examples/dlock, as earlier docs say' \
+    "cd '$work/unpacked/dlock-$version'
+    cc -I. examples/dlock/*.c -o '$work/by hand' -lhiredis -lssl -lcrypto -lpthread"
 does 'make deb' "cd '$work/unpacked/dlock-$version'
     make deb
     dpkg-deb -x build/dlock_${version}_$(dpkg --print-architecture).deb '$root'

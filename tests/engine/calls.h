@@ -2,7 +2,7 @@
 #ifndef CALLS_H
 #define CALLS_H
 
-#include "tests/tools/several.h"
+#include "tests/scripted/several.h"
 
 #include "tests/engine/scene.h"
 

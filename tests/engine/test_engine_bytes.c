@@ -1,6 +1,6 @@
 /* Whole calls on a scripted server: replies that are cut or too many, connections that end, hang
  * or never come. */
-#include "tests/tools/scripted.h"
+#include "tests/scripted/scripted.h"
 
 static const dlock_options no_wait = {.expiry_ms = 10000};
 

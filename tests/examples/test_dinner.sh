@@ -7,7 +7,7 @@
 set -u
 
 dinner=${1:?usage: sh tests/examples/test_dinner.sh PATH-OF-DINNER}
-. tests/tools/checks.sh
+. tests/support/checks.sh
 
 narrow() { ! LC_ALL=C.UTF-8 grep -q '.\{81\}' "$out"; }
 both() { [ "$1" = "$3" ] && [ "$2" = "$3" ]; }

@@ -11,7 +11,7 @@ set -u
 
 build=${1:?usage: sh tests/examples/test_examples.sh DIRECTORY-OF-THE-PROGRAMS}
 programs='loop_poll loop_libuv loop_libevent'
-. tests/tools/checks.sh
+. tests/support/checks.sh
 
 says_only() { [ "$(cat "$out")" = "$1" ]; }
 between() { [ "$1" -le "$2" ] && [ "$2" -le "$3" ]; }

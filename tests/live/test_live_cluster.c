@@ -1,7 +1,7 @@
 /* Locks on a real cluster of three masters and three replicas. */
 #define DLOCK_TLS
-#include "tests/tools/library.h"
-#include "tests/tools/nodes.h"
+#include "tests/support/library.h"
+#include "tests/servers/nodes.h"
 
 #include <pthread.h>
 

@@ -1,7 +1,7 @@
 /* Processes, threads, signals and descriptors around the lock. */
 #define _GNU_SOURCE
-#include "tests/tools/library.h"
-#include "tests/tools/random.h"
+#include "tests/support/library.h"
+#include "tests/support/random.h"
 
 #include <errno.h>
 #include <fcntl.h>

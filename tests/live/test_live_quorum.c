@@ -1,8 +1,8 @@
 /* Locks on a quorum of five real servers. */
 #define DLOCK_TLS
-#include "tests/tools/library.h"
-#include "tests/tools/nodes.h"
-#include "tests/tools/servers.h"
+#include "tests/support/library.h"
+#include "tests/servers/nodes.h"
+#include "tests/servers/servers.h"
 
 #include "tests/live/ways.h"
 

@@ -1,6 +1,6 @@
 /* The contract of the scripts on a real server: what this version's calls do for the queue and the
  * hand-off of later ones, whose programs may share its keys. */
-#include "tests/tools/library.h"
+#include "tests/support/library.h"
 
 #include <inttypes.h>
 

@@ -1,5 +1,5 @@
 /* What a server says, how one reaches it, and what it forbids. */
-#include "tests/tools/library.h"
+#include "tests/support/library.h"
 
 #include <errno.h>
 #include <inttypes.h>

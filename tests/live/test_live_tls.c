@@ -1,7 +1,7 @@
 /* TLS with a real server: locks over it, and what is said where it does not come about. */
 #define _GNU_SOURCE
 #define DLOCK_TLS
-#include "tests/tools/library.h"
+#include "tests/support/library.h"
 #include "tests/live/peer.h"
 
 #include <arpa/inet.h>

@@ -1,6 +1,6 @@
 /* What operators look at and do: dlock_inspect, dlock_break, the counters and the events. */
 #define _GNU_SOURCE
-#include "tests/tools/library.h"
+#include "tests/support/library.h"
 #include "tests/live/ways.h"
 
 #include <errno.h>

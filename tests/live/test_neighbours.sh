@@ -3,19 +3,19 @@
 #
 #     sh tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour
 #
-# Ten seconds, and a few more for what tests/tools/npm.sh fetches the first time.
+# Ten seconds, and a few more for what tools/npm.sh fetches the first time.
 set -u
 
 usage='usage: sh tests/live/test_neighbours.sh DLOCK NEIGHBOUR'
 dlock=$(realpath "${1:?$usage}")
 neighbour=$(realpath "${2:?$usage}")
 cd "$(dirname "$0")/../.." || exit 1
-. tests/tools/checks.sh
+. tests/support/checks.sh
 start_server
 server=$children
 export DLOCK_URL="unix://$socket"
 
-run 120 sh tests/tools/npm.sh
+run 120 sh tools/npm.sh
 check 'npm installs the packages' is "$status" 0
 export NODE_PATH="$PWD/build/neighbours/node_modules"
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the header's code for macOS on Linux, on the kqueue that tests/tools/kqueue emulates.
+# Runs the header's code for macOS on Linux, on the kqueue that tests/ports/kqueue emulates.
 #
 #     kqueue.sh [SOURCE...]
 #
@@ -19,15 +19,15 @@ fi
 # _FORTIFY_SOURCE would rename the functions that the emulation wraps.
 build() {
     ${CC:-cc} -std=gnu11 -O0 -Wall -Wextra -Werror -U_FORTIFY_SOURCE -DDLOCKI_BSD -I. \
-        -Itests/tools/kqueue $HIREDIS_CFLAGS "$@" && return
+        -Itests/ports/kqueue $HIREDIS_CFLAGS "$@" && return
     echo '0 passed, 1 failed'
     exit 1
 }
 
 objects=
-for name in support fleet members nodes kqueue/kqueue; do
-    build -c -o "$directory/${name#*/}.o" tests/tools/$name.c
-    objects="$objects $directory/${name#*/}.o"
+for part in tests/support/*.c tests/servers/*.c tests/ports/kqueue/kqueue.c; do
+    build -c -o "$directory/${part##*/}.o" "$part"
+    objects="$objects $directory/${part##*/}.o"
 done
 suites=
 for source; do
@@ -36,4 +36,4 @@ for source; do
         ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -lpthread
     suites="$suites $suite"
 done
-exec sh tests/tools/run.sh $directory/log $suites
+exec sh tools/run.sh $directory/log $suites

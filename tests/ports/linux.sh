@@ -2,7 +2,7 @@
 # Builds and runs suites with musl, or for another processor under qemu-user.
 #
 #     linux.sh SYSTEM [SOURCE...]     the default is the suites that depend most on the system
-#     linux.sh --needs SYSTEM...      prints what they need, as tests/tools/deps.sh reads it
+#     linux.sh --needs SYSTEM...      prints what they need, as tools/deps.sh reads it
 #
 # SYSTEM is musl, arm64, armhf, i686 or s390x. hiredis, cmocka and Lua are compiled from the sources
 # that matrix.sh fetches, so the machine needs no foreign dpkg architecture. qemu is called by name,
@@ -59,9 +59,9 @@ build_shared_objects() {
         STRSIGNAL SIGLONGJMP GCC_THREAD_LOCAL_STORAGE)" $sources/cmocka/src/cmocka.c
     library lua "-include stdio.h -DLUA_USE_POSIX -I$sources/lua5.1/src -Dmain=lua_main" \
         $sources/lua5.1/etc/all.c
-    for name in tools/support tools/model tools/fleet tools/members tools/nodes ports/leave_out; do
-        build -c -o "$directory/${name#*/}.o" tests/$name.c
-        objects="$objects $directory/${name#*/}.o"
+    for part in tests/support/*.c tests/servers/*.c tests/model/model.c tests/ports/leave_out.c; do
+        build -c -o "$directory/${part##*/}.o" "$part"
+        objects="$objects $directory/${part##*/}.o"
     done
 }
 
@@ -96,9 +96,9 @@ shift
 [ $# -gt 0 ] || set -- tests/live/test_live_process.c tests/engine/test_engine_calls.c \
     tests/unit/test_platform.c tests/unit/test_transport.c tests/unit/test_keys.c \
     tests/unit/test_options.c
-missing=$(sh tests/tools/deps.sh missing $needs redis-server=redis-server)
+missing=$(sh tools/deps.sh missing $needs redis-server=redis-server)
 [ -z "$missing" ] || fail "$system needs $missing: run make deps DEPS_FOR=matrix PORTS=$system"
-[ -d $sources ] && [ -f build/matrix/ready ] || sh tests/tools/matrix.sh fetch build/matrix || exit
+[ -d $sources ] && [ -f build/matrix/ready ] || sh tools/matrix.sh fetch build/matrix || exit
 
 directory=build/ports/$system
 mkdir -p $directory || exit 1
@@ -107,4 +107,4 @@ suites=
 for source; do
     build_suite "$source"
 done
-exec sh tests/tools/run.sh $directory/log $suites
+exec sh tools/run.sh $directory/log $suites

@@ -6,9 +6,9 @@
 # shellcheck disable=SC2086 # flags are words
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/tools/checks.sh
+. tests/support/checks.sh
 
-zig=${ZIG:-$(command -v zig || sh tests/tools/conda.sh zig 0.13.0)}
+zig=${ZIG:-$(command -v zig || sh tools/conda.sh zig 0.13.0)}
 export ZIG_GLOBAL_CACHE_DIR="$PWD/build/zig-cache" ZIG_LOCAL_CACHE_DIR="$work/cache"
 
 # succeeds WHAT COMMAND...
@@ -88,7 +88,7 @@ for target in aarch64-macos x86_64-macos; do
     for source in examples/*.c; do
         succeeds "$target: $source" link -std=gnu11 "$source"
     done
-    succeeds "$target: the command" link -std=gnu11 examples/dlock/*.c
+    succeeds "$target: the command" link -std=gnu11 cli/*.c
     # To link C++, zig would first build all of libc++.
     succeeds "$target: the header, C++11, not linked" compile c++ $strict -std=c++11 $calls.cc
     for source in examples/*.cc; do

@@ -4,7 +4,7 @@ set -u
 
 any=$(realpath "${1:?the first argument is the program, such as build/debug/any}")
 cd "$(dirname "$0")/../.." || exit 1
-. tests/tools/checks.sh
+. tests/support/checks.sh
 workers=stress/any/workers
 control=$workers/control.sh
 

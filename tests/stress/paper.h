@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "dlock.h"
-#include "stress/judge.h"
+#include "stress/shared/judge/judge.h"
 
 enum { PROCESSES = 8, KEYS = 4, NOTES = 40000, FAULTS_ROOM = 400, EXPIRY = 20000 /* us */ };
 

@@ -4,7 +4,7 @@
  *
  * DLOCK_SEED=n begins with another seed. */
 #include "tests/stress/paper.h"
-#include "tests/tools/random.h"
+#include "tests/support/random.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* The rules of the stress test's judge and witness for locks that several processes hold. */
-#include "stress/witness.h"
+#include "stress/shared/workers/witness.h"
 #include "tests/stress/paper.h"
 
 /* Makes the last hold of a process a shared one. */

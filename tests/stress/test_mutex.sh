@@ -9,7 +9,7 @@
 set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex.sh PATH-OF-MUTEX}
-. tests/tools/checks.sh
+. tests/support/checks.sh
 
 # json_parses FILE: strings, then numbers and words become one letter, then what holds only such
 # becomes one, again and again.
@@ -194,14 +194,13 @@ compile() { ${CC:-cc} -std=gnu11 "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} "$@" >
 builds() {
     # shellcheck disable=SC2046,SC2086 # words
     ! cmp -s dlock.h "$work/broken/dlock.h" &&
-        compile -o "$work/mutex" stress/link.c "$work"/objects/*.o ${HIREDIS_LIBS:--lhiredis} \
-            ${TLS_LIBS:--lssl -lcrypto} -lpthread
+        compile -o "$work/mutex" stress/shared/servers/link.c "$work"/objects/*.o \
+            ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -lpthread
 }
 
 mkdir "$work/broken" "$work/objects"
-for source in stress/*.c stress/mutex/*.c tests/tools/fleet.c tests/tools/members.c \
-    tests/tools/nodes.c; do
-    [ "$source" = stress/link.c ] ||
+for source in stress/shared/*/*.c stress/mutex/*.c tests/servers/*.c; do
+    [ "$source" = stress/shared/servers/link.c ] ||
         check "$source: compiles" compile -c -o "$work/objects/$(basename "$source").o" "$source"
 done
 broken 'whoever asks is granted' \

@@ -8,7 +8,7 @@
 set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex_sentinel.sh PATH-OF-MUTEX}
-. tests/tools/checks.sh
+. tests/support/checks.sh
 
 # json NAME VALUE, of the last --json
 json() { grep -qE "\"$1\": *$2(,|\$)" "$work/json"; }

@@ -1,11 +1,11 @@
 /* The nemesis of the stress program does what it says, and undoes it: each fault against a real
  * server and real processes; its proxy; its throw-away servers; nothing is left behind. */
 #define _GNU_SOURCE
-#include "stress/link.h"
+#include "stress/shared/servers/link.h"
 #include "stress/mutex/nemesis.h"
-#include "stress/proxy.h"
-#include "stress/witness.h"
-#include "tests/tools/servers.h"
+#include "stress/shared/servers/proxy.h"
+#include "stress/shared/workers/witness.h"
+#include "tests/servers/servers.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -13,7 +13,7 @@ sim=${1:?usage: sh tests/stress/test_sim.sh PATH-OF-SIM}
 ASAN_OPTIONS=detect_stack_use_after_return=0
 export ASAN_OPTIONS
 
-. tests/tools/checks.sh
+. tests/support/checks.sh
 
 says() { grep -qE -- "$1" "$out"; } # a pattern
 digest() { sed -n 's/.*digest \([0-9a-f]*\).*/\1/p' "$1"; }
@@ -116,7 +116,7 @@ libs="${HIREDIS_LIBS:--lhiredis} $(pkg-config --libs lua5.1 2>/dev/null || echo 
 
 # Only kernel.c contains the library, so the other files are compiled once.
 compile_the_world() {
-    for file in stress/sim/*.c stress/program.c tests/tools/model.c; do
+    for file in stress/sim/*.c stress/shared/program/program.c tests/model/model.c; do
         # shellcheck disable=SC2086 # words
         [ "$file" = stress/sim/kernel.c ] ||
             ${CC:-cc} $cflags -c -o "$work/${file##*/}.o" "$file" >"$out" 2>&1 || return 1

@@ -1,6 +1,6 @@
 /* How the stress test says what it found: the table, the JSON, the picture. */
 #define _GNU_SOURCE
-#include "stress/picture.h"
+#include "stress/shared/judge/picture.h"
 #include "tests/stress/paper.h"
 
 #include <stdio.h>

@@ -1,9 +1,9 @@
 /* What travels: commands byte for byte, and what is made of whatever comes back. No socket, no
  * server: bytes in, verdicts out. */
 #define _GNU_SOURCE
-#include "tests/tools/library.h"
-#include "tests/tools/model.h"
-#include "tests/tools/request.h"
+#include "tests/support/library.h"
+#include "tests/model/model.h"
+#include "tests/model/request.h"
 
 #define OWNER "dl1-0123456789abcdeffedcba9876543210"
 #define MARKER "S3CRET"

@@ -1,6 +1,6 @@
 /* Shared locks, several keys and adoption on a real server: with processes and threads, with few
  * rights or no memory, and beside the scripts of version 0.2.0. */
-#include "tests/tools/library.h"
+#include "tests/support/library.h"
 
 #include "tests/live/features/version_0_2.h"
 #include "tests/live/ways.h"

@@ -1,0 +1,344 @@
+#include "stress/shared/judge/verdict.h"
+
+#include <inttypes.h>
+
+#include "dlock.h"
+
+/* ------------------------------------------------------------------------------- what was found */
+
+bool finding_bad(int kind)
+{
+#define FINDING_IS_BAD(name, text, means, bad) bad,
+    static const bool bad[] = {FINDINGS(FINDING_IS_BAD)};
+#undef FINDING_IS_BAD
+    return bad[kind];
+}
+
+const char *finding_means(int kind)
+{
+#define FINDING_MEANS(name, text, means, bad) means,
+    static const char *const means[] = {FINDINGS(FINDING_MEANS)};
+#undef FINDING_MEANS
+    return means[kind];
+}
+
+uint64_t verdict_violations(const struct verdict *verdict)
+{
+    uint64_t count = 0;
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        count += finding_bad(kind) ? verdict->found[kind] : 0;
+    }
+    return count;
+}
+
+bool verdict_good(const struct verdict *verdict)
+{
+    return verdict_violations(verdict) == 0 && verdict->acquisitions > 0;
+}
+
+int64_t finding_instant(const struct finding *finding)
+{
+    switch (finding->kind) {
+    case FINDING_FENCE:
+    case FINDING_LOST_FENCED:
+    case FINDING_LOST_UNFENCED:
+    case FINDING_OVERTAKEN:
+    case FINDING_STARVED:
+        return finding->to;
+    default:
+        return finding->from;
+    }
+}
+
+/* Keys and processes are judged one after the other, so what is found first need not be the first
+ * that happened. */
+void verdict_add(struct verdict *verdict, const struct finding *finding)
+{
+    struct finding *examples = verdict->examples[finding->kind];
+    uint64_t place = verdict->found[finding->kind]++;
+    int64_t at = finding_instant(finding);
+    place = place < VERDICT_EXAMPLES ? place : VERDICT_EXAMPLES;
+    for (; place > 0 && finding_instant(&examples[place - 1]) > at; place--) {
+        if (place < VERDICT_EXAMPLES) {
+            examples[place] = examples[place - 1];
+        }
+    }
+    if (place < VERDICT_EXAMPLES) {
+        examples[place] = *finding;
+    }
+    if (finding_bad(finding->kind) && verdict->lasted > 0) {
+        double part = (double)(at - verdict->began) / (double)verdict->lasted;
+        part = part < 0 ? 0 : part * VERDICT_PARTS;
+        verdict->bad_parts[part < VERDICT_PARTS ? (int)part : VERDICT_PARTS - 1] = true;
+    }
+}
+
+/* ------------------------------------------------------------------------------------- in words */
+
+static const char *const finding_texts[] = {
+#define FINDING_TEXT(name, text, means, bad) text,
+    FINDINGS(FINDING_TEXT)
+#undef FINDING_TEXT
+};
+
+static const char *const fault_texts[] = {
+#define FAULT_TEXT(name, text, means, outside) text,
+    FAULTS(FAULT_TEXT)
+#undef FAULT_TEXT
+};
+
+/* NULL: no such code. */
+static const char *code_name(int code)
+{
+    switch (code) {
+#define CODE_NAME(name, number, text) \
+    case number: \
+        return #name;
+        DLOCK_CODES(CODE_NAME)
+#undef CODE_NAME
+    default:
+        return NULL;
+    }
+}
+
+static double ms(int64_t us)
+{
+    return (double)us / 1000;
+}
+
+static void print_codes(FILE *out, const char *what, const uint64_t *codes)
+{
+    bool any = false;
+    fprintf(out, "  %-26s", what);
+    for (int code = 0; code < VERDICT_CODES; code++) {
+        const char *name = code_name(code);
+        if (codes[code] > 0) {
+            fprintf(out, "%s%" PRIu64 " %s", any ? ", " : "", codes[code],
+                    name != NULL ? name : "of an unknown code");
+            any = true;
+        }
+    }
+    fprintf(out, "%s\n", any ? "" : "none");
+}
+
+static void print_spread(FILE *out, const char *what, const struct spread *spread)
+{
+    fprintf(out, "  %-26smedian %.1f ms, 99 %% within %.1f ms, longest %.1f ms\n", what,
+            ms(spread->median), ms(spread->most_of), ms(spread->most));
+}
+
+static void print_locks(FILE *out, const struct verdict *verdict)
+{
+    fprintf(out, "locks\n  %-26s%" PRIu64 ", by each process %" PRIu64 " to %" PRIu64 "\n",
+            "acquired", verdict->acquisitions, verdict->least, verdict->most);
+    if (verdict->shared > 0) {
+        fprintf(out, "  %-26s%" PRIu64 ", by up to %" PRId64 " at a time\n", "of these shared",
+                verdict->shared, verdict->most_sharers);
+    }
+    print_codes(out, "not acquired", verdict->refused);
+    print_codes(out, "given back", verdict->released);
+    fprintf(out, "  %-26s%" PRIu64 "\n", "killed while holding", verdict->killed);
+    print_spread(out, "from asking to having", &verdict->waits);
+    print_spread(out, "from release to next", &verdict->gaps);
+    fprintf(out, "  %-26s%.1f ms, in %.1f s without a fault\n", "longest undisturbed wait",
+            ms(verdict->longest_wait), (double)verdict->quiet / 1e6);
+}
+
+/* The first few, by the time since the run began. */
+static void print_examples(FILE *out, const struct verdict *verdict, int kind)
+{
+    for (uint64_t i = 0; i < verdict->found[kind] && i < 3; i++) {
+        const struct finding *finding = &verdict->examples[kind][i];
+        fprintf(out, "%14s%.6f s", "at ", (double)(finding->from - verdict->began) / 1e6);
+        if (finding->to > finding->from) {
+            fprintf(out, " to %.6f s", (double)(finding->to - verdict->began) / 1e6);
+        }
+        if (finding->key >= 0) {
+            fprintf(out, ", key %d", finding->key);
+        }
+        if (finding->process >= 0) {
+            fprintf(out, ", process %d", finding->process);
+        }
+        if (finding->other >= 0) {
+            fprintf(out, " and %d", finding->other);
+        }
+        if (finding->a != 0 || finding->b != 0) {
+            fprintf(out, ", %s %" PRIu64 " and %" PRIu64,
+                    kind <= FINDING_OLD_FENCE ? "fences" : "values", finding->a, finding->b);
+        }
+        fprintf(out, "\n");
+    }
+}
+
+static void print_finding(FILE *out, const struct verdict *verdict, int kind)
+{
+    fprintf(out, "%8" PRIu64 "  %s\n", verdict->found[kind], finding_means(kind));
+}
+
+static void print_findings(FILE *out, const struct verdict *verdict)
+{
+    fprintf(out, "violations\n");
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        if (finding_bad(kind)) {
+            print_finding(out, verdict, kind);
+            print_examples(out, verdict, kind);
+        }
+    }
+    const char *title = "no violations: no lock can prevent them, and the fences tell\n";
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        if (!finding_bad(kind) && verdict->found[kind] > 0) {
+            fprintf(out, "%s", title);
+            print_finding(out, verdict, kind);
+            title = "";
+        }
+    }
+}
+
+static void print_faults(FILE *out, const struct verdict *verdict)
+{
+    int column = 0;
+    for (int fault = 0; fault < FAULT_COUNT; fault++) {
+        if (verdict->faults[fault] > 0) {
+            column += fprintf(out, "%s%" PRIu64 " %s", column == 0 ? "  " : ", ",
+                              verdict->faults[fault], fault_texts[fault]);
+            if (column > 70) {
+                fprintf(out, "\n");
+                column = 0;
+            }
+        }
+    }
+    fprintf(out, "%s", column > 0 ? "\n" : "");
+}
+
+void verdict_say(FILE *out, const struct verdict *verdict)
+{
+    verdict_tell(out, verdict->acquisitions, verdict_violations(verdict));
+}
+
+void verdict_tell(FILE *out, uint64_t acquisitions, uint64_t violations)
+{
+    if (violations > 0) {
+        fprintf(out, "verdict: BAD: %" PRIu64 " violation%s\n", violations,
+                violations == 1 ? "" : "s");
+    } else if (acquisitions == 0) {
+        fprintf(out, "verdict: none: nothing was acquired, so nothing is proven\n");
+    } else {
+        fprintf(out, "verdict: good: %" PRIu64 " acquisitions, no violation\n", acquisitions);
+    }
+}
+
+void verdict_print(FILE *out, const struct verdict *verdict)
+{
+    print_locks(out, verdict);
+    fprintf(out, "faults\n");
+    print_faults(out, verdict);
+    fprintf(out,
+            "updates: a number read, and written back one larger, under the lock\n"
+            "  %-26s%" PRIu64 " written, %" PRIu64 " lost\n"
+            "  %-26s%" PRIu64 " written, %" PRIu64 " lost, %" PRIu64 " turned away as too late\n",
+            "without a fence", verdict->writes, verdict->lost_unfenced, "with a fence",
+            verdict->fenced_writes, verdict->lost_fenced, verdict->turned_away);
+    print_findings(out, verdict);
+    verdict_say(out, verdict);
+}
+
+/* -------------------------------------------------------------------------------------- as JSON */
+
+static void json_number(FILE *out, const char *name, uint64_t number)
+{
+    fprintf(out, "\"%s\": %" PRIu64 ", ", name, number);
+}
+
+static void json_spread(FILE *out, const char *name, const struct spread *spread)
+{
+    fprintf(out,
+            "\"%s_us\": {\"count\": %" PRIu64 ", \"median\": %" PRId64 ", \"p99\": %" PRId64
+            ", \"most\": %" PRId64 "},\n",
+            name, spread->count, spread->median, spread->most_of, spread->most);
+}
+
+static void json_codes(FILE *out, const char *name, const uint64_t *codes)
+{
+    const char *between = "";
+    fprintf(out, "\"%s\": {", name);
+    for (int code = 0; code < VERDICT_CODES; code++) {
+        if (code_name(code) != NULL) {
+            fprintf(out, "%s\"%s\": %" PRIu64, between, code_name(code), codes[code]);
+            between = ", ";
+        }
+    }
+    fprintf(out, "},\n");
+}
+
+static void json_counts(FILE *out, const char *name, const char *const *names,
+                        const uint64_t *counts, int count)
+{
+    fprintf(out, "\"%s\": {", name);
+    for (int i = 0; i < count; i++) {
+        fprintf(out, "%s\"%s\": %" PRIu64, i == 0 ? "" : ", ", names[i], counts[i]);
+    }
+    fprintf(out, "},\n");
+}
+
+static void json_ledger(FILE *out, const char *name, uint64_t writes, uint64_t lost, uint64_t holds,
+                        uint64_t unnoted)
+{
+    fprintf(out,
+            "\"%s\": {\"writes\": %" PRIu64 ", \"lost\": %" PRIu64 ", \"holds\": %" PRIu64
+            ", \"unnoted\": %" PRIu64 "},\n",
+            name, writes, lost, holds, unnoted);
+}
+
+static void json_examples(FILE *out, const struct verdict *verdict)
+{
+    const char *between = "";
+    fprintf(out, "\"examples\": [");
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        for (uint64_t i = 0; i < verdict->found[kind] && i < VERDICT_EXAMPLES; i++) {
+            const struct finding *finding = &verdict->examples[kind][i];
+            fprintf(out,
+                    "%s\n{\"kind\": \"%s\", \"key\": %d, \"process\": %d, \"other\": %d, "
+                    "\"from_us\": %" PRId64 ", \"to_us\": %" PRId64 ", \"a\": %" PRIu64
+                    ", \"b\": %" PRIu64 "}",
+                    between, finding_texts[kind], finding->key, finding->process, finding->other,
+                    finding->from - verdict->began, finding->to - verdict->began, finding->a,
+                    finding->b);
+            between = ",";
+        }
+    }
+    fprintf(out, "],\n");
+}
+
+void verdict_json(FILE *out, const struct verdict *verdict)
+{
+    json_number(out, "processes", (uint64_t)verdict->processes);
+    json_number(out, "keys", (uint64_t)verdict->keys);
+    json_number(out, "lasted_us", (uint64_t)verdict->lasted);
+    json_number(out, "expiry_ms", (uint64_t)verdict->expiry_ms);
+    json_number(out, "notes", verdict->notes);
+    fprintf(out, "\n");
+    json_number(out, "acquisitions", verdict->acquisitions);
+    json_number(out, "least", verdict->least);
+    json_number(out, "most", verdict->most);
+    json_number(out, "shared", verdict->shared);
+    json_number(out, "most_sharers", (uint64_t)verdict->most_sharers);
+    json_number(out, "killed", verdict->killed);
+    json_number(out, "struck", verdict->struck);
+    json_number(out, "turned_away", verdict->turned_away);
+    json_number(out, "quiet_us", (uint64_t)verdict->quiet);
+    json_number(out, "longest_wait_us", (uint64_t)verdict->longest_wait);
+    fprintf(out, "\n");
+    json_spread(out, "waits", &verdict->waits);
+    json_spread(out, "gaps", &verdict->gaps);
+    json_codes(out, "released", verdict->released);
+    json_codes(out, "refused", verdict->refused);
+    json_counts(out, "faults", fault_texts, verdict->faults, FAULT_COUNT);
+    json_ledger(out, "unfenced", verdict->writes, verdict->lost_unfenced, verdict->holds,
+                verdict->unnoted);
+    json_ledger(out, "fenced", verdict->fenced_writes, verdict->lost_fenced, verdict->fenced_holds,
+                verdict->fenced_unnoted);
+    json_counts(out, "found", finding_texts, verdict->found, FINDING_COUNT);
+    json_examples(out, verdict);
+    json_number(out, "violations", verdict_violations(verdict));
+    fprintf(out, "\"verdict\": \"%s\"\n", verdict_good(verdict) ? "good" : "bad");
+}

@@ -1,0 +1,145 @@
+/* What the judge found in a history, and how that is said: in a table, in a line, as JSON. */
+#ifndef VERDICT_H
+#define VERDICT_H
+
+#include <stdint.h>
+#include <stdio.h>
+
+#include "stress/shared/judge/history.h"
+
+/* What can be found. FINDING_ name, name in the JSON, what it is, and whether it breaks the word of
+ * the lock. CRASHED, STUCK and LITTERED are not on the tapes: who ran the processes adds them. */
+#define FINDINGS(X) \
+    X(OVERLAP, "overlaps", "two held it at the same time", true) \
+    X(INSIDE, "inside", "granted, if too late to be used, while another held it", true) \
+    X(CLASH, "clashes", "two inside, seen by the witness", true) \
+    X(CROWDED, "crowded", "more holders than the limit", true) \
+    X(SEAT_TWICE, "seats_twice", "two holders on one seat", true) \
+    X(WRONG_SEAT, "wrong_seats", "a seat outside the limit", true) \
+    X(SPLIT_FENCE, "split_fences", "two shared it with different fences", true) \
+    X(FENCE, "fences", "a fence not larger than an earlier one", true) \
+    X(OLD_FENCE, "old_fences", "a fence not larger, seen by the witness", true) \
+    X(TURNED_AWAY, "turned_away_valid", "a write turned away that was in time", true) \
+    X(LOST_FENCED, "lost_fenced", "an update lost in spite of its fence", true) \
+    X(LOST_UNFENCED, "lost_unexplained", "an update lost though nobody was late", true) \
+    X(LEDGER, "ledger", "a ledger that holds what nobody wrote", true) \
+    X(GONE, "gone", "a lock lost before its lease was over", true) \
+    X(OVERTAKEN, "overtaken", "served behind one who lined up later", true) \
+    X(STARVED, "starved", "a wait longer than everybody's leases", true) \
+    X(CRASHED, "crashed", "a process that ended by itself", true) \
+    X(STUCK, "stuck", "a process that did not end when asked", true) \
+    X(LITTERED, "littered", "a lock that could not be had, or left something, at the end", true) \
+    X(EXCUSED, "excused", "two at once, or lost too early: a server had forgotten a lock", false) \
+    X(EXPLAINED, "explained", "two inside, seen by one whose own lease had just ended", false) \
+    X(OVERSTAY, "overstays", "stayed inside beyond its lease", false)
+
+#define FINDING(name, text, means, bad) FINDING_##name,
+enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
+#undef FINDING
+
+/* For the table and for the picture: what, who, when. */
+struct finding {
+    int64_t from;   /* microseconds, as in the notes                          */
+    int64_t to;
+    uint64_t a;     /* FENCE, LOST, LEDGER, ...: two numbers that do not agree */
+    uint64_t b;
+    int kind;       /* enum finding_kind          */
+    int excused;    /* EXCUSED: the kind it would be if the server had kept its data */
+    int key;        /* -1: none                   */
+    int process;    /* whom it happened to; -1: nobody */
+    int other;      /* who did it; -1: nobody     */
+};
+
+enum {
+    VERDICT_EXAMPLES = 16,   /* kept of each kind: the earliest               */
+    VERDICT_CODES = 16,      /* refusals and releases are counted up to this code */
+    VERDICT_PARTS = 320      /* of the run, all equally long                  */
+};
+
+/* Of many spans, in microseconds. */
+struct spread {
+    uint64_t count;
+    int64_t median;
+    int64_t most_of;   /* 99 of 100 are no longer */
+    int64_t most;
+};
+
+/* A while in which nobody held a key although somebody wanted it whom no fault disturbed. */
+struct idle {
+    int64_t from;      /* microseconds, as in the notes; from = to: there was none */
+    int64_t to;
+    int64_t allowed;   /* it may be that long */
+};
+
+struct idleness {
+    struct idle longest;
+    struct idle worst;    /* the farthest beyond what is allowed   */
+    uint64_t too_long;    /* so many were longer than is allowed   */
+    int64_t slack;
+};
+
+struct verdict {
+    /* what was looked at */
+    int processes;
+    int keys;
+    int64_t began;              /* microseconds, as in the notes */
+    int64_t lasted;
+    int64_t expiry_ms;
+    uint64_t notes;
+    uint64_t acquisitions;
+    uint64_t least;             /* by one process                                       */
+    uint64_t most;
+    uint64_t killed;            /* holds that ended with the process                    */
+    uint64_t shared;            /* acquisitions by readers, and of seats                */
+    int64_t most_sharers;       /* of one key at the same time                          */
+    uint64_t struck;            /* leases that a fault outside the promise may have hit */
+    uint64_t refused[VERDICT_CODES];
+    uint64_t released[VERDICT_CODES];
+    uint64_t faults[FAULT_KINDS];
+
+    /* what was found */
+    uint64_t found[FINDING_COUNT];
+    struct finding examples[FINDING_COUNT][VERDICT_EXAMPLES];
+    bool bad_parts[VERDICT_PARTS];   /* in which something went wrong */
+
+    /* The ledgers: what they hold + lost = writes + unnoted. */
+    uint64_t writes, lost_unfenced, holds, unnoted;
+    uint64_t fenced_writes, lost_fenced, fenced_holds, fenced_unnoted;
+    uint64_t turned_away;
+
+    /* times, in microseconds */
+    int64_t quiet;              /* for so long no fault was on, nor just over           */
+    int64_t longest_wait;       /* in there, of who stands in line                      */
+    struct spread gaps;         /* LEAVING to ENTERED of the next, who waited           */
+    struct spread waits;        /* ASKED to ENTERED                                     */
+
+    /* Left empty by `judge`. Who asks judge_idle, too, puts the answer here for the picture. */
+    struct idleness idleness;
+};
+
+void verdict_add(struct verdict *verdict, const struct finding *finding);
+
+/* How many findings break the word of the lock. */
+uint64_t verdict_violations(const struct verdict *verdict);
+
+/* Is there no violation, and was anything acquired at all? */
+bool verdict_good(const struct verdict *verdict);
+
+/* A table for people; its last line is that of verdict_say. */
+void verdict_print(FILE *out, const struct verdict *verdict);
+
+/* The verdict in one line; of several, their sums. */
+void verdict_say(FILE *out, const struct verdict *verdict);
+void verdict_tell(FILE *out, uint64_t acquisitions, uint64_t violations);
+
+/* The members of a JSON object, without its braces; their names stay as they are. */
+void verdict_json(FILE *out, const struct verdict *verdict);
+
+/* Whether a finding breaks the word of the lock, and what it is, in words. */
+bool finding_bad(int kind);
+const char *finding_means(int kind);
+
+/* When it went wrong: some kinds begin with an event at which nothing was wrong yet. */
+int64_t finding_instant(const struct finding *finding);
+
+#endif /* VERDICT_H */

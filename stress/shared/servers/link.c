@@ -1,0 +1,316 @@
+/* Here is the program's copy of the library, too: its parser of URLs is not public. */
+#define DLOCK_TLS
+#define DLOCK_IMPLEMENTATION
+#include "dlock.h"
+
+#include "stress/shared/servers/link.h"
+
+#include <arpa/inet.h>
+#include <sys/wait.h>
+
+/* ------------------------------------------------------------------------------------------ TLS */
+
+/* In a child. What it reads and writes is `end`; it ends with whoever has the other end. */
+_Noreturn static void link_become_tls(const dlocki_url *url, const dlocki_place *place, int end)
+{
+    char address[DLOCKI_HOST_MAX + 16];
+    unsigned char bytes[sizeof(struct in6_addr)];
+    const char *name = url->tls[DLOCKI_TLS_SERVER_NAME];
+    name = name[0] != '\0' ? name : place->host;
+    bool is_v6 = strchr(place->host, ':') != NULL;
+    bool is_ip = inet_pton(AF_INET, name, bytes) == 1 || inet_pton(AF_INET6, name, bytes) == 1;
+    const char *words[32] = {"openssl",
+                             "s_client",
+                             "-quiet",
+                             "-no_ign_eof",
+                             "-verify_return_error",
+                             "-connect",
+                             address,
+                             is_ip ? "-verify_ip" : "-verify_hostname",
+                             name};
+    static const char *const options[DLOCKI_TLS_WORDS] = {
+        [DLOCKI_TLS_CA_FILE] = "-CAfile",
+        [DLOCKI_TLS_CA_DIR] = "-CApath",
+        [DLOCKI_TLS_CERT_FILE] = "-cert",
+        [DLOCKI_TLS_KEY_FILE] = "-key",
+    };
+    int count = 9;
+    for (int i = 0; i < DLOCKI_TLS_WORDS; i++) {
+        if (options[i] != NULL && url->tls[i][0] != '\0') {
+            words[count++] = options[i];
+            words[count++] = url->tls[i];
+        }
+    }
+    snprintf(address, sizeof address, "%s%s%s:%d", is_v6 ? "[" : "", place->host, is_v6 ? "]" : "",
+             (int)place->port);
+    int nothing = open("/dev/null", O_WRONLY);
+    setsid();
+    dup2(end, STDIN_FILENO);
+    dup2(end, STDOUT_FILENO);
+    dup2(nothing, STDERR_FILENO);
+    execvp(words[0], (char *const *)(uintptr_t)words);
+    _exit(EXIT_FAILURE);
+}
+
+/* `openssl s_client` may speak for itself before the server does. So a PING is sent, and all up to
+ * its answer, which may be that a password is wanted, is passed over. */
+static bool link_hears_server(int fd, const struct timeval *timeout)
+{
+    char first = '\n';
+    char last = '\n';
+    char byte;
+    bool heard = setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, timeout, sizeof *timeout) == 0 &&
+                 write(fd, "PING\r\n", 6) == 6;
+    while (heard && !(last == '\n' && (first == '+' || first == '-'))) {
+        heard = read(fd, &byte, 1) == 1;
+        first = last == '\n' ? byte : first;
+        last = byte;
+    }
+    return heard;
+}
+
+/* hiredis speaks to `openssl s_client`, which nobody has to wait for: its parent ends at once. */
+static redisContext *link_connect_tls(const dlocki_url *url, const dlocki_place *place,
+                                      const struct timeval *timeout)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+        return NULL;
+    }
+    pid_t child = fork();
+    if (child == 0) {
+        close(ends[0]);
+        if (fork() == 0) {
+            link_become_tls(url, place, ends[1]);
+        }
+        _exit(0);
+    }
+    close(ends[1]);
+    if (child > 0) {
+        waitpid(child, NULL, 0);
+    }
+    redisContext *link = link_hears_server(ends[0], timeout) ? redisConnectFd(ends[0]) : NULL;
+    if (link == NULL) {
+        close(ends[0]);
+    }
+    return link;
+}
+
+/* ---------------------------------------------------------------------------------- connections */
+
+/* Was the command obeyed? Else `why` says that it was not. */
+static bool link_obeys(redisContext *link, redisReply *reply, char *why, size_t room)
+{
+    bool obeyed = reply != NULL && reply->type != REDIS_REPLY_ERROR;
+    if (reply == NULL) {
+        snprintf(why, room, "%s", link->errstr);
+    } else if (!obeyed) {
+        snprintf(why, room, "the server does not take this password or database");
+    }
+    freeReplyObject(reply);
+    return obeyed;
+}
+
+static bool link_log_in(redisContext *link, const char *username, size_t username_length,
+                        const char *password, size_t password_length, char *why, size_t room)
+{
+    return link_obeys(
+        link,
+        username_length > 0
+            ? redisCommand(link, "AUTH %b %b", username, username_length, password, password_length)
+            : redisCommand(link, "AUTH %b", password, password_length),
+        why, room);
+}
+
+static redisContext *link_connect(const dlocki_url *url, const dlocki_place *place, int timeout_ms,
+                                  char *why, size_t room)
+{
+    struct timeval timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000};
+    redisContext *link = url->is_tls ? link_connect_tls(url, place, &timeout)
+                         : place->is_unix
+                             ? redisConnectUnixWithTimeout(place->host, timeout)
+                             : redisConnectWithTimeout(place->host, (int)place->port, timeout);
+    if (link != NULL && link->err == 0 && redisSetTimeout(link, timeout) == REDIS_OK) {
+        return link;
+    }
+    snprintf(why, room, "%s",
+             link != NULL  ? link->errstr
+             : url->is_tls ? "no server answers by TLS"
+                           : "no memory");
+    if (link != NULL) {
+        redisFree(link);
+    }
+    return NULL;
+}
+
+/* Asks this sentinel. */
+static bool link_seek(const dlocki_url *url, const dlocki_place *sentinel, int timeout_ms,
+                      dlocki_place *master, char *why, size_t room)
+{
+    redisContext *link = link_connect(url, sentinel, timeout_ms, why, room);
+    size_t username_length = strlen(url->sentinel_username);
+    size_t password_length = strlen(url->sentinel_password);
+    redisReply *reply = NULL;
+    if (link != NULL && (username_length + password_length == 0 ||
+                         link_log_in(link, url->sentinel_username, username_length,
+                                     url->sentinel_password, password_length, why, room))) {
+        reply = redisCommand(link, "SENTINEL GET-MASTER-ADDR-BY-NAME %s", url->master);
+        snprintf(why, room, "%s%s",
+                 reply == NULL                      ? link->errstr
+                 : reply->type == REDIS_REPLY_ERROR ? "a sentinel refuses to say who is "
+                                                    : "a sentinel does not know ",
+                 reply == NULL ? "" : url->master);
+    }
+    bool found = reply != NULL && reply->type == REDIS_REPLY_ARRAY && reply->elements == 2;
+    if (found) {
+        snprintf(master->host, sizeof master->host, "%s", reply->element[0]->str);
+        master->port = strtol(reply->element[1]->str, NULL, 10);
+    }
+    freeReplyObject(reply);
+    if (link != NULL) {
+        redisFree(link);
+    }
+    return found;
+}
+
+static bool link_find(const dlocki_url *url, int timeout_ms, dlocki_place *place, char *why,
+                      size_t room)
+{
+    bool found = !url->is_sentinel;
+    for (int i = 0; i < url->place_count && !found; i++) {
+        found = link_seek(url, &url->places[i], timeout_ms, place, why, room);
+    }
+    return found;
+}
+
+static bool link_greet(redisContext *link, const dlocki_url *url, char *why, size_t room)
+{
+    return (!url->has_password || link_log_in(link, url->username, url->username_length,
+                                              url->password, url->password_length, why, room)) &&
+           (url->database == 0 ||
+            link_obeys(link, redisCommand(link, "SELECT %d", (int)url->database), why, room));
+}
+
+/* `host` selects one of a cluster's nodes. */
+static redisContext *link_open_one(const char *text, int host, int timeout_ms, char *why,
+                                   size_t room)
+{
+    redisContext *link = NULL;
+    dlocki_place place;
+    dlock_error error;
+    dlocki_url url = {0};
+    if (!dlocki_url_parse(text, &url, &error)) {
+        snprintf(why, room, "%s", error.text);
+        return NULL;
+    }
+    place = url.places[host];
+    if (link_find(&url, timeout_ms, &place, why, room)) {
+        link = link_connect(&url, &place, timeout_ms, why, room);
+    }
+    if (link != NULL && !link_greet(link, &url, why, room)) {
+        redisFree(link);
+        link = NULL;
+    }
+    dlocki_wipe(&url, sizeof url);
+    return link;
+}
+
+/* ------------------------------------------------------------------------------ several servers */
+
+enum { LINK_URL_MAX = 32768 };
+
+/* Copies the nth URL of a quorum, or else the whole text. Returns the number of URLs. */
+static int link_split(const char *text, int nth, char url[LINK_URL_MAX])
+{
+    dlocki_part urls[DLOCKI_QUORUM_MAX + 1];
+    int count = dlocki_urls_split(text, urls);
+    dlocki_part one = nth < count ? urls[nth] : (dlocki_part){text, text + strlen(text)};
+    snprintf(url, LINK_URL_MAX, "%.*s", (int)dlocki_length(one), one.from);
+    return count > 0 ? count : 1;
+}
+
+bool link_is_quorum(const char *text)
+{
+    char url[LINK_URL_MAX];
+    return link_split(text, 0, url) > 1;
+}
+
+int link_servers(const char *text)
+{
+    char first[LINK_URL_MAX];
+    dlocki_url url = {0};
+    int count = link_split(text, 0, first);
+    if (count == 1 && dlocki_url_parse(text, &url, NULL) && url.is_cluster) {
+        count = url.place_count;
+    }
+    dlocki_wipe(&url, sizeof url);
+    return count;
+}
+
+redisContext *link_open_nth(const char *text, int nth, int timeout_ms, char *why, size_t room)
+{
+    char url[LINK_URL_MAX];
+    int host = link_split(text, nth, url) > 1 ? 0 : nth;
+    return link_open_one(url, host, timeout_ms, why, room);
+}
+
+redisContext *link_open(const char *text, int timeout_ms, char *why, size_t room)
+{
+    return link_open_nth(text, 0, timeout_ms, why, room);
+}
+
+void link_each_url(const char *text, void (*visit)(const char *url))
+{
+    char url[LINK_URL_MAX];
+    for (int nth = 0; nth < link_split(text, nth, url); nth++) {
+        visit(url);
+    }
+}
+
+/* ------------------------------------------------------------------------------------ stand-ins */
+
+static bool link_enters_cluster(const char *text)
+{
+    char reply[256];
+    dlock_config config = {.command_timeout_ms = 5000};
+    dlock_factory *factory = dlock_open(text, &config, NULL);
+    bool told = dlock_server_command(factory, "INFO", "cluster", reply, sizeof reply, NULL);
+    dlock_close(factory);
+    return told && strstr(reply, "cluster_enabled:1") != NULL;
+}
+
+bool link_is_plain(const char *text)
+{
+    dlocki_url url = {0};
+    bool plain =
+        dlocki_url_parse(text, &url, NULL) && !url.is_tls && !url.is_sentinel && !url.is_cluster;
+    dlocki_wipe(&url, sizeof url);
+    return plain && !link_is_quorum(text) && !link_enters_cluster(text);
+}
+
+static char *link_code(char *to, const char *bytes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        to += sprintf(to, "%%%02X", (unsigned char)bytes[i]);
+    }
+    return to;
+}
+
+void link_stand_in(const char *text, const char *socket, char *to, size_t room)
+{
+    const char *path = socket + strlen("unix://");
+    dlocki_url url = {0};
+    to[0] = '\0';
+    if (dlocki_url_parse(text, &url, NULL) &&
+        3 * (url.username_length + url.password_length) + strlen(path) + 64 < room) {
+        to += sprintf(to, "unix://");
+        to = link_code(to, url.username, url.username_length);
+        if (url.has_password) {
+            *to++ = ':';
+            to = link_code(to, url.password, url.password_length);
+        }
+        bool nobody = to[-1] == '/';
+        sprintf(to, "%s%s?db=%d", nobody ? "" : "@", path, (int)url.database);
+    }
+    dlocki_wipe(&url, sizeof url);
+}

@@ -1,0 +1,65 @@
+/* A process that stands between clients and a server, and does to what the server sends whatever it
+ * is told. What clients send is passed on as it is. */
+#ifndef PROXY_H
+#define PROXY_H
+
+#include "stress/shared/servers/server.h"
+
+#include <stdint.h>
+#include <sys/socket.h>
+
+enum proxy_fault {
+    PROXY_PASS,      /* all is well                                                            */
+    PROXY_DELAY,     /* what the server sends comes late, by `least_us` to `most_us`           */
+    PROXY_CUT,       /* a part of it comes, but not all; then the connection ends              */
+    PROXY_DRIP,      /* a byte at a time, that far apart                                       */
+    PROXY_SWALLOW,   /* nothing of it comes, nor of what follows; the connection ends with the
+                        fault                                                                  */
+    PROXY_FAULTS
+};
+
+struct proxy_order {
+    int fault;          /* enum proxy_fault                                  */
+    int share;          /* of the connections, new ones too, in a thousand   */
+    int64_t least_us;
+    int64_t most_us;
+    uint64_t seed;      /* of which connections, of spans and of places      */
+};
+
+struct proxy {
+    pid_t pid;                         /* 0 = none runs                                        */
+    int orders;                        /* the socket for them                                  */
+    uint32_t given;                    /* orders                                               */
+    struct proxy_counts *counts;       /* shared with the process                              */
+    char directory[SERVER_PATH_MAX];
+    char socket[SERVER_PATH_MAX];
+    char url[3 * SERVER_PATH_MAX];     /* unix://... : what stands in for the server's         */
+    char why[SERVER_PATH_MAX];
+};
+
+/* Starts it, before a server at this address. True: it listens. False: proxy->why. To be ended in
+ * either case; it ends, and removes its directory, when this process ends in any way. */
+bool proxy_open(struct proxy *proxy, const struct sockaddr *server, socklen_t length);
+
+/* Ends it: its connections, too. All zero is nothing. */
+void proxy_close(struct proxy *proxy);
+
+/* Whatever was in its hands comes at once; then this. Does not wait. */
+void proxy_give(struct proxy *proxy, const struct proxy_order *order);
+
+/* Has it read all orders? */
+bool proxy_obeys(const struct proxy *proxy);
+
+/* Has it ended although nobody ended it? proxy->why. */
+bool proxy_ended(struct proxy *proxy);
+
+/* How often it did that: to a piece of what the server sent. */
+uint64_t proxy_struck(const struct proxy *proxy, enum proxy_fault fault);
+
+/* How many connections there are now. */
+uint32_t proxy_connections(const struct proxy *proxy);
+
+/* A random number from 0 up to, not including, `below`. */
+uint64_t draw(uint64_t *state, uint64_t below);
+
+#endif /* PROXY_H */

@@ -1,0 +1,534 @@
+#include "stress/shared/workers/worker.h"
+
+#include "dlock.h"
+#include "stress/shared/program/program.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+enum {
+    WRITES_MAX = 3,          /* of one hold                                             */
+    LONG_HOLD_ONE_IN = 400,  /* of those renewed: longer than a lease                   */
+    WRITER_ONE_IN = 5,       /* of the requests, if locks are shared                    */
+    STRUCK_LEAVING_ONE_IN = 8,
+    NOTES_MAX = 128,         /* of one round, at most                                   */
+    LOOK_MS = 50,            /* at least so often somebody who lingers looks            */
+    SHORT_WAIT_MS = 20,      /* the longest of those who do not wait for long           */
+    POLL_WAIT_MS = 2000,
+    POLL_DELAY_MS = 10,
+    PROBE_RETRIES = 3,
+    SWEEP_LEASES = 20,       /* of the dead, one after the other                        */
+    SWEEP_MS = 5000,
+    RENEWAL_MS = 2           /* a validity that seems to grow by so little was rounded  */
+};
+
+static const int manners_in_20[MANNER_COUNT] = {
+    [MANNER_QUEUE] = 12, [MANNER_SHORT] = 3, [MANNER_POLL] = 3, [MANNER_RENEW] = 2};
+
+/* This process. */
+static struct worker {
+    const struct work *work;
+    struct witness *witness;
+    struct tape *tape;
+    struct place *place;
+    int self;
+    uint64_t random;
+    int key;                    /* of this round                         */
+    char name[WORKER_KEY_MAX];
+    uint64_t fence;
+    int seat;                   /* as in struct presence                 */
+    int64_t until;              /* the end of the validity, as last seen */
+    pthread_mutex_t asking_mutex;
+    bool asking;                /* WAITING may be noted                  */
+    int64_t asked_at;
+    int64_t inbox_since;        /* 0 = there is none now                 */
+    bool in_line;               /* WAITING has been noted, as firm       */
+    uint64_t asked;             /* acquires that have ended              */
+    uint64_t told;              /* of these, on_event knows so many      */
+} me = {.asking_mutex = PTHREAD_MUTEX_INITIALIZER};
+
+static dlock_lock lock = DLOCK_INIT;   /* here, so that the handler sees it */
+
+static void on_signal(int signal_number)
+{
+    (void)signal_number;
+    dlock_cancel(&lock);
+}
+
+/* 0 up to, not including, `below`. */
+static uint64_t random_below(uint64_t below)
+{
+    me.random ^= me.random << 13;
+    me.random ^= me.random >> 7;
+    me.random ^= me.random << 17;
+    return below == 0 ? 0 : (me.random >> 11) % below;
+}
+
+static void sleep_us(int64_t span)
+{
+    struct timespec left = {(time_t)(span / 1000000), (long)(span % 1000000) * 1000};
+    nanosleep(&left, NULL);
+}
+
+void worker_key(const struct work *work, int key, char name[WORKER_KEY_MAX])
+{
+    snprintf(name, WORKER_KEY_MAX, "%s:%d", work->prefix, key);
+}
+
+/* ------------------------------------------------------------------------------------- notes */
+
+static struct note note_of(int kind)
+{
+    return (struct note){.at = now_us(), .kind = (int16_t)kind, .key = (int16_t)me.key};
+}
+
+static void note(int kind, int code)
+{
+    struct note what = note_of(kind);
+    what.code = code;
+    tape_append(me.tape, &what);
+}
+
+/* A place in line is firm if the inbox stood before it was asked for, as long as it stands. */
+static void note_waiting(bool firm)
+{
+    me.in_line = firm;
+    note(NOTE_WAITING, firm ? 1 : 0);
+}
+
+/* The library may tell this in a thread of its own, and late: what it says about an earlier call
+ * must not be taken for this one's. */
+static void on_event(const dlock_event *event, void *user)
+{
+    (void)user;
+    pthread_mutex_lock(&me.asking_mutex);
+    if (event->kind == DLOCK_EVENT_ACQUIRED || event->kind == DLOCK_EVENT_NOT_ACQUIRED) {
+        me.told++;
+    } else if (event->inbox &&
+               (event->kind == DLOCK_EVENT_CONNECTED || event->kind == DLOCK_EVENT_DISCONNECTED)) {
+        /* In a cluster, the inbox that we relied on may have been that of another master. */
+        me.inbox_since = event->kind == DLOCK_EVENT_CONNECTED ? now_us() : 0;
+        if (me.asking && me.in_line) {
+            note_waiting(false);
+        }
+    } else if (event->kind == DLOCK_EVENT_WAITING && me.asking && me.told == me.asked) {
+        note_waiting(me.inbox_since != 0 && me.inbox_since < me.asked_at);
+    }
+    pthread_mutex_unlock(&me.asking_mutex);
+}
+
+static void set_asking(bool asking)
+{
+    pthread_mutex_lock(&me.asking_mutex);
+    me.asking = asking;
+    me.asked_at = now_us();
+    me.in_line = false;
+    me.asked += asking ? 0 : 1;
+    pthread_mutex_unlock(&me.asking_mutex);
+}
+
+static void be_at(enum whereabouts where)
+{
+    atomic_store(&me.place->key, me.key);
+    atomic_store(&me.place->where, where);
+}
+
+/* ---------------------------------------------------------------------------- asking, leaving */
+
+/* The instant from which dlock_is_acquired says no, rounded down. The library counts whole
+ * milliseconds; asked within one of them, the answer is exact. */
+static int64_t validity_end(void)
+{
+    int64_t end = 0;
+    for (int tries = 0; tries < 4; tries++) {
+        int64_t before = now_us() / 1000;
+        int64_t left = dlock_remaining_ms(&lock);
+        end = left > 0 ? (before + left) * 1000 : 0;
+        if (now_us() / 1000 == before) {
+            break;
+        }
+    }
+    return end;
+}
+
+static enum manner choose_manner(void)
+{
+    int chosen = me.work->renews ? MANNER_RENEW : MANNER_QUEUE;
+    if (!me.work->plain) {
+        int left = (int)random_below(20);
+        while (left >= manners_in_20[chosen]) {
+            left -= manners_in_20[chosen++];
+        }
+    }
+    return (enum manner)chosen;
+}
+
+static int choose_holders(void)
+{
+    if (me.work->limit_count == 0 || random_below(WRITER_ONE_IN) == 0) {
+        return 0;
+    }
+    return me.work->limits[random_below((uint64_t)me.work->limit_count)];
+}
+
+static dlock_options options_of(enum manner manner)
+{
+    dlock_options options = {.expiry_ms = me.work->expiry_ms, .holders = choose_holders()};
+    options.wait_ms = me.work->wait_ms > 0 ? me.work->wait_ms : DLOCK_FOREVER;
+    switch (manner) {
+    case MANNER_SHORT:
+        options.wait_ms = 1 + (int64_t)random_below(SHORT_WAIT_MS);
+        break;
+    case MANNER_POLL:
+        options.no_queue = true;
+        options.wait_ms = POLL_WAIT_MS;
+        options.retry_delay_ms = POLL_DELAY_MS;
+        break;
+    case MANNER_RENEW:
+        options.auto_renew = true;
+        break;
+    default:
+        break;
+    }
+    return options;
+}
+
+static bool ask(dlock_factory *factory, enum manner manner)
+{
+    dlock_options options = options_of(manner);
+    be_at(WAITING);
+    note(NOTE_ASKED, manner);
+    set_asking(true);
+    bool entered = dlock_acquire(factory, &lock, me.name, &options);
+    set_asking(false);
+    if (!entered) {
+        note(NOTE_REFUSED, dlock_why(&lock)->code);
+        be_at(OUTSIDE);
+        return false;
+    }
+    int seat = dlock_seat(&lock);
+    int holders = options.holders == 1 ? 0 : options.holders;
+    me.seat = holders == 0 ? SEAT_ALONE : seat;
+    me.fence = dlock_fence(&lock);
+    me.until = validity_end();
+    be_at(HOLDING);
+    struct note what = note_of(NOTE_ENTERED);
+    what.fence = me.fence;
+    what.until = me.until;
+    what.holders = (int16_t)holders;
+    what.seat = (int16_t)seat;
+    tape_append(me.tape, &what);
+    atomic_fetch_add(&me.witness->acquired[me.self], 1);
+    return true;
+}
+
+/* Where a server is slow, a process spends most of its hold in giving back; the nemesis, which
+ * strikes holders, shall find most of them at work. */
+static void give_back(void)
+{
+    if (random_below(STRUCK_LEAVING_ONE_IN) != 0) {
+        be_at(OUTSIDE);
+    }
+    note(NOTE_LEAVING, DLOCK_OK);
+    bool was_ours = dlock_release(&lock);
+    note(NOTE_LEFT, was_ours ? DLOCK_OK : dlock_why(&lock)->code);
+    be_at(OUTSIDE);
+}
+
+/* ----------------------------------------------------------------------------------- witness */
+
+static void suspect(struct note what)
+{
+    tape_append(me.tape, &what);
+    atomic_fetch_add(&me.witness->suspicions[me.self], 1);
+}
+
+static void show_until(int64_t until)
+{
+    witness_show(me.witness, me.key, me.self, (struct presence){until, me.seat});
+}
+
+/* No other process may have a conflicting claim with validity left. */
+static void witness_enter(void)
+{
+    show_until(me.until);
+    for (int other = 0; other < me.work->processes; other++) {
+        int64_t until = other == me.self ? 0 : witness_conflict(me.witness, me.key, other, me.seat);
+        if (until > now_us() && dlock_is_acquired(&lock)) {
+            struct note what = note_of(NOTE_CLASH);
+            what.other = other;
+            what.until = until;
+            suspect(what);
+        }
+    }
+}
+
+/* Who wrote down a fence was granted it before. If it is not below ours, and ours is valid still,
+ * then two are, or fences do not grow. */
+static void witness_fence(void)
+{
+    uint64_t seen;
+    if (!witness_fence_grows(me.witness, me.key, me.fence, me.seat, &seen) &&
+        dlock_is_acquired(&lock)) {
+        struct note what = note_of(NOTE_OLD_FENCE);
+        what.fence = me.fence;
+        what.before = seen;
+        suspect(what);
+    }
+}
+
+/* Is it still ours? Notes a validity that has grown, or that it has ended. */
+static bool still_inside(void)
+{
+    int64_t until = validity_end();
+    if (until == 0) {
+        note(NOTE_STALE, dlock_why(&lock)->code);
+        return false;
+    }
+    if (until > me.until + RENEWAL_MS * 1000) {
+        struct note what = note_of(NOTE_RENEWED);
+        me.until = until;
+        what.until = until;
+        tape_append(me.tape, &what);
+        show_until(until);
+    }
+    return true;
+}
+
+/* --------------------------------------------------------------------------------- the ledgers */
+
+/* Nothing stands between the write and the growing of the tape, so that a kill does not tear them
+ * apart. */
+static void write_plainly(uint64_t before)
+{
+    struct note *what = tape_slot(me.tape);
+    *what = note_of(NOTE_WROTE);
+    what->fence = me.fence;
+    what->before = before;
+    what->after = before + 1;
+    atomic_store(&me.witness->ledger[me.key], before + 1);
+    what->until = now_us();
+    tape_grow(me.tape);
+}
+
+/* `taken` false: the store has turned away the reading already. */
+static void write_fenced(bool taken, uint64_t before)
+{
+    struct note *what = tape_slot(me.tape);
+    *what = note_of(NOTE_FENCED);
+    what->fence = me.fence;
+    what->before = before;
+    what->after = before + 1;
+    taken = taken && store_write(&me.witness->fenced_ledger[me.key], me.self, me.fence, before + 1);
+    what->code = taken ? 0 : 1;
+    what->until = now_us();
+    tape_grow(me.tape);
+}
+
+/* A little work between the reading and the writing, of both ledgers; the lock is asked before it,
+ * as a careful program does, and nothing more can be done: the process may be stopped just then. */
+static bool read_modify_write(int64_t hold_us)
+{
+    uint64_t fenced = 0;
+    uint64_t plain = atomic_load(&me.witness->ledger[me.key]);
+    bool taken = store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &fenced);
+    if (!still_inside()) {
+        return false;
+    }
+    sleep_us(hold_us);
+    write_plainly(plain);
+    write_fenced(taken, fenced);
+    return true;
+}
+
+/* A sharer only reads. The store must accept its fence, even after other sharers have joined. */
+static bool read_only(int64_t hold_us)
+{
+    uint64_t value = 0;
+    if (!still_inside()) {
+        return false;
+    }
+    sleep_us(hold_us);
+    if (!store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &value)) {
+        write_fenced(false, value);
+    }
+    return true;
+}
+
+/* Looks again and again whether the renewal keeps its word. */
+static bool linger(int64_t span_us)
+{
+    int64_t end = now_us() + span_us;
+    int64_t pause = me.work->expiry_ms < 10 * LOOK_MS ? me.work->expiry_ms * 100 : LOOK_MS * 1000;
+    bool inside = true;
+    while (inside && now_us() < end && atomic_load(&me.witness->ending) == 0) {
+        sleep_us(pause);
+        inside = still_inside();
+    }
+    return inside;
+}
+
+/* For how long somebody stays before it does anything; now and then longer than a lease. */
+static int64_t choose_stay(enum manner manner)
+{
+    bool renews = manner == MANNER_RENEW && !me.work->plain;
+    bool longer = renews && random_below(LONG_HOLD_ONE_IN) == 0;
+    return longer ? me.work->expiry_ms * 1500 : me.work->stay_ms * 1000;
+}
+
+static void work_inside(enum manner manner)
+{
+    int64_t hold_us = me.work->hold_us;
+    int writes = me.work->plain ? 1 : 1 + (int)random_below(WRITES_MAX);
+    bool inside = linger(choose_stay(manner));
+    for (int i = 0; inside && i < writes; i++) {
+        int64_t span_us = hold_us / 2 + (int64_t)random_below((uint64_t)hold_us + 1);
+        inside = me.seat == SEAT_ALONE ? read_modify_write(span_us) : read_only(span_us);
+    }
+}
+
+/* ---------------------------------------------------------------------------------------- life */
+
+static void one_round(dlock_factory *factory)
+{
+    enum manner manner = choose_manner();
+    me.key = (int)random_below((uint64_t)me.work->keys);
+    worker_key(me.work, me.key, me.name);
+    if (ask(factory, manner)) {
+        witness_enter();
+        witness_fence();
+        work_inside(manner);
+        show_until(0);
+        give_back();
+    }
+    sleep_us((int64_t)random_below(4 * (uint64_t)me.work->hold_us + 1));
+}
+
+static dlock_factory *open_factory(void)
+{
+    dlock_config config = {
+        .on_event = on_event, .client_name = me.work->prefix, .replicas = me.work->replicas};
+    dlock_error error;
+    dlock_factory *factory = dlock_open(me.work->url, &config, &error);
+    if (factory == NULL) {
+        complain("%s", error.text);
+    }
+    return factory;
+}
+
+static void close_factory(dlock_factory *factory)
+{
+    dlock_stats stats;
+    dlock_stats_get(factory, &stats);
+    int64_t began = now_us();
+    dlock_close(factory);
+    int64_t took = now_us() - began;
+    me.inbox_since = 0;   /* nobody calls on_event any more */
+    atomic_fetch_add(&me.witness->connections[me.self], stats.connects);
+    if (took > atomic_load(&me.witness->longest_close[me.self])) {
+        atomic_store(&me.witness->longest_close[me.self], took);
+    }
+}
+
+int worker_run(const struct work *work, int self, uint64_t birth)
+{
+    struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
+    me.work = work;
+    me.witness = work->witness;
+    me.self = self;
+    me.tape = &work->witness->tapes[self];
+    me.place = &work->witness->places[self];
+    me.random =
+        (work->seed + birth * PROCESSES_MAX + (uint64_t)self + 1) * UINT64_C(0x9e3779b97f4a7c15);
+    sigaction(SIGTERM, &action, NULL);
+    dlock_factory *factory = open_factory();
+    while (factory != NULL && atomic_load(&me.witness->ending) == 0) {
+        if (tape_left(me.tape) < NOTES_MAX) {
+            atomic_store(&me.witness->full, 1);
+            break;
+        }
+        one_round(factory);
+        if (work->anew) {
+            close_factory(factory);
+            factory = open_factory();
+        }
+    }
+    if (factory == NULL) {
+        return 1;
+    }
+    close_factory(factory);
+    return 0;
+}
+
+/* A short lease can expire on a busy machine. That says nothing about the server. */
+static bool probe(dlock_factory *factory, const char *name, int64_t expiry_ms, int holders)
+{
+    dlock_options options = {
+        .expiry_ms = expiry_ms, .retry_count = PROBE_RETRIES, .holders = holders};
+    return dlock_acquire(factory, &lock, name, &options) &&
+           (dlock_release(&lock) || dlock_why(&lock)->code == DLOCK_LOST);
+}
+
+bool worker_probe(const struct work *work, char *why, size_t room)
+{
+    dlock_config config = {.replicas = work->replicas};
+    dlock_error error;
+    char name[WORKER_KEY_MAX];
+    dlock_factory *factory = dlock_open(work->url, &config, &error);
+    if (factory == NULL) {
+        snprintf(why, room, "%s", error.text);
+        return false;
+    }
+    worker_key(work, 0, name);
+    bool good = probe(factory, name, work->expiry_ms, 0);
+    for (int i = 0; good && i < work->limit_count; i++) {
+        good = probe(factory, name, work->expiry_ms, work->limits[i]);
+    }
+    if (!good) {
+        snprintf(why, room, "%s", dlock_why(&lock)->text);
+    }
+    dlock_close(factory);
+    return good;
+}
+
+/* What the dead have left in line is cleared by whoever comes after them, and what a connection
+ * that does not know yet keeps alive lasts a lease. That no server answers is not the lock's, and
+ * is waited for once, not again for each key. */
+static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms)
+{
+    dlock_options options = {.expiry_ms = expiry_ms,
+                             .wait_ms = SWEEP_LEASES * expiry_ms + SWEEP_MS};
+    static bool unreachable;
+    dlock_info info;
+    dlock_error error;
+    if (unreachable) {
+        return true;
+    }
+    if (!dlock_acquire(factory, &lock, name, &options) || !dlock_release(&lock)) {
+        complain("at the end, %s: %s", name, dlock_why(&lock)->text);
+        unreachable = dlock_why(&lock)->code == DLOCK_UNREACHABLE;
+        return unreachable;
+    }
+    bool held = dlock_inspect(factory, name, 0, &info, &error);
+    if (held || error.code != DLOCK_OK) {
+        complain("at the end, %s: %s", name, held ? "is held by nobody who lives" : error.text);
+        return error.code == DLOCK_UNREACHABLE;
+    }
+    if (info.waiters > 0) {
+        complain("at the end, %s: %lld in line who do not live", name, (long long)info.waiters);
+    }
+    return info.waiters == 0;
+}
+
+bool worker_sweep(const struct work *work, int key)
+{
+    char name[WORKER_KEY_MAX];
+    dlock_factory *factory = dlock_open(work->url, NULL, NULL);
+    worker_key(work, key, name);
+    bool good = factory != NULL && swept(factory, name, work->expiry_ms);
+    dlock_close(factory);
+    return good;
+}

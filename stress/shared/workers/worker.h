@@ -1,0 +1,47 @@
+/* One of the processes of `mutex` and `network`: takes locks, works inside, and notes what
+ * happened. */
+#ifndef WORKER_H
+#define WORKER_H
+
+#include "stress/shared/workers/witness.h"
+
+enum { LIMITS_MAX = 8 };
+
+struct work {
+    const char *url;
+    const char *prefix;   /* of the keys; and the name of every connection */
+    int processes;
+    int keys;
+    int replicas;         /* that have to know of a lock */
+    int limit_count;      /* 0 = each process holds a lock alone */
+    int limits[LIMITS_MAX];   /* values of options.holders to choose from */
+    int64_t expiry_ms;
+    int64_t hold_us;      /* in the middle, for one reading and writing */
+    bool plain;           /* every asking is of one manner: in line, for `wait_ms`, and renewed if
+                             `renews` */
+    bool renews;
+    bool anew;            /* each asking is the first of a factory */
+    int64_t wait_ms;      /* 0 = as long as it takes */
+    int64_t stay_ms;      /* inside, before it reads and writes */
+    uint64_t seed;
+    struct witness *witness;
+};
+
+enum { WORKER_KEY_MAX = 64 };
+
+/* The name of a key on the server. */
+void worker_key(const struct work *work, int key, char name[WORKER_KEY_MAX]);
+
+/* A process's whole life; answers its exit status, 0: all went as it should. Ends when the witness
+ * says so; SIGTERM ends a waiting. `birth` makes the random choices of one that takes the place of
+ * another differ. */
+int worker_run(const struct work *work, int self, uint64_t birth);
+
+/* Takes and gives back a lock once. False: `why`. The process may fork afterwards. */
+bool worker_probe(const struct work *work, char *why, size_t room);
+
+/* When all have ended: can the lock be had, and is nothing left of it when it is given back, no
+ * holder and no place in line? Else says what is wrong. */
+bool worker_sweep(const struct work *work, int key);
+
+#endif /* WORKER_H */

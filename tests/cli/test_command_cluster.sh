@@ -1,0 +1,92 @@
+#!/bin/sh
+# The command and its doctor on a Redis Cluster of three masters with replicas.
+#
+#     sh tests/cli/test_command_cluster.sh build/debug/dlock
+#
+# Needs redis-server, redis-cli, and the program nodes next to dlock; uses only its own servers.
+# shellcheck disable=SC2016 # many strings are for eval
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/cli/test_command_cluster.sh PROGRAM}")
+cd "$(dirname "$0")/../.." || exit 1
+. tests/cli/command.sh
+. tests/cli/nodes.sh
+
+start_nodes --cluster 3 --replicas 1
+key=orders
+check_actions
+
+key=gpus
+client job0 --holders 2 --lease 600
+holds job0
+order move "$key"
+client job1 --holders 2 --lease 600
+check 'a seat stays taken when its slot moves' holds job1 1
+run 60 "$dlock" status "$key"
+check 'status: lists both seats' eval 'says "seat 0 " && says "seat 1 "'
+check 'both are released at the new master' eval 'leaves job0 && leaves job1'
+for node in 0 1 2 3; do
+    run 60 "$dlock" -u "redis://:hunter2@$(address_of $node)" "$key" true
+    check "a plain URL of node $node works" is "$status" 0
+done
+run 60 "$dlock" 'a}b' true
+check 'a key that cannot share its slot: status 77' eval 'is "$status" 77 && says "hash tag"'
+run 60 "$dlock" "$DLOCK_URL" true
+check 'the URL in place of the key: refused' eval 'is "$status" 64 && ! says hunter2'
+
+# --------------------------------------------------------------------------------------- doctor
+
+run 120 "$dlock" doctor
+check 'doctor: finds all slots, and no problem' eval 'finds ok cluster && is "$status" 1'
+for node in 0 1 2; do
+    check "doctor: examines master $node" was_examined $node
+    check "doctor: reads the clock of its replica" finds_at $node ok 'replica time'
+    check "doctor: leaves no key there" has_no_test_keys $node
+done
+run 120 "$dlock" doctor -u "redis://:hunter2@$(address_of 3)"
+check 'doctor, a plain URL: recommends redis+cluster://' eval 'finds warning url && was_examined 2'
+run 120 "$dlock" doctor '{tag}'
+check 'doctor, a prefix with a hash tag: one test lock' is "$(grep -c ' acquired and ' "$out")" 1
+
+ask 1 config set maxmemory 1gb maxmemory-policy volatile-lru >/dev/null
+ask 2 acl setuser default -evalsha -eval >/dev/null
+run 120 "$dlock" doctor
+check "doctor: one master's setting" eval 'finds_at 1 problem eviction && finds_at 0 ok eviction'
+check "doctor: one master's rights" finds_at 2 'warning|problem' scripts
+run 120 "$dlock" doctor --json
+check 'doctor --json: names the server' \
+    grep -q "\"problem\", \"check\": \"eviction\", .*, \"server\": \"$(address_of 1)\"}" "$out"
+
+for node in 0 1 2 3 4 5; do
+    documented_user '+cluster|slots +asking +info' | ask $node >/dev/null
+done
+ask 2 acl setuser default +@all >/dev/null
+run 120 "$dlock" doctor -u "redis+cluster://locker:password@$(address_of 0)" orders:
+check 'doctor without CLUSTER NODES: says so, and tries a lock' \
+    eval 'finds warning cluster && says "+cluster|nodes" && finds ok rights'
+ask 0 acl setuser locker '+cluster|nodes' >/dev/null
+ask 1 acl setuser locker '-cluster|slots' >/dev/null
+ask 2 acl setuser locker -asking >/dev/null
+run 120 "$dlock" doctor -u "redis+cluster://locker:password@$(address_of 0)" orders:
+check 'doctor: the rights for failovers and moves' \
+    eval 'finds_at 0 ok rights && finds_at 1 problem rights && finds_at 2 problem rights'
+
+ask 0 cluster setslot 7 migrating "$(ask 1 cluster myid)" >/dev/null
+run 120 "$dlock" doctor
+check 'doctor: a slot that is moving' eval 'finds_at 0 warning slots "1 moving" && was_examined 0'
+order kill 2
+run 120 "$dlock" doctor
+check 'doctor: a dead master' eval 'finds_at 2 problem server && was_examined 0 && is "$status" 2'
+
+ask 0 cluster delslots 8 9 >/dev/null
+ask 0 config set cluster-announce-hostname localhost >/dev/null
+run 120 "$dlock" doctor -u "redis+cluster://:hunter2@$(address_of 0)"
+check 'doctor: slots without a master' finds problem 'cluster  *no working master for [0-9]*'
+check 'doctor: uses an announced host name' finds ok 'role  *localhost:[0-9]*:'
+run 120 "$dlock" doctor -u "redis+cluster://:wrong@$(address_of 0)"
+check 'doctor: a wrong password: status 77' is "$status" 77
+run 120 "$dlock" doctor -u "redis+cluster://$(address_of 2)"
+check 'doctor: no node replies: status 69' is "$status" 69
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

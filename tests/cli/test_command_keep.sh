@@ -1,0 +1,92 @@
+#!/bin/sh
+# dlock --keep, for cron on many hosts: everybody starts the job at every tick, some of them late,
+# and one of them does it.
+#
+#     sh tests/cli/test_command_keep.sh build/debug/dlock
+#
+# Needs redis-server, redis-cli and /proc; uses a server of its own only.
+# shellcheck disable=SC2016,SC2154 # much in here is for the shells that it starts
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/cli/test_command_keep.sh PROGRAM}")
+cd "$(dirname "$0")/../.." || exit 1
+. tests/cli/command.sh
+
+# ------------------------------------------------------------------------------ one run a tick
+
+keep=1000   # seconds; the test shortens the expiry to get to the next tick
+runs() { wc -l <"$work/runs"; }
+
+# starters SECONDS OPTION...: ten hosts start a job of that length at the same time.
+starters() {
+    seconds=$1
+    shift
+    pids=
+    for _ in 1 2 3 4 5 6 7 8 9 10; do
+        "$dlock" --keep "$keep" -E 0 "$@" "$key" \
+            sh -c 'echo >>"$work/runs"; sleep "$1"' job "$seconds" >>"$out" 2>&1 &
+        pids="$pids $!"
+    done
+    children="$server $pids"
+    for pid in $pids; do
+        wait "$pid" || failures=$((failures + 1))
+    done
+    children=$server
+}
+
+# at_tick WHAT SECONDS OPTION...: ten hosts are on time, and ten start after the job has ended.
+at_tick() {
+    case=$1
+    shift
+    : >"$work/runs"
+    : >"$out"
+    failures=0
+    starters "$@"
+    starters "$@"
+    check "$case: one of twenty does the job" is "$(runs)" 1
+    check "$case: no host fails, or prints anything" eval 'is "$failures" 0 && says_nothing'
+    check "$case: is held when all have started" held
+    left=$(redis pttl "$key")
+    check "$case: the time counts from the acquire" [ "$left" -le $((keep * 1000 - $1 * 900)) ]
+    redis pexpire "$key" 1 >/dev/null
+    until_true 20 free
+}
+
+server=$children
+key=ticks
+at_tick 'a short job' 0
+at_tick 'the next tick, a job that outlasts a renewal' 3 --lease 8 --grace 0
+at_tick 'the tick after that' 0
+
+# -------------------------------------------------------------------- when it is released at once
+
+key=once
+run 20 "$dlock" --keep 100 "$key" false
+check 'a job that fails: its status' is "$status" 1
+check 'a job that fails: a late host tries again' free
+run 20 "$dlock" --keep 100 "$key" sh -c 'kill $$'
+check 'a job that a signal ended: the same' free
+run 20 "$dlock" --keep 100 "$key" /nowhere
+check 'a job that does not start: the same' free
+run 20 "$dlock" --keep 0.2 "$key" sleep 0.3
+check 'a job that takes longer: is free when it ends' eval 'is "$status" 0 && free'
+
+run 20 "$dlock" -v --keep 100 "$key" true
+check '-v: says for how long it stays' grep -q "dlock: $key stays held for [89][0-9]\." "$out"
+left=$(redis pttl "$key")
+check 'longer than the lease: so it is' [ "$left" -gt 60000 ]
+check 'not longer than asked for' [ "$left" -le 100000 ]
+run 20 "$dlock" --keep 100 "$key" true
+check 'does not wait: status 1' is "$status" 1
+
+# From the job on the server refuses to shorten a lease, but would take the lock back.
+key=refused
+redis acl setuser guest on nopass '~*' '&*' +@all >/dev/null
+run 20 "$dlock" -u "unix://guest:x@$socket" --keep 10 "$key" \
+    redis-cli -s "$socket" acl setuser guest -pexpire
+check 'cannot be left: says so, and the job has succeeded' \
+    eval 'is "$status" 0 && says "dlock: "'
+check 'cannot be left: stays held for its lease' held
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

@@ -1,0 +1,489 @@
+#!/bin/sh
+# Checks that the tests catch bugs. Plants one small bug (a mutant) at a time in a copy of dlock.h,
+# and runs suites against the copy until a test fails.
+#
+#     mutants.sh [option...]
+#         --room LIST     only the mutants in these rooms (sections) of dlock.h
+#         --only LIST     only these mutants
+#         --suites LIST   only these suites; all lists are comma-separated
+#         --all           run every suite on every mutant, even after one has caught it
+#         --jobs N        number of mutants at a time (default: processors + 1)
+#         --keep          keep the work directory, and print its name
+#         --list          list the mutants, by room
+#         --check         only check the list: its texts, names and suites
+#         --help          show this text
+#
+# tests/mutants/all.txt lists the mutants and explains their format.
+# A mutant is caught if a suite that passes
+# on the unchanged header fails or hangs. It is an error if a mutant's text is not in the header
+# exactly once, or if the mutant does not compile. The last line is "N passed, N failed", where a
+# caught mutant has passed.
+
+here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
+list=$here/tests/mutants/all.txt
+header=$here/dlock.h
+. "$here/tests/support/load.sh"
+# Compiling is most of the work, and without optimization clang needs half the time of gcc.
+cc=${CC:-cc}
+[ "$cc" != cc ] || ! command -v clang >/dev/null || cc=clang
+hiredis_cflags=${HIREDIS_CFLAGS-$(pkg-config --cflags hiredis 2>/dev/null)}
+hiredis_libs=${HIREDIS_LIBS:-$(pkg-config --libs hiredis 2>/dev/null || echo -lhiredis)}
+lua_cflags=$(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
+lua_libs=$(pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)
+tls_libs=$(pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
+rooms=
+names=
+suites=
+jobs=$((processors + 1))
+all=
+keep=
+show=
+check=
+
+die() {
+    echo "mutants.sh: $*" >&2
+    exit 2
+}
+
+while [ $# -gt 0 ]; do
+    case $1 in
+    --*=*)
+        option=$1
+        shift
+        set -- "${option%%=*}" "${option#*=}" "$@"
+        ;;
+    esac
+    case $1 in
+    --all) all=yes ;;
+    --keep) keep=yes ;;
+    --check) check=yes ;;
+    --list) show=yes ;;
+    --help | -h)
+        sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
+        exit 0
+        ;;
+    --room | --only | --suites | --jobs)
+        [ $# -gt 1 ] || die "$1 needs a value"
+        case $1 in
+        --room) rooms=$2 ;;
+        --only) names=$2 ;;
+        --suites) suites=$(echo "$2" | tr , ' ') ;;
+        --jobs) jobs=$2 ;;
+        esac
+        shift
+        ;;
+    *) die "unknown option $1; see --help" ;;
+    esac
+    shift
+done
+case $jobs in '' | *[!0-9]* | 0) die '--jobs needs a number' ;; esac
+
+# Reads the list. `check`: prints "name room suites..." for each mutant that is asked for, and
+# complains of those whose text is not there once. `apply`: prints the header, changed. Blanks in a
+# text stand for any blanks in the header, so that formatting it anew does no harm.
+# shellcheck disable=SC2016 # it is awk's
+reader='
+function complain(text) { print name ": " text | "cat >&2"; bad = 1 }
+function as_pattern(text,   i, c, pattern) {
+    gsub(/^[ \t\n]+/, "", text)
+    gsub(/[ \t\n]+$/, "", text)
+    gsub(/[ \t\n]+/, " ", text)
+    for (i = 1; i <= length(text); i++) {
+        c = substr(text, i, 1)
+        if (c == " ") c = "[ \t\n]+"
+        else if (c == "\\" || c == "^") c = "\\" c
+        else if (c !~ /[A-Za-z0-9_]/) c = "[" c "]"
+        pattern = pattern c (c == "[(]" ? "[ \t\n]*" : "")
+    }
+    return pattern
+}
+function change(   pattern, from, after) {
+    pattern = as_pattern(old)
+    if (pattern == "" || !match(changed, pattern)) {
+        complain("not found in dlock.h: " old)
+        return
+    }
+    from = RSTART
+    after = RSTART + RLENGTH
+    if (match(substr(changed, from + 1), pattern)) {
+        complain("found more than once in dlock.h: " old)
+        return
+    }
+    changed = substr(changed, 1, from - 1) new substr(changed, after)
+}
+function finish() {
+    if (sign != "") change()
+    if (name == "") return
+    if (name in seen) complain("there are two of this name")
+    seen[name] = 1
+    if (rule == "") complain("it does not say which rule it breaks")
+    if (changed == header && !bad) complain("it changes nothing")
+    if (mode == "apply" && !bad) printf "%s", changed
+    if (mode == "check") print name, room, hints
+    name = ""
+}
+function is_in(word, words) { return words == "" || index("," words ",", "," word ",") }
+BEGIN { RS = "\001"; getline header <file; RS = "\n" }
+/^#/ || /^[ \t]*$/ { next }
+/^[^ \t+-]/ {
+    finish()
+    name = $1
+    room = $2
+    skips = !is_in(name, only) || !is_in(room, rooms)
+    $1 = $2 = ""
+    hints = $0
+    changed = header
+    old = new = rule = sign = ""
+    if (skips) name = ""
+    next
+}
+skips { next }
+/^[ \t]/ { sub(/^[ \t]+/, ""); rule = rule (rule == "" ? "" : " ") $0; next }
+/^-/ && sign == "+" { change(); old = new = "" }
+{
+    sign = substr($0, 1, 1)
+    text = substr($0, 2)
+    if (sign == "-") old = old (old == "" ? "" : "\n") text
+    else new = new (new == "" ? "" : "\n") text
+}
+END { finish(); exit bad }'
+
+# read_list MODE NAMES ROOMS
+read_list() {
+    awk -v mode="$1" -v only="$2" -v rooms="$3" -v file="$header" "$reader" "$list"
+}
+
+if [ "$show" ]; then
+    awk -v wanted="$(read_list check "$names" "$rooms" | cut -d ' ' -f 1 | tr '\n' ' ')" '
+        /^#/ || /^[ \t]*$/ || /^[+-]/ { next }
+        /^[^ \t]/ { name = $1; room = $2; next }
+        index(" " wanted, " " name " ") { printf "%-14s %-34s %s\n", room, name, $0 }' "$list" |
+        sed 's/  *$//' | sort -s -k1,1
+    exit 0
+fi
+
+work=$(mktemp -d) || exit 1
+program=
+workers=
+
+# Ends what this process started, and only that. `timeout` passes the signal on to its own.
+end() {
+    trap '' INT TERM HUP
+    [ -z "$program" ] || kill "$program" 2>/dev/null
+    for worker in $workers; do
+        kill "$worker" 2>/dev/null
+    done
+    wait
+}
+tidy() {
+    if [ "$keep" ]; then echo "kept: $work"; else rm -rf "$work"; fi
+}
+trap 'end; exit 130' INT
+trap 'end; exit 143' TERM HUP
+trap tidy EXIT
+
+# --- suites
+
+# The suites that there are, from the cheapest to the dearest.
+known() {
+    for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
+        sentinels sim_shared sim_cluster sim_quorum "$here"/tests/live/*.c \
+        kqueue replay mutex compile standards; do
+        suite=$(basename "$file" .c)
+        echo "${suite#test_}"
+    done
+}
+
+# source_of SUITE: the file that it begins with.
+source_of() (
+    cd "$here" || exit 1
+    case $1 in
+    guard) echo tests/building/compile/calls.cc ;;
+    sim | mutex) echo "stress/$1/$1.c" ;;
+    sentinels | sim_*) echo stress/sim/sim.c ;;
+    kqueue) echo tests/ports/kqueue.sh ;;
+    replay) echo fuzz/replay.c ;;
+    *) echo tests/*/"test_$1".* ;;
+    esac
+)
+
+# place DIRECTORY: a directory that looks like the project, but for its header, which comes in.
+place() {
+    mkdir -p "$1/out"
+    ln -s "$here"/* "$1/" 2>/dev/null
+    rm -f "$1/dlock.h" "$1/build"
+    cat >"$1/dlock.h"
+}
+
+compile() {
+    # shellcheck disable=SC2086 # flags are words
+    $cc -std=gnu11 -w -O0 -I. $hiredis_cflags $lua_cflags "$@"
+}
+
+# link PROGRAM SOURCE...
+link() {
+    program=$1
+    shift
+    # shellcheck disable=SC2086 # libraries are words
+    compile -o "$program" "$@" "$work"/*.o -lcmocka $hiredis_libs \
+        $tls_libs $lua_libs -lm -lpthread
+}
+
+# script SUITE TEXT: makes out/SUITE.
+script() {
+    printf '#!/bin/sh\n%s\n' "$2" >"out/$1" && chmod +x "out/$1"
+}
+
+# build DIRECTORY SUITE: makes DIRECTORY/out/SUITE.
+build() (
+    cd "$1" || exit 1
+    file=$(source_of "$2")
+    case $file in
+    */kqueue.sh)
+        script "$2" "exec sh $file tests/unit/test_transport.c tests/live/test_live_descriptors.c"
+        ;;
+    *.sh) script "$2" "exec sh $file" ;;
+    *.cc)
+        # shellcheck disable=SC2086 # flags are words
+        ${CXX:-g++} -std=gnu++17 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" $hiredis_libs \
+            -lpthread
+        ;;
+    fuzz/replay.c)
+        runs=
+        for target in fuzz/corpus/*; do
+            target=$(basename "$target")
+            link "out/replay_$target" "$file" "fuzz/$target.c" || exit 1
+            runs="$runs out/replay_$target fuzz/corpus/$target || exit 1;"
+        done
+        script "$2" "$runs"
+        ;;
+    stress/mutex/*)
+        link out/stress stress/shared/*/*.c stress/mutex/*.c &&
+            script "$2" "exec out/stress --processes 8 --keys 2 --seconds 5"
+        ;;
+    stress/sim/*)
+        case $2 in
+        sim) setup='--seeds 1000' ;;
+        sentinels) setup='--seeds 1000 --sentinels' ;;
+        sim_quorum) setup='--seeds 200 --quorum 5' ;;
+        *) setup="--seeds 200 --${2#sim_}" ;;
+        esac
+        link out/simulator stress/sim/*.c stress/shared/program/program.c &&
+            script "$2" "exec out/simulator --first $setup"
+        ;;
+    *) link "out/$2" "$file" ;;
+    esac
+)
+
+# run DIRECTORY SUITE SECONDS: 0 green, else red. What it says is in DIRECTORY/out/SUITE.log.
+run() {
+    (
+        cd "$1" || exit 1
+        # The first failing test ends the suite.
+        export CMOCKA_TEST_ABORT=1
+        # shellcheck disable=SC3045 # every shell of Linux has it
+        ulimit -c 0
+        # shellcheck disable=SC3045
+        [ ! -f "$work/claims/$2/cpu" ] || ulimit -t "$(cat "$work/claims/$2/cpu")"
+        exec timeout -k 5 "$(stretched "$3")" "out/$2" >"out/$2.log" 2>&1 </dev/null
+    ) &
+    program=$!
+    wait "$program" 2>/dev/null
+    status=$?
+    program=
+    return "$status"
+}
+
+# said STATUS LOG: what was red, in a few words.
+said() {
+    case $1 in
+    124 | 137) echo 'not finished in time' && return ;;
+    esac
+    what=$(sed -n 's/^\[  FAILED  \] \([a-z][A-Za-z0-9_]*\).*/\1/p
+        s/^not ok - //p' "$2" | head -n 1)
+    if [ -z "$what" ]; then
+        what=$(sed -n 's/^\[ RUN  *\] //p' "$2" | tail -n 1)
+    fi
+    echo "${what:-exit status $1}"
+}
+
+# is_green SUITE: on the header as it is? Found out once, by whoever needs it first; and how long it
+# takes, for what takes much longer hangs. Sets `limit`.
+is_green() {
+    claim=$work/claims/$1
+    if mkdir "$claim" 2>/dev/null; then
+        since=$(date +%s)
+        times >"$claim/times"
+        if build "$work/base" "$1" >"$work/base/out/$1.log" 2>&1 && run "$work/base" "$1" 600; then
+            echo $((10 + 4 * ($(date +%s) - since))) >"$claim/new"
+            # On a busy machine that limit is long, so processor time ends a mutant that spins.
+            times >>"$claim/times"
+            awk -F '[ms]' 'NR % 2 == 0 { used = 60 * ($1 + $3) + $2 + $4 - used }
+                END { print int(10 + 4 * used) }' "$claim/times" >"$claim/cpu"
+        else
+            sed 's/^/    /' "$work/base/out/$1.log" | tail -n 12 >&2
+            echo red >"$claim/new"
+        fi
+        mv "$claim/new" "$claim/limit"
+    fi
+    while [ ! -f "$claim/limit" ]; do
+        sleep 0.5
+    done
+    limit=$(cat "$claim/limit")
+    [ "$limit" != red ]
+}
+
+# The scripts are called by their SHA-1, which the header has as constants.
+digest() (
+    cd "$1" || exit 1
+    scripts=$(sed -n 's/^#define DLOCKI_LUA_\([A-Z_]*\)_SHA1 .*/\1/p' dlock.h)
+    for script in $scripts; do
+        # Compiles the one string, not the whole header.
+        printf '%s\n' '#define DLOCK_IMPLEMENTATION' '#include "dlock.h"' \
+            "int main(void) { return __builtin_printf(\"%s\", DLOCKI_LUA_$script) < 0; }" |
+            compile -E -P - | sed -n '/^int main/,$p' | compile -x c -o out/digest - || exit 1
+        sum=$(out/digest | sha1sum | cut -c 1-40)
+        sed -i "s/^\(#define DLOCKI_LUA_${script}_SHA1 \).*/\1\"$sum\"/" dlock.h
+    done
+)
+
+# --- one mutant
+
+# caught DIRECTORY SUITE...: sets `by` to what caught it.
+caught() {
+    place=$1
+    shift
+    by=
+    words=
+    for suite; do
+        is_green "$suite" || continue
+        if ! build "$place" "$suite" >"$place/out/$suite.log" 2>&1; then
+            sed 's/^/    /' "$place/out/$suite.log" | head -n 20 >&2
+            by=error
+            words="does not compile: $suite"
+            return
+        fi
+        if ! run "$place" "$suite" "$limit"; then
+            [ "$words" ] || words=$(said "$status" "$place/out/$suite.log")
+            by="$by${by:+,}$suite"
+            [ "$all" ] || return
+        fi
+        rm -f "$place/out/$suite"
+    done
+}
+
+# mutate NAME ROOM HINT...: a line for it, and one in the results.
+mutate() {
+    name=$1
+    room=$2
+    shift 2
+    began=$(date +%s)
+    tried=
+    for suite in "$@" $suites; do
+        case " $tried " in
+        *" $suite "*) ;;
+        *) case " $suites " in *" $suite "*) tried="$tried $suite" ;; esac ;;
+        esac
+    done
+    by=error
+    words='the scripts cannot be digested'
+    read_list apply "$name" '' | place "$work/of/$name"
+    # shellcheck disable=SC2086 # words
+    case $room in
+    scripts) if digest "$work/of/$name"; then caught "$work/of/$name" $tried; fi ;;
+    *) caught "$work/of/$name" $tried ;;
+    esac
+    [ "$keep" ] || rm -rf "${work:?}/of/$name"
+    seconds=$(($(date +%s) - began))
+    echo "$name $room ${by:-none} $seconds" >>"$work/results"
+    nth=$(grep -c . "$work/results")
+    case $by in
+    '') verdict='NOT CAUGHT' ;;
+    error) verdict="FAULT: $words" ;;
+    *) verdict="$(echo "$by" | sed 's/,/, /g') ($words)" ;;
+    esac
+    printf '%3d/%d %-13s %-32s %3d s  %s\n' "$nth" "$count" "$room" "$name" "$seconds" "$verdict"
+}
+
+# Takes one mutant after the other that nobody has taken yet.
+labour() {
+    workers=
+    trap 'end; exit 1' INT TERM HUP
+    trap - EXIT
+    while read -r name room hints; do
+        if mkdir "$work/taken/$name" 2>/dev/null; then
+            # shellcheck disable=SC2086 # words
+            mutate "$name" "$room" $hints </dev/null
+        fi
+    done <"$work/mutants"
+}
+
+# --- all of them
+
+known=$(known | tr '\n' ' ')
+for suite in ${suites:-$known}; do
+    case " $known " in *" $suite "*) ;; *) die "there is no suite $suite; there are: $known" ;; esac
+done
+suites=${suites:-$known}
+read_list check "$names" "$rooms" >"$work/mutants" || die 'the list is wrong, see above'
+count=$(grep -c . "$work/mutants")
+[ "$count" -gt 0 ] || die 'there is no such mutant; --list shows those that there are'
+while read -r name room hints; do
+    for suite in $hints; do
+        case " $known " in *" $suite "*) ;; *) die "$name: there is no suite $suite" ;; esac
+    done
+done <"$work/mutants"
+[ -z "$check" ] || exit 0
+
+mkdir "$work/claims" "$work/of" "$work/taken"
+: >"$work/results"
+place "$work/base" <"$header"
+(
+    cd "$work/base" || exit 1
+    for part in tests/support/*.c tests/servers/*.c tests/model/model.c; do
+        compile -O2 -c -o "$work/${part##*/}.o" "$part" || exit 1
+    done
+) || exit 1
+
+# Is it the copy that is compiled? Else everything would be green, or nothing.
+{ echo '#error "the mutant is compiled"' && cat "$header"; } | place "$work/error"
+first=${suites%% *}
+case $(source_of "$first") in
+*.c)
+    build "$work/error" "$first" 2>&1 | grep -q 'the mutant is compiled' ||
+        die "$first does not compile the copy of dlock.h"
+    ;;
+esac
+
+echo "$count mutants, $(echo "$suites" | wc -w) suites, $jobs at a time"
+i=0
+while [ $i -lt "$jobs" ]; do
+    labour &
+    workers="$workers $!"
+    i=$((i + 1))
+done
+wait
+
+awk '{ rooms[$2]++
+       if ($3 == "none" || $3 == "error") missed[$2]++
+       n = split($3, by, ",")
+       for (i = 1; i <= n; i++) { times[by[i]]++ } }
+     END {
+         for (suite in times) if (suite !~ /^(none|error)$/)
+             printf "suite %-20s caught %3d\n", suite, times[suite] | "sort"
+         close("sort")
+         for (room in rooms)
+             printf "room  %-20s caught %3d of %3d\n", room, rooms[room] - missed[room], \
+                 rooms[room] | "sort"
+     }' "$work/results"
+failed=$(awk '$3 == "none" || $3 == "error"' "$work/results" | grep -c .)
+awk '$3 == "none" || $3 == "error" {
+         print ($3 == "none" ? "not caught: " : "a fault of the list: ") $1 }' "$work/results"
+passed=$(($(grep -c . "$work/results") - failed))
+for suite in $(grep -lx red "$work"/claims/*/limit); do
+    echo "red without any mutant, so that it was left out: $(basename "${suite%/limit}")"
+    failed=$((failed + 1))
+done
+[ $((passed + failed)) -ge "$count" ] || failed=$((count - passed))
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

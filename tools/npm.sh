@@ -1,0 +1,14 @@
+#!/bin/sh
+# Fetches the packages of npm that dlock is compared with, unless they are there: to
+# build/neighbours, in the versions of tests/live/neighbours/package-lock.json. That file is
+# renewed, there, by `npm install --package-lock-only --omit-lockfile-registry-resolved`.
+set -e
+
+cd "$(dirname "$0")/.."
+wanted=tests/live/neighbours
+packages=build/neighbours
+cmp -s "$wanted/package-lock.json" "$packages/installed" && exit
+mkdir -p "$packages"
+cp "$wanted"/package*.json "$packages"
+npm ci --prefix "$packages" --ignore-scripts --no-audit --no-fund
+cp "$wanted/package-lock.json" "$packages/installed"
