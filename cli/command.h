@@ -6,7 +6,8 @@
  *   signals      blocks and reads signals       tools      break, hold
  *   doctor       checks the servers             server     reads INFO, settings and clocks
  *   processes    lists all processes            system     what differs between systems
- *   library      compiles dlock.h               status     shows the holders */
+ *   library      compiles dlock.h               status     shows the holders
+ *   command      messages and exit statuses     clock      reads the time */
 #ifndef COMMAND_H
 #define COMMAND_H
 

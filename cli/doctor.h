@@ -1,8 +1,8 @@
 /* doctor checks whether servers are set up well for locks. Each check prints one line: ok, warning
  * or problem, with the reason and advice. Each file has one job:
- *   doctor          prints, and picks the checks  doctor_locks   tries locks
+ *   doctor          picks the checks              doctor_locks   tries locks
  *   doctor_server   judges one server's settings  doctor_cluster visits the masters
- *   doctor_quorum   visits a quorum's servers */
+ *   doctor_quorum   visits a quorum's servers     doctor_report  prints the findings */
 #ifndef DOCTOR_H
 #define DOCTOR_H
 

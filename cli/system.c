@@ -14,19 +14,6 @@
  * that does, the clock is read this often. */
 enum { TICK_MS = 100 };
 
-int64_t clock_ms(void)
-{
-    struct timespec now;
-#if defined(__APPLE__)
-    clock_gettime(CLOCK_MONOTONIC_RAW, &now);
-#elif defined(CLOCK_BOOTTIME)
-    clock_gettime(CLOCK_BOOTTIME, &now);
-#else
-    clock_gettime(CLOCK_MONOTONIC, &now);
-#endif
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static int next_tick_ms(int64_t until)
 {
     int64_t left_ms = until - clock_ms();

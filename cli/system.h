@@ -1,6 +1,6 @@
-/* What Linux can do and other systems cannot, with the nearest replacement for each. Only system.c
- * and processes.c depend on the system. -DPORTABLE_ONLY selects the replacements on Linux too, so
- * that they can be tested there. */
+/* What Linux can do and other systems cannot, with the nearest replacement for each. Only system.c,
+ * processes.c and clock.c depend on the system. -DPORTABLE_ONLY selects the replacements on Linux
+ * too, so that they can be tested there. */
 #ifndef SYSTEM_H
 #define SYSTEM_H
 

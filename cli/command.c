@@ -1,0 +1,82 @@
+/* The functions that all actions share: messages, exit statuses and opening a factory. */
+#include "command.h"
+
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+void complain(const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    for (char *c = text; *c != '\0'; c++) {
+        if ((unsigned char)*c < ' ' || *c == 127) {   /* from a key or an argument */
+            *c = '?';
+        }
+    }
+    fprintf(stderr, "dlock: %s\n", text);
+}
+
+void *allocated(void *memory)
+{
+    if (memory == NULL) {
+        complain("%s", dlock_code_text(DLOCK_MEMORY));
+        exit(STATUS_SYSTEM);
+    }
+    return memory;
+}
+
+void set_private(const int ends[2], int flags)
+{
+    for (int i = 0; i < 2; i++) {
+        fcntl(ends[i], F_SETFD, FD_CLOEXEC);
+        fcntl(ends[i], F_SETFL, flags);
+    }
+}
+
+int status_of(const struct settings *settings, int code)
+{
+    switch (code) {
+    case DLOCK_OK:
+        return STATUS_FINE;
+    case DLOCK_BUSY:
+    case DLOCK_TIMEOUT:
+        return settings->busy_status;
+    case DLOCK_LOST:
+        return STATUS_LOST;
+    case DLOCK_UNREACHABLE:
+    case DLOCK_PROTOCOL:
+        return STATUS_NO_SERVER;
+    case DLOCK_REFUSED:
+        return STATUS_REFUSED;
+    case DLOCK_ARGUMENT:
+        return STATUS_USAGE;
+    default:
+        return STATUS_SYSTEM;
+    }
+}
+
+dlock_factory *open_factory(const struct settings *settings)
+{
+    dlock_error error;
+    dlock_factory *factory = dlock_open(settings->url, NULL, &error);
+    if (factory == NULL) {
+        complain("%s", error.text);
+        exit(status_of(settings, error.code));
+    }
+    return factory;
+}
+
+void print_json_string(const char *text)
+{
+    putchar('"');
+    for (const char *c = text; *c != '\0'; c++) {
+        bool plain = (unsigned char)*c >= ' ' && *c != '"' && *c != '\\' && *c != 127;
+        printf(plain ? "%c" : "\\u%04x", (unsigned char)*c);
+    }
+    putchar('"');
+}

@@ -1,0 +1,37 @@
+#!/bin/sh
+# The files of cli/ call each other in one direction only, so that each can be read without its
+# callers. The code for systems other than Linux makes other calls, and is checked too.
+
+cd "$(dirname "$0")/../.." || exit 1
+. tests/support/checks.sh
+
+# compiles FLAG: library.c is left out, because it is slow to compile and calls only dlock.h.
+compiles() {
+    for source in cli/*.c; do
+        [ "$source" != cli/library.c ] || continue
+        # shellcheck disable=SC2086 # flags are words
+        ${CC:-cc} -std=gnu11 -I. ${HIREDIS_CFLAGS:-} "$1" -c -o "$work/${source#cli/}.o" \
+            "$source" >"$out" 2>&1 || return 1
+    done
+}
+
+# Prints "CALLER CALLEE" for each name that one object takes from another.
+calls() {
+    (cd "$work" && nm -A -P -g -- *.o) | awk '
+        $3 == "U" { user[NR] = $1; name[NR] = $2; next }
+        { home[$2] = $1 }
+        END { for (i in user) if (name[i] in home) print user[i], home[name[i]] }'
+}
+
+has_no_cycle() {
+    calls >"$work/calls"
+    [ -s "$work/calls" ] && tsort "$work/calls" >/dev/null 2>"$out"
+}
+
+for flag in -UPORTABLE_ONLY -DPORTABLE_ONLY; do
+    check "$flag: each file compiles" compiles "$flag"
+    check "$flag: no files call each other in a cycle" has_no_cycle
+done
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
