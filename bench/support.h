@@ -25,6 +25,7 @@
 #include <arpa/inet.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <getopt.h>
 #include <hiredis/hiredis.h>
 #include <linux/perf_event.h>
 #include <netinet/in.h>
@@ -619,31 +620,31 @@ struct settings {
 /* False: the usage was wrong, or asked for; *status is the exit status. */
 inline bool read_settings(int argc, char **argv, const char *usage, settings *wanted, int *status)
 {
+    static const option options[] = {
+        {"help", no_argument, nullptr, 'h'},      {"check", no_argument, nullptr, 'c'},
+        {"tcp", no_argument, nullptr, 't'},       {"seconds", required_argument, nullptr, 's'},
+        {"url", required_argument, nullptr, 'u'}, {nullptr, 0, nullptr, 0}};
     bool good = true;
-    for (int i = 1; i < argc && good; i++) {
-        const std::string option = argv[i];
-        const char *value = i + 1 < argc ? argv[i + 1] : nullptr;
-        if (option == "--help") {
+    for (int letter; good && (letter = getopt_long(argc, argv, "+:", options, nullptr)) != -1;) {
+        if (letter == 'h') {
             fputs(usage, stdout);
             *status = 0;
             return false;
-        } else if (option == "--check") {
+        } else if (letter == 'c') {
             wanted->check = true;
-        } else if (option == "--tcp") {
+        } else if (letter == 't') {
             wanted->tcp = true;
-        } else if (option == "--seconds" && value != nullptr) {
+        } else if (letter == 's') {
             char *end = nullptr;
-            wanted->seconds = strtod(value, &end);
-            good = end != value && *end == '\0' && wanted->seconds > 0 && wanted->seconds < 1e6;
-            i++;
-        } else if (option == "--url" && value != nullptr) {
-            wanted->url = value;
-            i++;
+            wanted->seconds = strtod(optarg, &end);
+            good = end != optarg && *end == '\0' && wanted->seconds > 0 && wanted->seconds < 1e6;
+        } else if (letter == 'u') {
+            wanted->url = optarg;
         } else {
             good = false;
         }
     }
-    good = good && !(wanted->tcp && wanted->url != nullptr);
+    good = good && optind == argc && !(wanted->tcp && wanted->url != nullptr);
     if (!good) {
         fputs(usage, stderr);
         *status = 2;

@@ -358,32 +358,35 @@ struct wishes {
 /* False: the usage was wrong, or asked for; *status is the exit status. */
 bool read_wishes(int argc, char **argv, wishes *wanted, int *status)
 {
-    for (int i = 1; i < argc; i += 2) {
-        const std::string option = argv[i];
-        const char *value = argv[i + 1];
-        bool good = value != nullptr;
-        if (option == "--help") {
+    static const option options[] = {{"help", no_argument, nullptr, 'h'},
+                                     {"json", required_argument, nullptr, 'j'},
+                                     {"svg", required_argument, nullptr, 'g'},
+                                     {"seconds", required_argument, nullptr, 's'},
+                                     {nullptr, 0, nullptr, 0}};
+    bool good = true;
+    for (int letter; good && (letter = getopt_long(argc, argv, "+:", options, nullptr)) != -1;) {
+        if (letter == 'h') {
             fputs(USAGE, stdout);
             *status = 0;
             return false;
-        } else if (good && option == "--json") {
-            wanted->json = value;
-        } else if (good && option == "--svg") {
-            wanted->svg = value;
-        } else if (good && option == "--seconds") {
+        } else if (letter == 'j') {
+            wanted->json = optarg;
+        } else if (letter == 'g') {
+            wanted->svg = optarg;
+        } else if (letter == 's') {
             char *end = nullptr;
-            wanted->seconds = strtod(value, &end);
+            wanted->seconds = strtod(optarg, &end);
             good = *end == '\0' && wanted->seconds >= 20 && wanted->seconds < 1e6;
         } else {
             good = false;
         }
-        if (!good) {
-            fputs(USAGE, stderr);
-            *status = 2;
-            return false;
-        }
     }
-    return true;
+    good = good && optind == argc;
+    if (!good) {
+        fputs(USAGE, stderr);
+        *status = 2;
+    }
+    return good;
 }
 
 /* So that it is not found out after minutes. */
