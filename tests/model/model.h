@@ -3,7 +3,7 @@
  * goes to a server. It speaks RESP2 and words its errors as Redis 7.0 does; test_model.c compares
  * the two.
  *
- * The table `commands` in model.c lists what it knows. WAIT does not wait, and KEYS takes only *.
+ * The table in parts/dispatch.h lists what it knows. WAIT does not wait, and KEYS takes only *.
  * AUTH is the caller's business. Options that no script of ours uses are syntax errors.
  *
  * Its switches can make it a sentinel, or a node of a cluster.

@@ -1,5 +1,9 @@
-/* The part of model.c that makes a model a node of a cluster. Only model.c includes it.
- * test_model.c compares it with real nodes. */
+/* Makes a model a node of a cluster. test_model.c compares it with real nodes. */
+#ifndef MODEL_CLUSTER_H
+#define MODEL_CLUSTER_H
+
+#include "tests/model/parts/commands_keys.h"
+#include "tests/model/parts/commands_scripts.h"
 
 int model_slot(const void *key, size_t length)
 {
@@ -200,3 +204,5 @@ static void run_slots(struct call *call)
         }
     }
 }
+
+#endif /* MODEL_CLUSTER_H */

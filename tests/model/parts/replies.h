@@ -1,0 +1,106 @@
+/* Writes replies in RESP2. */
+#ifndef MODEL_REPLIES_H
+#define MODEL_REPLIES_H
+
+#include "tests/model/parts/memory.h"
+
+static char *reply_room(struct model_reply *out, size_t count)
+{
+    if (count > out->room - out->length) {
+        size_t room = out->room + out->room / 2 + count + 256;
+        out->bytes = (char *)must_have(realloc(out->bytes, room));
+        out->room = room;
+    }
+    return out->bytes + out->length;
+}
+
+static void put(struct model_reply *out, const void *bytes, size_t count)
+{
+    memcpy(reply_room(out, count + 1), bytes, count);
+    out->length += count;
+}
+
+/* ":12\r\n", "*2\r\n", "$5\r\n" */
+static void put_number(struct model_reply *out, char mark, long long number)
+{
+    char digits[DIGITS_MAX];
+    char *at = digits + sizeof digits;
+    unsigned long long rest =
+        number < 0 ? 0ULL - (unsigned long long)number : (unsigned long long)number;
+    *--at = '\n';
+    *--at = '\r';
+    do {
+        *--at = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (number < 0) {
+        *--at = '-';
+    }
+    *--at = mark;
+    put(out, at, (size_t)(digits + sizeof digits - at));
+}
+
+static void put_bulk(struct model_reply *out, const void *bytes, size_t count)
+{
+    put_number(out, '$', (long long)count);
+    put(out, bytes, count);
+    put(out, "\r\n", 2);
+}
+
+static void put_text(struct model_reply *out, const char *text)
+{
+    put_bulk(out, text, strlen(text));
+}
+
+static void put_null(struct model_reply *out)
+{
+    put(out, "$-1\r\n", 5);
+}
+
+/* A line of its own; what would end it early becomes a blank. */
+static void put_line(struct model_reply *out, char mark, const char *text, size_t length)
+{
+    char *line;
+    put(out, &mark, 1);
+    line = reply_room(out, length + 2);
+    for (size_t i = 0; i < length; i++) {
+        line[i] = text[i] == '\r' || text[i] == '\n' ? ' ' : text[i];
+    }
+    out->length += length;
+    put(out, "\r\n", 2);
+}
+
+static void put_status(struct call *call, const char *text)
+{
+    put_line(call->out, '+', text, strlen(text));
+}
+
+static void put_error(struct call *call, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+static void put_error(struct call *call, const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    put_line(call->out, '-', text, strlen(text));
+}
+
+/* A number as a script hands it to a command, and a score as it is answered. */
+static size_t double_text(double number, char *text)
+{
+    if (isinf(number)) {
+        return (size_t)snprintf(text, DIGITS_MAX, "%s", number > 0 ? "inf" : "-inf");
+    }
+    return (size_t)snprintf(text, DIGITS_MAX, "%.17g", number);
+}
+
+static void put_score(struct model_reply *out, double score)
+{
+    char text[DIGITS_MAX];
+    put_bulk(out, text, double_text(score, text));
+}
+
+#endif /* MODEL_REPLIES_H */
