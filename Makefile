@@ -118,7 +118,7 @@ ANY := $(call OBJECTS_IN,stress/any stress/shared/program) stress/shared/servers
 COMMAND := $(call OBJECTS_IN,cli)
 
 # $(call LINK,configuration,libraries) makes $@ of the objects $^.
-LINK = $($(1)_FLAGS) $(LDFLAGS) -o $@ $^ $(2) $(if $(filter %/support.o,$^),-lcmocka) \
+LINK = $($(1)_FLAGS) $(LDFLAGS) -o $@ $^ $(2) $(if $(filter %/support/cleanup.o,$^),-lcmocka) \
     $(if $(filter %/model.o,$^),$(LUA_LIBS) -lm) $(or $($(1)_LIBS),$(HIREDIS_LIBS)) \
     $(if $(filter %/servers/link.o,$^)$(filter $(SECURED),$(@F)),$(TLS_LIBS)) -lpthread $(LDLIBS)
 
