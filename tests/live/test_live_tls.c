@@ -3,6 +3,8 @@
 #define DLOCK_TLS
 #include "tests/support/library.h"
 #include "tests/live/peer.h"
+#include "tests/servers/relay.h"
+#include "tests/servers/servers.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -490,53 +492,30 @@ static void a_server_that_stands_still_is_given_up_in_time(void **state)
     peer_stop(&peer);
 }
 
-/* Passes one connection after the other on to a port. */
-struct relay {
+/* Passes connections on to a port, and can close one direction of the first. */
+struct half_closer {
     atomic_int mutes;   /* 1: the server is to say no more, without a word of leave; 2: so it is */
     int listener;
     int port;
 };
 
-static int dial(int port, bool listens)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    child_check(fd >= 0);
-    if (listens) {
-        child_check(bind(fd, (struct sockaddr *)&address, sizeof address) == 0);
-        child_check(listen(fd, 8) == 0);
-    } else {
-        child_check(connect(fd, (struct sockaddr *)&address, sizeof address) == 0);
-    }
-    return fd;
-}
-
-static bool pass(int from, int to)
-{
-    char bytes[4096];
-    ssize_t got = recv(from, bytes, sizeof bytes, 0);
-    return got > 0 && send(to, bytes, (size_t)got, MSG_NOSIGNAL) == got;
-}
-
 static int relay_body(void *argument)
 {
-    struct relay *relay = (struct relay *)argument;
+    static struct pair pairs[4];
+    struct half_closer *closer = (struct half_closer *)argument;
+    struct sockaddr_in server = {.sin_family = AF_INET, .sin_port = htons((uint16_t)closer->port)};
+    struct relay relay = {.listener = closer->listener, .pairs = pairs, .room = COUNT(pairs)};
+    server.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    memcpy(&relay.server, &server, sizeof server);
+    relay.server_length = sizeof server;
+    child_check(relay_open(&relay));
     while (getppid() > 1) {
-        struct pollfd ends[2] = {{accept(relay->listener, NULL, NULL), POLLIN, 0},
-                                 {dial(relay->port, false), POLLIN, 0}};
-        bool open = true;
-        while (open) {
-            (void)poll(ends, 2, 2);
-            if (atomic_load(&relay->mutes) == 1) {
-                (void)shutdown(ends[0].fd, SHUT_WR);
-                atomic_store(&relay->mutes, 2);
-            }
-            open = (ends[0].revents == 0 || pass(ends[0].fd, ends[1].fd)) &&
-                   (ends[1].revents == 0 || pass(ends[1].fd, ends[0].fd));
+        int wait_ms = relay_run(&relay, 2);
+        (void)poll(&(struct pollfd){relay.epoll, POLLIN, 0}, 1, wait_ms);
+        if (atomic_load(&closer->mutes) == 1) {
+            child_check(pairs[0].used && shutdown(pairs[0].down.to, SHUT_WR) == 0);
+            atomic_store(&closer->mutes, 2);
         }
-        (void)close(ends[0].fd);
-        (void)close(ends[1].fd);
     }
     return 0;
 }
@@ -544,7 +523,7 @@ static int relay_body(void *argument)
 static void a_connection_that_is_half_closed_is_left(void **state)
 {
     struct peer peer;
-    struct relay *relay = (struct relay *)shared_memory(sizeof *relay);
+    struct half_closer *relay = (struct half_closer *)shared_memory(sizeof *relay);
     dlock_config config = trusting();
     dlock_lock lock = DLOCK_INIT;
     char url[64];
@@ -552,7 +531,8 @@ static void a_connection_that_is_half_closed_is_left(void **state)
     (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     relay->port = peer.port;
-    relay->listener = dial(port, true);
+    relay->listener = port_bind(SOCK_STREAM, (unsigned)port);
+    assert_int_equal(listen(relay->listener, 8), 0);
     pid_t child = child_start(relay_body, relay);
     (void)snprintf(url, sizeof url, "rediss://127.0.0.1:%d", port);
     dlock_factory *factory = open_factory(url, &config);

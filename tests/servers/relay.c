@@ -186,10 +186,14 @@ static int connect_server(struct relay *relay, bool *connecting)
 }
 
 /* A client for whom there is no server, or no room, is hung up on. */
-static void accept_client(struct relay *relay)
+void relay_accept(struct relay *relay)
 {
     bool connecting = false;
     int client = accept4(relay->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (client >= 0 && relay->admits != NULL && !relay->admits(relay->owner)) {
+        close(client);
+        return;
+    }
     struct pair *pair = relay->pairs;
     while (pair < relay->pairs + relay->room && pair->used) {
         pair++;
@@ -259,7 +263,7 @@ int relay_run(struct relay *relay, int limit_ms)
         }
     }
     if (knocked) {
-        accept_client(relay);   /* last: other events may belong to the pair that it replaces */
+        relay_accept(relay);   /* last: other events may belong to the pair that it replaces */
     }
     return do_what_is_due(relay, limit_ms);
 }

@@ -43,12 +43,14 @@ struct relay {
     int room;   /* the number of pairs; further clients are disconnected */
     void *owner;
 
-    /* Optional. A hook may shorten the stream that was just read, and set `due` and `cut`. */
+    /* Optional. A hook may change the stream that was just read, and set `due` and `cut`. */
     void (*on_open)(void *owner, struct pair *pair);
     void (*on_request)(void *owner, struct pair *pair);
     void (*on_reply)(void *owner, struct pair *pair);
     /* The pause after the next byte of a reply, or -1 to deliver the whole reply. */
     int64_t (*drip_us)(void *owner, const struct pair *pair);
+    /* False disconnects a new client before the server learns of it. */
+    bool (*admits)(void *owner);
 
     /* Set by the relay. */
     int epoll;   /* readable when relay_run has work */
@@ -65,6 +67,9 @@ bool relay_open(struct relay *relay);
 /* Does all that needs no waiting. Returns the milliseconds until a delayed reply is due, at most
  * `limit_ms`. */
 int relay_run(struct relay *relay, int limit_ms);
+
+/* Accepts one client, and copies no bytes. The listener must be readable. */
+void relay_accept(struct relay *relay);
 
 /* Delivers a delayed reply now. */
 void relay_flush(struct relay *relay, struct pair *pair);

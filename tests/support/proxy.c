@@ -1,9 +1,10 @@
-/* The faults of proxy.h. */
+/* The faults of proxy.h, as hooks of the relay. */
 #define _GNU_SOURCE
 #include "tests/support/proxy.h"
 #include "tests/support/children.h"
 #include "tests/support/cleanup.h"
 #include "tests/support/timing.h"
+#include "tests/servers/relay.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -33,9 +34,8 @@ struct proxy_control {
     char answer[PROXY_ANSWER_MAX];
 };
 
-struct pair {
-    int client;                         /* -1 = free slot */
-    int upstream;
+/* How far the plan has come on one connection. */
+struct progress {
     int generation;                     /* of the plan that the counts belong to */
     int up;
     int down;
@@ -44,12 +44,23 @@ struct pair {
     char tail[PROXY_WORD_MAX + 8];      /* the last bytes towards the server */
 };
 
+/* The state of the proxy's process. */
+struct proxy_process {
+    struct proxy_control *control;
+    struct relay relay;
+    struct progress progress[PAIRS_MAX];
+};
+
+static struct sockaddr_un unix_address(const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    (void)snprintf(address.sun_path, sizeof address.sun_path, "%s", path);
+    return address;
+}
+
 static int listen_unix(const char *path)
 {
-    struct sockaddr_un address;
-    memset(&address, 0, sizeof address);
-    address.sun_family = AF_UNIX;
-    (void)snprintf(address.sun_path, sizeof address.sun_path, "%s", path);
+    struct sockaddr_un address = unix_address(path);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof address) != 0 ||
         listen(fd, 64) != 0) {
@@ -58,43 +69,21 @@ static int listen_unix(const char *path)
     return fd;
 }
 
-static int connect_unix(const char *path)
+/* Writes directly to the client, because an answer can be larger than the relay's buffer. Gives up
+ * on a client that reads nothing for a second. */
+static bool send_answer(const struct pair *pair, const struct proxy_control *control)
 {
-    struct sockaddr_un address;
-    memset(&address, 0, sizeof address);
-    address.sun_family = AF_UNIX;
-    (void)snprintf(address.sun_path, sizeof address.sun_path, "%s", path);
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && connect(fd, (struct sockaddr *)&address, sizeof address) != 0) {
-        (void)close(fd);
-        fd = -1;
-    }
-    return fd;
-}
-
-static bool send_all(int fd, const char *data, size_t length)
-{
-    while (length > 0) {
-        ssize_t sent = send(fd, data, length, MSG_NOSIGNAL);
-        if (sent <= 0) {
+    struct pollfd client = {pair->down.to, POLLOUT, 0};
+    for (size_t done = 0; done < control->answer_length;) {
+        ssize_t sent =
+            send(client.fd, control->answer + done, control->answer_length - done, MSG_NOSIGNAL);
+        if (sent >= 0) {
+            done += (size_t)sent;
+        } else if (errno != EAGAIN || poll(&client, 1, 1000) <= 0) {
             return false;
         }
-        data += sent;
-        length -= (size_t)sent;
     }
     return true;
-}
-
-static void pair_close(struct pair *pair)
-{
-    if (pair->client >= 0) {
-        (void)close(pair->client);
-    }
-    if (pair->upstream >= 0) {
-        (void)close(pair->upstream);
-    }
-    pair->client = -1;
-    pair->upstream = -1;
 }
 
 static void fire(struct proxy_control *control)
@@ -106,24 +95,26 @@ static void fire(struct proxy_control *control)
 }
 
 /* Counts belong to a plan: a new one starts them again, on old connections too. */
-static void pair_refresh(struct pair *pair, const struct proxy_control *control)
+static struct progress *progress_of(struct proxy_process *process, const struct pair *pair)
 {
-    int generation = atomic_load(&control->generation);
-    if (pair->generation != generation) {
-        pair->generation = generation;
-        pair->up = 0;
-        pair->down = 0;
-        pair->doom = PROXY_PASS;
-        pair->answered = false;
+    struct progress *progress = &process->progress[pair - process->relay.pairs];
+    int generation = atomic_load(&process->control->generation);
+    if (progress->generation != generation) {
+        progress->generation = generation;
+        progress->up = 0;
+        progress->down = 0;
+        progress->doom = PROXY_PASS;
+        progress->answered = false;
     }
+    return progress;
 }
 
 /* Does "\r\n" word "\r\n" end here? A command's name stands like that on the wire. No word is
  * any command. */
-static bool word_ends(const struct pair *pair, const char *word)
+static bool word_ends(const struct progress *progress, const char *word)
 {
     size_t length = strlen(word);
-    const char *end = pair->tail + sizeof pair->tail;
+    const char *end = progress->tail + sizeof progress->tail;
     if (length == 0) {
         return end[-1] == '*';
     }
@@ -131,132 +122,130 @@ static bool word_ends(const struct pair *pair, const char *word)
            memcmp(end - 4 - length, "\r\n", 2) == 0;
 }
 
-static void watch_words(struct pair *pair, struct proxy_control *control, const char *data,
+static void watch_words(struct progress *progress, struct proxy_control *control, const char *data,
                         size_t length)
 {
     bool by_word = control->fault == PROXY_SWALLOW || control->fault == PROXY_HANG_UP ||
                    control->fault == PROXY_EXTRA;
     for (size_t i = 0; i < length; i++) {
-        memmove(pair->tail, pair->tail + 1, sizeof pair->tail - 1);
-        pair->tail[sizeof pair->tail - 1] = data[i];
-        if (!by_word || pair->doom != PROXY_PASS || !word_ends(pair, control->word)) {
+        memmove(progress->tail, progress->tail + 1, sizeof progress->tail - 1);
+        progress->tail[sizeof progress->tail - 1] = data[i];
+        if (!by_word || progress->doom != PROXY_PASS || !word_ends(progress, control->word)) {
             continue;
         }
         if (control->skip > 0) {
             control->skip--;
             continue;
         }
-        pair->doom = (enum proxy_fault)control->fault;
+        progress->doom = (enum proxy_fault)control->fault;
         fire(control);
         by_word = control->fault != PROXY_PASS;
     }
 }
 
-/* Passes bytes on, up to the server or down to the client, as far as the fault lets them. */
-static void pair_pass(struct pair *pair, struct proxy_control *control, bool up, const char *data,
-                      size_t length)
+/* Counts the bytes that were just read. True: the plan's limit is reached, and the rest is gone. */
+static bool cut_at_limit(struct proxy_control *control, struct stream *stream, int *passed)
 {
-    int *passed = up ? &pair->up : &pair->down;
-    bool cut = control->fault == (up ? PROXY_CUT_REQUEST : PROXY_CUT_REPLY) &&
-               *passed + (int)length >= control->bytes;
+    bool cut = *passed + (int)stream->length >= control->bytes;
     if (cut) {
-        length = (size_t)(control->bytes - *passed);
-    }
-    *passed += (int)length;
-    if (!send_all(up ? pair->upstream : pair->client, data, length) || cut) {
-        pair_close(pair);
-    }
-    if (cut) {
+        stream->length = (size_t)(control->bytes - *passed);
         fire(control);
     }
+    *passed += (int)stream->length;
+    return cut;
 }
 
-/* Bytes from the client. */
-static void pair_up(struct pair *pair, struct proxy_control *control)
+static bool admits(void *owner)
 {
-    char data[16384];
-    ssize_t got = recv(pair->client, data, sizeof data, 0);
-    if (got <= 0) {
-        pair_close(pair);
-        return;
+    struct proxy_control *control = ((struct proxy_process *)owner)->control;
+    atomic_fetch_add(&control->accepted, 1);
+    if (control->fault == PROXY_REFUSE) {
+        fire(control);
+        return false;
     }
-    size_t length = (size_t)got;
-    if (control->fault == PROXY_ANSWER) {
-        for (int i = 0; !pair->answered && i < control->repeat; i++) {
-            if (!send_all(pair->client, control->answer, control->answer_length)) {
-                pair_close(pair);
-                break;
-            }
+    return true;
+}
+
+static void on_open(void *owner, struct pair *pair)
+{
+    *progress_of(owner, pair) = (struct progress){0};
+}
+
+static void on_request(void *owner, struct pair *pair)
+{
+    struct proxy_control *control = ((struct proxy_process *)owner)->control;
+    struct progress *progress = progress_of(owner, pair);
+    if (pair->cut) {
+        pair->up.length = 0;
+    } else if (control->fault == PROXY_ANSWER) {
+        pair->up.length = 0;
+        for (int i = 0; !progress->answered && !pair->cut && i < control->repeat; i++) {
+            pair->cut = !send_answer(pair, control);
         }
-        pair->answered = true;
+        progress->answered = true;
         fire(control);
-        return;
+    } else {
+        watch_words(progress, control, pair->up.bytes, pair->up.length);
+        if (control->fault == PROXY_CUT_REQUEST) {
+            pair->cut = cut_at_limit(control, &pair->up, &progress->up);
+        }
     }
-    watch_words(pair, control, data, length);
-    pair_pass(pair, control, true, data, length);
 }
 
-/* Bytes from the server. */
-static void pair_down(struct pair *pair, struct proxy_control *control)
+static void on_reply(void *owner, struct pair *pair)
 {
-    char data[16384];
-    size_t room = control->fault == PROXY_DRIP ? 1 : sizeof data - 1024;
-    ssize_t got = recv(pair->upstream, data, room, 0);
-    if (got <= 0 || pair->doom == PROXY_HANG_UP) {
-        pair_close(pair);
-        return;
+    struct proxy_control *control = ((struct proxy_process *)owner)->control;
+    struct progress *progress = progress_of(owner, pair);
+    struct stream *reply = &pair->down;
+    if (progress->doom == PROXY_SWALLOW || progress->doom == PROXY_HANG_UP) {
+        reply->length = 0;
+        pair->cut = progress->doom == PROXY_HANG_UP;
+    } else if (progress->doom == PROXY_EXTRA) {
+        child_check(reply->length + control->answer_length <= RELAY_ROOM);
+        memcpy(reply->bytes + reply->length, control->answer, control->answer_length);
+        reply->length += control->answer_length;
+        progress->doom = PROXY_PASS;
+    } else if (control->fault == PROXY_DRIP) {
+        reply->due = relay_clock_us() + control->delay_ms * INT64_C(1000);
+    } else if (control->fault == PROXY_CUT_REPLY) {
+        pair->cut = cut_at_limit(control, reply, &progress->down);
     }
-    size_t length = (size_t)got;
-    if (pair->doom == PROXY_SWALLOW) {
-        return;
-    }
-    if (pair->doom == PROXY_EXTRA && control->answer_length < 1024) {
-        memcpy(data + length, control->answer, control->answer_length);
-        length += control->answer_length;
-        pair->doom = PROXY_PASS;
-    }
-    if (control->fault == PROXY_DRIP) {
-        pause_ms(control->delay_ms);
-    }
-    pair_pass(pair, control, false, data, length);
+}
+
+static int64_t drip_us(void *owner, const struct pair *pair)
+{
+    const struct proxy_control *control = ((struct proxy_process *)owner)->control;
+    (void)pair;
+    return control->fault == PROXY_DRIP ? control->delay_ms * INT64_C(1000) : -1;
 }
 
 /* Bytes that nobody asked for. */
-static void speak(struct pair *pairs, struct proxy_control *control)
+static void speak(const struct pair *pairs, struct proxy_control *control)
 {
     for (size_t i = 0; i < PAIRS_MAX; i++) {
-        if (pairs[i].client >= 0) {
-            (void)send_all(pairs[i].client, control->answer, control->answer_length);
+        if (pairs[i].used) {
+            (void)send_answer(&pairs[i], control);
         }
     }
     control->times = 1;
     fire(control);
 }
 
-static void proxy_accept(struct pair *pairs, struct proxy_control *control, int listener,
-                         const char *upstream)
+/* A new plan wakes no descriptor, so the waits are short. */
+static void proxy_turn(struct relay *relay, struct proxy_control *control)
 {
-    struct timeval limit = {1, 0};
-    int fd = accept(listener, NULL, NULL);
-    atomic_fetch_add(&control->accepted, 1);
-    for (size_t i = 0; fd >= 0 && i < PAIRS_MAX; i++) {
-        if (pairs[i].client >= 0) {
-            continue;
-        }
-        if (control->fault == PROXY_REFUSE) {
-            fire(control);
-            break;
-        }
-        memset(&pairs[i], 0, sizeof pairs[i]);
-        pairs[i].client = fd;
-        pairs[i].upstream = connect_unix(upstream);
-        (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-        if (pairs[i].upstream < 0) {
-            pair_close(&pairs[i]);
-        }
-        return;
+    enum { TURN_MS = 2 };
+    int generation = atomic_load(&control->generation);
+    if (control->fault == PROXY_SPEAK) {
+        speak(relay->pairs, control);
     }
-    (void)close(fd);
+    atomic_store(&control->seen, generation);
+    if (control->fault != PROXY_STALL) {
+        int wait_ms = relay_run(relay, TURN_MS);
+        (void)poll(&(struct pollfd){relay->epoll, POLLIN, 0}, 1, wait_ms);
+    } else if (poll(&(struct pollfd){relay->listener, POLLIN, 0}, 1, TURN_MS) > 0) {
+        relay_accept(relay);
+    }
 }
 
 static void close_above(int last, int except)
@@ -282,44 +271,27 @@ struct proxy_arguments {
 static int proxy_body(void *argument)
 {
     const struct proxy_arguments *given = (const struct proxy_arguments *)argument;
-    struct proxy_control *control = given->control;
-    struct pair pairs[PAIRS_MAX];
-    struct pollfd waits[1 + 2 * PAIRS_MAX];
+    static struct pair pairs[PAIRS_MAX];
+    struct sockaddr_un server = unix_address(given->upstream);
+    struct proxy_process process = {.control = given->control};
+    process.relay = (struct relay){
+        .listener = given->listener,
+        .server_length = sizeof server,
+        .pairs = pairs,
+        .room = PAIRS_MAX,
+        .owner = &process,
+        .on_open = on_open,
+        .on_request = on_request,
+        .on_reply = on_reply,
+        .drip_us = drip_us,
+        .admits = admits,
+    };
+    memcpy(&process.relay.server, &server, sizeof server);
     close_above(2, given->listener);
     (void)signal(SIGALRM, SIG_DFL);
-    for (size_t i = 0; i < PAIRS_MAX; i++) {
-        pairs[i].client = -1;
-        pairs[i].upstream = -1;
-    }
+    child_check(relay_open(&process.relay));
     while (getppid() > 1) {
-        bool stall = control->fault == PROXY_STALL;
-        waits[0].fd = given->listener;
-        waits[0].events = POLLIN;
-        for (size_t i = 0; i < PAIRS_MAX; i++) {
-            waits[1 + 2 * i].fd = stall ? -1 : pairs[i].client;
-            waits[1 + 2 * i].events = POLLIN;
-            waits[2 + 2 * i].fd = stall ? -1 : pairs[i].upstream;
-            waits[2 + 2 * i].events = POLLIN;
-        }
-        if (poll(waits, 1 + 2 * PAIRS_MAX, 2) < 0) {
-            continue;
-        }
-        if (control->fault == PROXY_SPEAK) {
-            speak(pairs, control);
-        }
-        atomic_store(&control->seen, atomic_load(&control->generation));
-        for (size_t i = 0; i < PAIRS_MAX; i++) {
-            pair_refresh(&pairs[i], control);
-            if (waits[1 + 2 * i].revents != 0 && pairs[i].client >= 0) {
-                pair_up(&pairs[i], control);
-            }
-            if (waits[2 + 2 * i].revents != 0 && pairs[i].upstream >= 0) {
-                pair_down(&pairs[i], control);
-            }
-        }
-        if (waits[0].revents != 0) {
-            proxy_accept(pairs, control, given->listener, given->upstream);
-        }
+        proxy_turn(&process.relay, process.control);
     }
     return 0;
 }
