@@ -54,7 +54,9 @@ for language in C C++ 'C with TLS' 'C++ with TLS'; do
         grep -vE '^[UVWuvw] |^r std::|^. (dlock_|dlocki_|dlock::)|\.[0-9]+$' "$work/symbols" |
             grep -vE '^t (sds|ERR_)'
     )"
-    none "$language: no global variable" "$(grep '^[BbCDdGgSs] ' "$work/symbols")"
+    none "$language: the only global variable is the private list of lives" "$(
+        grep '^[BbCDdGgSs] ' "$work/symbols" | grep -vx 'b dlocki_lives'
+    )"
     no_call 'ends the program' '_?exit|_Exit|abort|quick_exit|raise|kill|__assert_fail'
     no_call 'prints' '(__)?(v|vf|f|d)?printf(_chk)?|f?puts|f?putc|putchar|fwrite|perror'
     no_call 'makes weak random numbers' 's?rand(_r)?|s?random|[delmnj]rand48'

@@ -481,9 +481,11 @@ static void memory_given_back_holds_no_secret(void **state)
         assert_int_equal(given_back, 1);
         assert_int_equal(given_back_with_secrets, 0);
         assert_int_equal(watch.spilled, 0);
-        if (i != 2) { /* the handle of a release that is owed may be called again until close */
-            assert_false(has_secret((const char *)&lock, sizeof lock));
+        if (i == 1 || i == 2) { /* the close cannot write to a handle, which may be gone */
+            assert_string_equal(dlock_owner(&lock), "");
+            dlock_forget(&lock);
         }
+        assert_false(has_secret((const char *)&lock, sizeof lock));
     }
 }
 

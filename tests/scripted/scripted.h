@@ -1705,11 +1705,27 @@ static inline void *no_memory(size_t size, void *user)
 /* The engine step by step, so that calls overlap without threads: what dlocki_drive does, with the
  * wait cut out. */
 
+static inline bool call_prepare(dlock_lock *lock, const dlocki_request *request)
+{
+    size_t length = 0;
+    return dlocki_prepare(lock, request, &length) &&
+           dlocki_record_start(lock, request, length) != NULL;
+}
+
+static inline void call_settle(dlock_lock *lock)
+{
+    if (record_of(lock)->_caller != NULL) {
+        dlocki_settle(lock->_record->_factory, lock->_record);
+    }
+    lock->_claim = DLOCKI_CLAIM_FREE;
+}
+
 static inline void call_begin(dlock_factory *factory, dlock_lock *lock, int call, int64_t lease_ms)
 {
     dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
-    dlocki_begin(factory, lock, call, lease_ms);
+    lock->_record->_caller = lock;
+    dlocki_begin(factory, lock->_record, call, lease_ms);
     dlocki_pump(factory);
     dlocki_factory_unlock(factory);
 }
@@ -1718,7 +1734,7 @@ static inline bool call_acquire(dlock_factory *factory, dlock_lock *lock, const 
                                 const dlock_options *options)
 {
     dlocki_request request = {.starts = true, .factory = factory, .key = key, .options = options};
-    if (!dlocki_prepare(lock, &request)) {
+    if (!call_prepare(lock, &request)) {
         return false;
     }
     lock->_claim = DLOCKI_CLAIM_CANCELLABLE;
@@ -1749,7 +1765,8 @@ static inline int64_t call_step(struct world *world, dlock_factory *factory)
 
 static inline bool call_is_over(const dlock_lock *lock)
 {
-    return lock->_factory == NULL || lock->_in_phase.list != &lock->_factory->handles.pending;
+    return record_of(lock)->_factory == NULL ||
+           record_of(lock)->_in_phase.list != &record_of(lock)->_factory->handles.pending;
 }
 
 /* Until this call is over. */
@@ -1763,8 +1780,9 @@ static inline bool call_finish(struct world *world, dlock_factory *factory, dloc
             world_sleep(world, next - world->now);
         }
     }
-    lock->_claim = DLOCKI_CLAIM_FREE;
-    return lock->_answer;
+    bool answer = record_of(lock)->_answer;
+    call_settle(lock);
+    return answer;
 }
 
 /* dlock_cancel, of which the world must be told: it looks at the descriptor only then. */

@@ -9,6 +9,7 @@
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
+#include "tests/support/record.h"
 #include "tests/support/support.h"
 
 #endif /* LIBRARY_H */

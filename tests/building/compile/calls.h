@@ -33,6 +33,7 @@ static int calls(void)
         DLOCK_SCOPED(scoped);
         wrong += dlock_acquire(factory, &scoped, "", NULL);
         wrong += dlock_why(&scoped)->code != DLOCK_ARGUMENT;
+        wrong += !dlock_move(&lock, &scoped);
     }
     dlock_close(factory);
     return wrong;
