@@ -33,7 +33,7 @@ PREFIX ?= /usr/local
 Q := $(if $(V),,@)
 
 VERSION := $(shell sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
-SOURCES := $(sort $(shell find dlock.h cli tests fuzz stress examples bench \
+SOURCES := $(sort $(shell find src cli tests fuzz stress examples bench \
     -name '*.[ch]' -o -name '*.cc'))
 SCRIPTS := $(wildcard tools/*.sh tests/*/*.sh stress/any/workers/*.sh fuzz/*.sh .ci/run)
 # $(call TESTS_IN,folders): the programs with tests that stand there. Each is built as build/*/NAME.
@@ -57,12 +57,13 @@ CONFIGURATIONS := debug release asan tsan hiredis fuzz coverage
 OUR_FLAGS := -I. -Wall -Wextra -MMD -MP
 # Each test program compiles the whole header, which takes longer than most of them run: four times
 # as long with -O1. Only code that computes for long is optimized.
-debug_FLAGS := -O0 -g
+# With -iquote src, "dlock.h" is src/dlock.h, so that errors and debuggers name the real file.
+debug_FLAGS := -O0 -g -iquote src
 release_FLAGS := -O2 -g
 SANITIZERS := -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
-asan_FLAGS := -O0 -g $(SANITIZERS)
-tsan_FLAGS := -O0 -g -fsanitize=thread
-fuzz_FLAGS := -O1 -g $(SANITIZERS) -fsanitize=fuzzer-no-link
+asan_FLAGS := $(debug_FLAGS) $(SANITIZERS)
+tsan_FLAGS := $(debug_FLAGS) -fsanitize=thread
+fuzz_FLAGS := -O1 -g -iquote src $(SANITIZERS) -fsanitize=fuzzer-no-link
 %/model.o: debug_FLAGS += -O2
 %/model.o: hiredis_FLAGS += -O2
 %/model.o %_random.o %/ops.o build/asan/stress/sim/%.o: asan_FLAGS += -O1
@@ -195,7 +196,7 @@ SEEDED := $(filter-out test_model,$(call TESTS_WITH,DLOCK_SEEDS))
 # make test
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
     $(call TESTS_IN,engine unit)
-CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh rooms.sh)
+CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh layers.sh)
 CONTROLS = 'tests/stress/test_any_short.sh build/$(1)/any build/$(1)/any-dlock'
 CORE := $(call CONTROLS,debug) $(CORE_TESTS:%=build/debug/%) $(CORE_SCRIPTS) \
     'tests/stress/test_sim_short.sh build/debug/sim 60' $(call REPLAY,debug,--mutations 20)
@@ -284,9 +285,18 @@ deps:  ## install the packages for all targets, or those in DEPS_FOR
 demo: build/release/dinner  ## show five processes competing for one lock
 	@build/release/dinner
 
-test: $(call BUILT_FOR,$(CORE))  ## run the core tests, in under two minutes
+# No rule goes by the time of dlock.h, because `sudo make install` must not write it.
+header:  ## generate dlock.h from src/
+	@sh tools/header.sh
+
+.PHONY: header-is-fresh
+header-is-fresh:
+	@sh tools/header.sh --check
+
+test: header-is-fresh $(call BUILT_FOR,$(CORE))  ## run the core tests, in under two minutes
 	@DLOCK_SEEDS=1000 $(RUNNER) build/debug/log $(CORE)
 
+test-all lint: header-is-fresh
 test-all: $(call BUILT_FOR,$(ALL)) $(call UNNAMED,debug)  ## run all tests
 	@$(RUNNER) build/debug/log $(ALL)
 

@@ -1,0 +1,192 @@
+/* Checks the arguments of a call, and whether its handle allows it. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "base/errors.h"
+#include "protocol/url.h"
+#include "protocol/keys.h"
+#include "protocol/scripts.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/calls.h"
+#include "factory/binding.h"
+#include "servers/quorum.h"
+#include "api/handles.h"
+#include "api/threads.h"
+
+/* What a public function asks for. */
+typedef struct dlocki_request {
+    int call;                        /* the event that begins it                    */
+    int64_t lease_ms;                /* EXTEND, LEAVE                               */
+    bool starts;                     /* it returns at once, and `done` is called    */
+    dlock_done *done;
+    void *user;                      /* INSPECT, QUERY: the result; ADOPT: &owner   */
+    dlock_factory *factory;          /* these three: only for calls that name a key */
+    const char *key;
+    const dlock_options *options;
+} dlocki_request;
+
+static const char *dlocki_margin_fault(int64_t margin_ms, int64_t lease_ms, bool renews)
+{
+    int64_t valid_ms = lease_ms - dlocki_drift_ms(lease_ms);
+    if (margin_ms < 0) {
+        return "margin_ms is negative.";
+    }
+    if (margin_ms >= valid_ms) {
+        return "margin_ms leaves no validity: the lease must be longer than the margin.";
+    }
+    if (renews && valid_ms - margin_ms <= lease_ms / 3) {
+        return "margin_ms leaves no time to renew: more than a third of the lease must stay valid.";
+    }
+    return NULL;
+}
+
+static const char *dlocki_options_fault(const dlock_options *options)
+{
+    const char *c;
+    if (options->expiry_ms != 0 && !dlocki_expiry_is_legal(options->expiry_ms)) {
+        return "expiry_ms must be 0, or 3 ms to 30 days.";
+    }
+    if (options->retry_count < DLOCK_FOREVER || options->wait_ms < DLOCK_FOREVER) {
+        return "retry_count or wait_ms is negative and not DLOCK_FOREVER.";
+    }
+    if (options->retry_delay_ms < 0 || options->retry_jitter_ms < 0) {
+        return "retry_delay_ms or retry_jitter_ms is negative.";
+    }
+    if (options->max_hold_ms < 0) {
+        return "max_hold_ms is negative.";
+    }
+    for (c = options->label; c != NULL && *c >= ' ' && *c <= '~'; c++) {
+    }
+    if (c != NULL && (*c != 0 || c - options->label > 64)) {
+        return "The label has a control byte, or is longer than 64 bytes.";
+    }
+    if (options->holders < DLOCK_SHARED || options->holders > DLOCK_HOLDERS_MAX) {
+        return "holders must be 0 to " DLOCKI_LUA(DLOCK_HOLDERS_MAX) ", or DLOCK_SHARED.";
+    }
+    return options->margin_ms == 0
+               ? NULL
+               : dlocki_margin_fault(options->margin_ms, dlocki_expiry_of(options),
+                                     options->auto_renew);
+}
+
+#define DLOCKI_SAYS_CLOSED "The factory was closed."
+
+static const char dlocki_fork_fault[] =
+    "This process did not open the factory: after fork() the child must open its own.";
+
+static const char *dlocki_factory_fault(const dlock_factory *factory)
+{
+    if (factory == NULL) {
+        return "The factory is NULL: dlock_open failed, or was not called.";
+    }
+    return dlocki_is_opener(factory->kernel, factory->context, factory->mark, factory->pid)
+               ? NULL
+               : dlocki_fork_fault;
+}
+
+static const dlock_options dlocki_no_options = DLOCK_INIT;
+
+static size_t dlocki_key_length(const char *key, const dlock_options *options)
+{
+    return key == NULL                ? 0
+           : options->key_length != 0 ? options->key_length
+                                      : strnlen(key, DLOCK_KEY_MAX + 1);
+}
+
+/* Checks a call that names a key, without the mutex. */
+static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *request, size_t *length)
+{
+    dlock_factory *factory = request->factory;
+    const dlock_options *options = request->options != NULL ? request->options : &dlocki_no_options;
+    const char *fault = dlocki_factory_fault(factory);
+    dlock_error *why = &handle->_result;
+    if (handle->_seal == 0) {
+        dlocki_store(&handle->_last_phase, DLOCKI_PHASE_UNUSED);
+    } else if (dlocki_is_in_use(handle)) {
+        fault = fault != NULL ? fault : "The handle is in use: release or forget its lock first.";
+    } else {
+        dlocki_reset(handle);   /* first: the caller may free the handle after any failure */
+    }
+    fault = fault != NULL ? fault : dlocki_options_fault(options);
+    if (fault == NULL && factory->quorums != NULL) {
+        fault = dlocki_quorum_fault(factory->quorums, request->call, options->holders,
+                                    dlocki_expiry_of(options));
+    }
+    if (fault == NULL && request->call == DLOCKI_EVENT_ADOPT) {
+        const char *owner = *(const char **)request->user;   /* it may end with a line break */
+        if (owner == NULL || !dlocki_is_owner(owner, dlocki_secret_length(owner))) {
+            fault = "The owner is not a string that dlock_owner() has returned.";
+        }
+    }
+    if (fault != NULL || (request->key == NULL && request->call != DLOCKI_EVENT_QUERY)) {
+        return dlocki_say_argument(why, fault != NULL ? fault : "The key is NULL.");
+    }
+    *length = dlocki_key_length(request->key, options);
+    if (request->key != NULL && (*length == 0 || *length > DLOCK_KEY_MAX)) {
+        return dlocki_say(why, DLOCK_ARGUMENT, 0, "The key is empty or longer than %d bytes.",
+                          DLOCK_KEY_MAX);
+    }
+    dlocki_store(&handle->_wake_fd, factory->waker.write_fd);
+    return request->starts || (!options->auto_renew && options->on_lost == NULL) ||
+           dlocki_threads_start(factory, options, why);
+}
+
+/* Sets up a record for a call that was checked. The caller has the mutex. NULL: out of memory. */
+static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
+                                                     const dlocki_request *request, size_t length)
+{
+    dlocki_record *lock = dlocki_bind(request->factory, handle);
+    if (lock == NULL) {
+        dlocki_say_memory(&handle->_result);
+        return NULL;
+    }
+    dlocki_handle_start(request->factory, lock,
+                        request->options != NULL ? request->options : &dlocki_no_options);
+    lock->_address = lock->_options.on_lost != NULL ? handle : NULL;
+    memcpy(lock->_key, length > 0 ? request->key : "", length);
+    lock->_key_length = (unsigned short)length;
+    if (request->call == DLOCKI_EVENT_INSPECT) {
+        lock->_seat = ((const dlock_info *)request->user)->seat;
+    } else if (request->call == DLOCKI_EVENT_ADOPT) {
+        memcpy(lock->_owner, *(const char **)request->user, DLOCKI_OWNER_LENGTH);
+    }
+    return lock;
+}
+
+/* Checks a call about a lock that the handle should hold. `lock` is its record, or NULL. */
+static inline bool dlocki_held_check(dlock_lock *handle, const dlocki_record *lock, int names,
+                                     const dlocki_request *request)
+{
+    int phase = lock != NULL ? lock->_phase : handle->_last_phase;
+    int64_t lease_ms = request->lease_ms;
+    dlock_error *why = &handle->_result;
+    const char *fault = NULL;
+    if (request->call == DLOCKI_EVENT_LEAVE && (lease_ms < 1 || lease_ms > DLOCK_EXPIRY_MAX_MS)) {
+        fault = "The delay must be 1 ms to 30 days.";
+    } else if (names == DLOCKI_NAMES_GONE) {
+        dlocki_unbind(handle, DLOCKI_PHASE_RELEASED);
+        *why = dlocki_gone;
+        return false;
+    } else if (phase == DLOCKI_PHASE_RELEASED) {
+        return dlocki_say(why, DLOCK_LOST, 0, "The lock was released or lost before this call.");
+    } else if (phase == DLOCKI_PHASE_OWED && request->call != DLOCKI_EVENT_RELEASE) {
+        return dlocki_say(why, DLOCK_LOST, 0, "A release was sent before this call.");
+    } else if (lock == NULL || phase == DLOCKI_PHASE_UNUSED) {
+        fault = names == DLOCKI_NAMES_INHERITED ? dlocki_fork_fault
+                : names == DLOCKI_NAMES_NOTHING ? "The handle holds no lock."
+                                                : "The handle holds no lock. " DLOCKI_SAYS_CLOSED;
+    } else if (lock->_caller != NULL) {
+        fault = DLOCKI_SAYS_COPY;
+    } else if (request->call == DLOCKI_EVENT_EXTEND && lease_ms != 0) {
+        fault = dlocki_expiry_is_legal(lease_ms)
+                    ? dlocki_margin_fault(lock->_options.margin_ms, lease_ms, false)
+                    : "The expiry must be 0, or 3 ms to 30 days.";
+    }
+    if (fault == NULL && lease_ms != 0 && lock->_factory->quorums != NULL) {
+        fault = dlocki_quorum_fault(lock->_factory->quorums, request->call, 0, lease_ms);
+    }
+    return fault == NULL || dlocki_say_argument(why, fault);
+}

@@ -1,0 +1,115 @@
+/* The operators' tools: inspect, break, server commands and statistics. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "protocol/commands.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "run/waits.h"
+#include "api/close.h"
+#include "api/checks.h"
+#include "api/verbs.h"
+
+/* Runs an inspect, a break or a query on a temporary handle. */
+static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_length, int call,
+                            void *result, dlock_error *error)
+{
+    dlock_lock lock = DLOCK_INIT;
+    dlock_options options = DLOCK_INIT;
+    dlocki_request request = {call, 0, false, NULL, result, factory, key, &options};
+    bool answer;
+    options.key_length = key_length;
+    answer = dlocki_perform(&lock, &request);
+    if (error != NULL) {
+        *error = lock._result;
+    }
+    return answer;
+}
+
+/* `seat` -1: the whole lock. */
+static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_length, int32_t seat,
+                           dlock_info *info, dlock_error *error)
+{
+    dlock_info seen;
+    dlock_error unwanted;
+    dlock_error *why = error != NULL ? error : &unwanted;
+    bool held;
+    seen.seat = seat;
+    held = dlocki_question(factory, key, key_length, DLOCKI_EVENT_INSPECT, &seen, why);
+    if (info != NULL && why->code == DLOCK_OK) {
+        *info = seen;
+    }
+    return held;
+}
+
+DLOCK_DEF bool dlock_inspect(dlock_factory *factory, const char *key, size_t key_length,
+                             dlock_info *info, dlock_error *error)
+{
+    return dlocki_inspect(factory, key, key_length, -1, info, error);
+}
+
+DLOCK_DEF bool dlock_inspect_seat(dlock_factory *factory, const char *key, size_t key_length,
+                                  int32_t seat, dlock_info *info, dlock_error *error)
+{
+    return seat >= 0 ? dlocki_inspect(factory, key, key_length, seat, info, error)
+                     : dlocki_say_argument(error, "The seat is negative.");
+}
+
+DLOCK_DEF bool dlock_break(dlock_factory *factory, const char *key, size_t key_length,
+                           dlock_error *error)
+{
+    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, NULL, error);
+}
+
+DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
+                                    const char *argument, char *reply, size_t size,
+                                    dlock_error *error)
+{
+    static const char *const allowed[] = {"INFO", "CONFIG GET",   "TIME",
+                                          "DEL",  "CLUSTER INFO", "CLUSTER NODES"};
+    char unwanted;
+    dlocki_query query = {NULL, {&unwanted, 1, 0}};
+    size_t i;
+    if (reply != NULL && size > 0) {
+        query.reply.bytes = reply;
+        query.reply.size = size;
+    }
+    query.reply.bytes[0] = 0;
+    for (i = 0; command != NULL && i < sizeof allowed / sizeof allowed[0]; i++) {
+        query.command = strcmp(command, allowed[i]) == 0 ? command : query.command;
+    }
+    if (query.command == NULL) {
+        return dlocki_say_argument(
+            error,
+            "The command is not INFO, CONFIG GET, TIME, DEL, CLUSTER INFO or CLUSTER NODES.");
+    }
+    if (!dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, error)) {
+        dlocki_wipe(query.reply.bytes, query.reply.length);   /* an error may quote a password */
+        return false;
+    }
+    return true;
+}
+
+DLOCK_DEF void dlock_stats_get(const dlock_factory *factory, dlock_stats *stats)
+{
+    dlock_factory *open = (dlock_factory *)(uintptr_t)factory;   /* only the mutex is modified */
+    dlocki_item *item;
+    if (stats == NULL) {
+        return;
+    }
+    memset(stats, 0, sizeof *stats);
+    if (dlocki_factory_fault(factory) != NULL) {
+        return;
+    }
+    dlocki_factory_lock(open);
+    *stats = open->stats;
+    for (item = open->handles.held.first; item != NULL; item = item->next) {
+        stats->held++;
+    }
+    for (item = open->handles.pending.first; item != NULL; item = item->next) {
+        stats->pending += !DLOCKI_LOCK(item, _in_phase)->_is_part;
+    }
+    stats->debts = dlocki_debt_count(open);
+    dlocki_factory_unlock(open);
+}

@@ -1,0 +1,79 @@
+/* The functions that an event loop calls. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "run/waits.h"
+#include "run/callbacks.h"
+#include "run/driving.h"
+#include "api/checks.h"
+
+DLOCK_DEF bool dlock_is_pending(const dlock_lock *lock)
+{
+    return lock != NULL && dlocki_load(&lock->_claim) != DLOCKI_CLAIM_FREE;
+}
+
+DLOCK_DEF int dlock_fd(dlock_factory *factory)
+{
+    int failed = EINVAL;
+    int fd;
+    if (dlocki_factory_fault(factory) != NULL) {
+        errno = failed;
+        return -1;
+    }
+    dlocki_factory_lock(factory);
+    if (factory->loop_fd < 0 && !factory->closing) {
+        failed = -dlocki_loop_open(factory);
+    }
+    fd = factory->loop_fd;
+    dlocki_factory_unlock(factory);
+    if (fd < 0) {
+        errno = failed;
+    }
+    return fd;
+}
+
+/* A callback may run a nested loop, as a modal dialog does. I/O and timers then continue. But no
+ * `done` runs while any thread is in one, and no callback runs inside on_event or on_lost. */
+DLOCK_DEF void dlock_process(dlock_factory *factory)
+{
+    dlocki_callbacks *callbacks;
+    bool closes;
+    if (dlocki_factory_fault(factory) != NULL) {
+        return;
+    }
+    callbacks = &factory->callbacks;
+    dlocki_factory_lock(factory);
+    if (!factory->closing) {
+        bool tells = !callbacks->telling || !dlocki_thread_is_self(callbacks->teller);
+        bool calls = tells && !callbacks->processing;
+        if (tells) {
+            callbacks->looped = true;
+            callbacks->looper = dlocki_thread_self();
+        }
+        uint64_t seen = callbacks->risen;
+        if (calls) {
+            callbacks->processing = true;
+            callbacks->processor = dlocki_thread_self();
+        }
+        callbacks->nested =
+            !tells && (!callbacks->looped || dlocki_thread_is_self(callbacks->looper));
+        dlocki_enter(factory);
+        dlocki_look(factory);
+        if (calls) {
+            dlocki_done_call(factory);
+            callbacks->processing = false;
+        }
+        if (tells) {
+            dlocki_callbacks_run(factory, &seen);
+        }
+        factory->waits.due_again = true;
+        dlocki_leave(factory);
+    }
+    closes = dlocki_must_close(factory);
+    dlocki_factory_unlock(factory);
+    if (closes) {
+        dlock_close(factory);
+    }
+}

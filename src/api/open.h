@@ -1,0 +1,190 @@
+/* dlock_open: builds a factory. */
+#pragma once
+#include "base/config.h"
+#include "base/kernel.h"
+#include "base/threads.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "base/scan.h"
+#include "base/sockets.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/lives.h"
+#include "factory/lists.h"
+#include "factory/records.h"
+#include "net/tls.h"
+#include "net/link.h"
+#include "servers/sentinel.h"
+#include "servers/cluster.h"
+#include "servers/quorum.h"
+#include "api/settings.h"
+
+static void dlocki_node_free(dlock_factory *factory, dlocki_node *node)
+{
+    int i;
+    for (i = 0; i < DLOCK_DEBT_MAX; i++) {
+        dlocki_list_remove(&node->debts.own[i].item);
+    }
+    dlocki_list_free(factory, &node->debts.owed, sizeof(dlocki_debt));
+    dlocki_list_free(factory, &node->debts.spare, sizeof(dlocki_debt));
+    dlocki_deallocate(factory, node->sentinels, dlocki_sentinels_size(node->url));
+    dlocki_deallocate(factory, node->greeting.bytes, node->greeting.size);
+    dlocki_deallocate(factory, node->acks, sizeof *node->acks);
+    if (node != &factory->node) {
+        dlocki_deallocate(factory, node, sizeof *node);
+    }
+}
+
+static void dlocki_factory_free(dlock_factory *factory)
+{
+    void (*release)(void *, void *) = factory->free;
+    void *user = factory->user;
+    dlocki_records_free(factory);
+    dlocki_list_free(factory, &factory->callbacks.news, sizeof(dlocki_news));
+    dlocki_list_free(factory, &factory->callbacks.news_spare, sizeof(dlocki_news));
+    while (factory->node_count > 0) {
+        dlocki_node_free(factory, factory->nodes[--factory->node_count]);
+    }
+    if (factory->quorums != NULL) {
+        dlocki_quorums *quorums = factory->quorums;
+        dlocki_list_free(factory, &quorums->due, dlocki_quorum_size(quorums));
+        dlocki_list_free(factory, &quorums->timed, dlocki_quorum_size(quorums));
+        dlocki_list_free(factory, &quorums->quiet, dlocki_quorum_size(quorums));
+        dlocki_list_free(factory, &quorums->spare, dlocki_quorum_size(quorums));
+        dlocki_deallocate(factory, quorums, sizeof *quorums);
+    }
+    dlocki_deallocate(factory, factory->cluster, sizeof *factory->cluster);
+    dlocki_tls_close(factory);
+    DLOCKI_UNPOISON(factory, sizeof *factory);
+    dlocki_wipe(factory, sizeof *factory);
+    if (release != NULL) {
+        release(factory, user);
+    } else {
+        DLOCK_FREE(factory);
+    }
+}
+
+static bool dlocki_nodes_start(dlock_factory *factory, const dlock_config *config,
+                               dlock_error *error)
+{
+    dlocki_node *first;
+    if (factory->quorums != NULL) {
+        return (dlocki_quorums_start(factory) &&
+                dlocki_parts_reserve(factory, config->reserve_locks)) ||
+               dlocki_say_memory(error);
+    }
+    first = dlocki_node_add(factory, &dlocki_one_server);
+    if (first == NULL || (factory->url.is_cluster && !dlocki_cluster_start(factory))) {
+        return dlocki_say_memory(error);
+    }
+    first->place = factory->url.places[0];
+    if (!dlocki_sentinels_start(first, config, error)) {
+        return false;
+    }
+    dlocki_node_activate(first);
+    return true;
+}
+
+/* Gives the factory its life and its first records. False: out of memory. */
+static bool dlocki_handles_start(dlock_factory *factory, int32_t reserve)
+{
+    const dlocki_kernel *kernel = factory->kernel;
+    dlocki_life *life = factory->life = dlocki_life_begin();
+    if (life == NULL) {
+        return false;
+    }
+    if (!dlocki_records_grow(factory, (size_t)dlocki_most(reserve, DLOCKI_RECORDS))) {
+        dlocki_life_end(life, false);
+        return false;
+    }
+    life->factory = factory;
+    life->kernel = kernel;
+    life->context = factory->context;
+    life->mark = factory->mark = kernel->mark_open != NULL ? kernel->mark_open() : NULL;
+    life->pid = factory->pid = kernel->pid(factory->context);
+    return true;
+}
+
+static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *config,
+                                 dlock_error *error)
+{
+    unsigned char random[8];
+    int failed;
+    if (!dlocki_random_draw(factory, random)) {
+        return dlocki_say(error, DLOCK_UNREACHABLE, 0, "The system provides no random numbers.");
+    }
+    dlocki_hex(random, sizeof random, factory->id);
+    if (!dlocki_nodes_start(factory, config, error)) {
+        return false;
+    }
+    failed = -dlocki_waker_open(factory, &factory->waker);
+    if (failed != 0) {
+        return dlocki_say(error, DLOCK_UNREACHABLE, failed,
+                          dlocki_is_shortage(failed)
+                              ? "The system has no descriptor left."
+                              : "The system allows neither eventfd nor socketpair.");
+    }
+    if (!dlocki_handles_start(factory, config->reserve_locks)) {
+        dlocki_waker_close(factory, &factory->waker);
+        return dlocki_say_memory(error);
+    }
+    factory->ends_at = DLOCKI_NEVER;
+    factory->loop_fd = -1;
+    factory->crew.renewer_waker.read_fd = factory->crew.renewer_waker.write_fd = -1;
+    dlocki_mutex_open(&factory->waits.mutex);
+    dlocki_condition_open(&factory->waits.left);
+    dlocki_condition_open(&factory->waits.told);
+    dlocki_condition_open(&factory->waits.tellable);
+    return true;
+}
+
+/* dlock_open with a given table of system calls. */
+static dlock_factory *dlocki_open_in(const dlocki_kernel *kernel, void *context, const char *url,
+                                     const dlock_config *config, dlock_error *error)
+{
+    dlock_config none;
+    dlock_factory *factory;
+    memset(&none, 0, sizeof none);
+    if (config == NULL) {
+        config = &none;
+    }
+    if (!dlocki_config_check(config, error)) {
+        return NULL;
+    }
+    factory = (dlock_factory *)(config->alloc != NULL ? config->alloc(sizeof *factory, config->user)
+                                                      : DLOCK_MALLOC(sizeof *factory));
+    if (factory == NULL) {
+        dlocki_say_memory(error);
+        return NULL;
+    }
+    memset(factory, 0, sizeof *factory);
+    factory->kernel = kernel;
+    factory->context = context;
+    factory->alloc = config->alloc;
+    factory->free = config->free;
+    factory->on_event = config->on_event;
+    factory->login = config->login;
+    factory->user = config->user;
+    dlocki_config_apply(factory, config);
+    if (!dlocki_urls_parse(factory, url, config, error) ||
+        !dlocki_config_secure(factory, config, error) ||
+        !dlocki_factory_start(factory, config, error)) {
+        dlocki_factory_free(factory);
+        return NULL;
+    }
+    if (error != NULL) {
+        dlocki_say_ok(error);
+    }
+    return factory;
+}
+
+DLOCK_DEF dlock_factory *dlocki_open(const char *url, const dlock_config *config,
+                                     dlock_error *error, size_t lock_size, int version)
+{
+    if (lock_size != sizeof(dlock_lock) + DLOCK_KEY_MAX || version != DLOCK_VERSION) {
+        dlocki_say_argument(error, "This file and the one with DLOCK_IMPLEMENTATION were compiled "
+                                   "with a different dlock.h or DLOCK_KEY_MAX.");
+        return NULL;
+    }
+    return dlocki_open_in(&dlocki_system, NULL, url, config, error);
+}

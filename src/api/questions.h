@@ -1,0 +1,102 @@
+/* The questions about a handle that need no I/O, and the end of a scope. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "machine/phases.h"
+#include "machine/hold.h"
+#include "run/waits.h"
+#include "api/handles.h"
+#include "api/verbs.h"
+#include "api/loop.h"
+
+/* Ignores the validity. False in a forked child. */
+static bool dlocki_is_held(const dlock_lock *lock)
+{
+    int phase = dlocki_peek(lock, false).phase;
+    return DLOCKI_HOLDS(phase);
+}
+
+DLOCK_DEF int64_t dlock_remaining_ms(const dlock_lock *lock)
+{
+    return dlocki_peek(lock, true).remaining_ms;
+}
+
+DLOCK_DEF bool dlock_is_acquired(const dlock_lock *lock)
+{
+    return dlock_remaining_ms(lock) > 0;
+}
+
+DLOCK_DEF bool dlock_is_degraded(const dlock_lock *lock)
+{
+    return dlocki_peek(lock, false).phase == DLOCKI_PHASE_DEGRADED;
+}
+
+DLOCK_DEF uint64_t dlock_fence(const dlock_lock *lock)
+{
+    return dlocki_is_held(lock) ? lock->_grant.fence : 0;
+}
+
+DLOCK_DEF int32_t dlock_seat(const dlock_lock *lock)
+{
+    return dlocki_is_held(lock) && !dlock_is_degraded(lock) ? lock->_grant.seat : -1;
+}
+
+DLOCK_DEF const char *dlock_owner(const dlock_lock *lock)
+{
+    return dlocki_is_held(lock) && !dlock_is_degraded(lock) ? lock->_grant.owner : "";
+}
+
+/* Can the members have these values, or was the handle never initialised? */
+static bool dlocki_is_handle(const dlock_lock *lock)
+{
+    const dlock_error *why = &lock->_result;
+    return (unsigned)dlocki_load(&lock->_claim) <= DLOCKI_CLAIM_CANCELLED &&
+           (unsigned)why->code <= DLOCK_ARGUMENT && memchr(why->text, 0, sizeof why->text) != NULL;
+}
+
+/* The program may keep the pointer after dlock_close, so the reason is copied into the handle: only
+ * once, and under the mutex, because on_lost and another thread may both ask. */
+static const dlock_error *dlocki_loss_fetch(const dlock_lock *handle)
+{
+    int names;
+    const dlocki_record *lock = dlocki_record_lock(handle, &names);
+    if (lock != NULL) {
+        if (handle->_loss.code == DLOCK_OK && lock->_lost_why.code == DLOCK_LOST) {
+            ((dlock_lock *)(uintptr_t)handle)->_loss = lock->_lost_why;
+        }
+        dlocki_factory_unlock(lock->_factory);
+    }
+    return handle->_loss.code != DLOCK_OK ? &handle->_loss : &dlocki_gone;
+}
+
+DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)
+{
+    static const dlock_error null_handle = {DLOCK_ARGUMENT, -1, 0, "The handle is NULL."};
+    static const dlock_error no_handle = {
+        DLOCK_ARGUMENT, -1, 0,
+        "The handle was not initialised: write dlock_lock lock = DLOCK_INIT."};
+    static const dlock_error expired = {DLOCK_LOST, 0, 0, DLOCKI_SAYS_EXPIRED};
+    const dlocki_view view = dlocki_peek(lock, true);
+    if (lock == NULL || (view.phase == DLOCKI_PHASE_UNUSED && !dlocki_is_handle(lock))) {
+        return lock == NULL ? &null_handle : &no_handle;
+    }
+    if (view.phase == DLOCKI_PHASE_LOST) {
+        return dlocki_loss_fetch(lock);
+    }
+    if (dlock_is_pending(lock) || lock->_result.code != DLOCK_OK) {
+        return &lock->_result;
+    }
+    if (view.gone || view.phase == DLOCKI_PHASE_RELEASED || view.phase == DLOCKI_PHASE_OWED) {
+        return &dlocki_gone;
+    }
+    /* Without auto_renew and on_lost no timer notices that the lease has ended. */
+    return DLOCKI_HOLDS(view.phase) && view.remaining_ms == 0 ? &expired : &lock->_result;
+}
+
+DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
+{
+    int phase = dlocki_peek(lock, false).phase;
+    if (DLOCKI_HOLDS(phase) || phase == DLOCKI_PHASE_LOST) {
+        (void)dlock_release(lock);
+    }
+}

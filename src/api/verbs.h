@@ -1,0 +1,208 @@
+/* Acquire, extend and release: each checks its arguments, starts a call, and drives. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "base/system.h"
+#include "base/errors.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/events.h"
+#include "factory/calls.h"
+#include "factory/binding.h"
+#include "net/send.h"
+#include "run/waits.h"
+#include "run/callbacks.h"
+#include "run/driving.h"
+#include "api/handles.h"
+#include "api/checks.h"
+
+/* Records a release as a debt, so that the handle can be reused at once. */
+static bool dlocki_release_later(dlock_factory *factory, dlocki_record *lock)
+{
+    if (lock->_phase != DLOCKI_PHASE_DEGRADED && !dlocki_undo(lock, false)) {
+        return dlocki_say_memory(&lock->_why);
+    }
+    (void)dlocki_finish(lock, true);
+    dlocki_note_end(factory, lock, DLOCKI_EVENT_RELEASE);
+    dlocki_phase_enter(factory, lock, DLOCKI_PHASE_RELEASED);
+    return true;
+}
+
+/* Carries out a request that was checked. The caller has the mutex. */
+static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlocki_request *request)
+{
+    uint64_t seen = factory->callbacks.risen;
+    bool answer = true;
+    if (lock->_phase == DLOCKI_PHASE_LOST) {
+        dlocki_on_lost_await(factory, lock);
+        dlocki_phase_enter(factory, lock, DLOCKI_PHASE_RELEASED);
+        lock->_why = lock->_lost_why;
+        return false;
+    }
+    if (factory->closing) {   /* a release frees the handle in any case */
+        if (request->call == DLOCKI_EVENT_RELEASE && DLOCKI_HOLDS(lock->_phase) &&
+            !dlocki_release_later(factory, lock)) {
+            dlocki_phase_enter(factory, lock, DLOCKI_PHASE_RELEASED);
+        }
+        return dlocki_say(&lock->_why, DLOCK_CANCELLED, 0, "The factory is being closed.");
+    }
+    if (request->done != NULL && !factory->callbacks.looped) {   /* this thread will run the loop */
+        factory->callbacks.looped = true;
+        factory->callbacks.looper = dlocki_thread_self();
+    }
+    lock->_done = request->done;
+    lock->_done_user = request->user;
+    if (request->starts && request->done == NULL) {
+        answer = dlocki_release_later(factory, lock);
+    } else {
+        dlocki_begin(factory, lock, request->call, request->lease_ms);
+    }
+    dlocki_pump(factory);
+    if (request->starts) {
+        return answer;
+    }
+    dlocki_drive(factory, lock, seen);
+    return dlocki_answer_collect(factory, lock);
+}
+
+/* Leaves the factory. False: a callback has called dlock_close, so all locks are released now. */
+static inline bool dlocki_call_end(dlock_factory *factory)
+{
+    bool closes;
+    dlocki_leave(factory);
+    closes = factory->close_called && dlocki_must_close(factory);
+    dlocki_factory_unlock(factory);
+    if (closes) {
+        dlock_close(factory);
+    }
+    return !closes;
+}
+
+/* Checks a call, and enters the factory. Returns the record, with the mutex locked; or NULL. */
+static inline dlocki_record *dlocki_call_enter(dlock_lock *handle, const dlocki_request *request)
+{
+    int call = request->call;
+    bool lacks_done = request->starts && request->done == NULL && call != DLOCKI_EVENT_RELEASE;
+    dlocki_record *lock;
+    size_t length = 0;
+    int names;
+    if (call >= DLOCKI_EVENT_EXTEND && call <= DLOCKI_EVENT_RELEASE) {
+        lock = dlocki_record_lock(handle, &names);
+        if (!lacks_done && dlocki_held_check(handle, lock, names, request)) {
+            lock->_caller = handle;
+            dlocki_enter(lock->_factory);
+            return lock;
+        }
+        if (lock != NULL) {
+            dlocki_factory_unlock(lock->_factory);
+        }
+    } else if (dlocki_prepare(handle, request, &length) && !lacks_done) {
+        if (call == DLOCKI_EVENT_ACQUIRE) {
+            dlocki_store(&handle->_claim, DLOCKI_CLAIM_CANCELLABLE);
+        }
+        dlocki_factory_lock(request->factory);
+        dlocki_enter(request->factory);
+        lock = dlocki_record_start(handle, request, length);
+        if (lock == NULL) {
+            (void)dlocki_call_end(request->factory);
+        }
+        return lock;
+    }
+    if (lacks_done) {
+        dlocki_say_argument(&handle->_result, "`done` is NULL: only a release allows that.");
+    }
+    return NULL;
+}
+
+/* The common path of all calls: claim the handle, check, call, and drop the claim. */
+static bool dlocki_perform(dlock_lock *handle, const dlocki_request *request)
+{
+    dlocki_record *lock;
+    bool answer = false;
+    if (handle == NULL || !dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+        return false;
+    }
+    lock = dlocki_call_enter(handle, request);
+    if (lock != NULL) {
+        dlock_factory *factory = lock->_factory;
+        answer = dlocki_call(factory, lock, request);
+        if (!answer || request->done == NULL) {
+            dlocki_settle(factory, lock);
+        }
+        if (!dlocki_call_end(factory) && answer && request->call != DLOCKI_EVENT_RELEASE) {
+            answer = dlocki_say(&handle->_result, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
+        }
+    }
+    if (!answer || request->done == NULL) {   /* else the claim ends just before `done` */
+        dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
+    }
+    return answer;
+}
+
+DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
+                             const dlock_options *options)
+{
+    dlocki_request request = {DLOCKI_EVENT_ACQUIRE, 0, false, NULL, NULL, factory, key, options};
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF bool dlock_acquire_start(dlock_factory *factory, dlock_lock *lock, const char *key,
+                                   const dlock_options *options, dlock_done *done, void *user)
+{
+    dlocki_request request = {DLOCKI_EVENT_ACQUIRE, 0, true, done, user, factory, key, options};
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF bool dlock_adopt(dlock_factory *factory, dlock_lock *lock, const char *key,
+                           const char *owner, const dlock_options *options)
+{
+    dlocki_request request = {DLOCKI_EVENT_ADOPT, 0, false, NULL, &owner, factory, key, options};
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF bool dlock_extend(dlock_lock *lock, int64_t expiry_ms)
+{
+    dlocki_request request = {DLOCKI_EVENT_EXTEND, expiry_ms, false, NULL, NULL, NULL, NULL, NULL};
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF bool dlock_extend_start(dlock_lock *lock, int64_t expiry_ms, dlock_done *done, void *user)
+{
+    dlocki_request request = {DLOCKI_EVENT_EXTEND, expiry_ms, true, done, user, NULL, NULL, NULL};
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF bool dlock_release(dlock_lock *lock)
+{
+    dlocki_request request = {DLOCKI_EVENT_RELEASE, 0, false, NULL, NULL, NULL, NULL, NULL};
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF bool dlock_release_start(dlock_lock *lock, dlock_done *done, void *user)
+{
+    dlocki_request request = {DLOCKI_EVENT_RELEASE, 0, true, done, user, NULL, NULL, NULL};
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms)
+{
+    dlocki_request request = {DLOCKI_EVENT_LEAVE, delay_ms, false, NULL, NULL, NULL, NULL, NULL};
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF void dlock_cancel(dlock_lock *lock)
+{
+    if (lock != NULL &&
+        dlocki_swap(&lock->_claim, DLOCKI_CLAIM_CANCELLABLE, DLOCKI_CLAIM_CANCELLED)) {
+        dlocki_wake(dlocki_load(&lock->_wake_fd));
+    }
+}
+
+DLOCK_DEF void dlock_stop(dlock_factory *factory)
+{
+    if (dlocki_factory_fault(factory) == NULL) {
+        dlocki_store(&factory->waits.stopped, 1);
+        dlocki_wake(factory->waker.write_fd);
+    }
+}

@@ -1,0 +1,136 @@
+/* Non-blocking sockets, and the table of the real system calls. */
+#pragma once
+#include "base/config.h"
+#include "base/kernel.h"
+#include "base/system.h"
+#include "base/scan.h"
+
+static int dlocki_resolve(void *context, const char *host, int port, dlocki_address *found,
+                          int room)
+{
+    struct addrinfo hints;
+    struct addrinfo *list = NULL;
+    struct addrinfo *one;
+    char service[21];
+    int count = 0;
+    int failed;
+    (void)context;
+    memset(&hints, 0, sizeof hints);
+    hints.ai_socktype = SOCK_STREAM;
+    hints.ai_flags = AI_NUMERICSERV;
+    service[dlocki_digits(port, service)] = 0;
+    errno = 0;
+    failed = getaddrinfo(host, service, &hints, &list);
+    if (failed != 0) {   /* getaddrinfo says "no such name" even if it is out of descriptors */
+        bool tells = failed == EAI_SYSTEM || errno == EMFILE || errno == ENFILE;
+        return failed == EAI_MEMORY ? -ENOMEM : tells && errno != 0 ? -errno : -ENOENT;
+    }
+    for (one = list; one != NULL && count < room; one = one->ai_next) {
+        if (one->ai_addrlen <= sizeof found->at) {
+            memcpy(&found[count].at, one->ai_addr, one->ai_addrlen);
+            found[count++].length = one->ai_addrlen;
+        }
+    }
+    freeaddrinfo(list);
+    return count;
+}
+
+/* Starts to connect. Nagle is off for latency. Keepalive detects a vanished host within 11 s even
+ * if the program only waits, and stops firewalls from dropping the connection. Some tunnels and
+ * clouds silently drop large packets, such as our scripts, so segments fit IPv6's minimum MTU. */
+static int dlocki_connect(void *context, const dlocki_address *address)
+{
+    const int on = 1;
+    const int idle_s = 5;
+    const int pause_s = 2;
+    const int tries = 3;
+    const int piece = 1220;
+    const int family = address->at.ss_family;
+    int fd = socket(family, DLOCKI_STREAM, 0);
+    (void)context;
+    if (fd < 0) {
+        return -errno;
+    }
+    dlocki_socket_prepare(fd);
+    if (family != AF_UNIX) {   /* best effort: the connection works without these options */
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+        (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+        (void)setsockopt(fd, IPPROTO_TCP, DLOCKI_TCP_KEEPIDLE, &idle_s, sizeof idle_s);
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &pause_s, sizeof pause_s);
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &tries, sizeof tries);
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &piece, sizeof piece);
+    }
+    if (connect(fd, (const struct sockaddr *)&address->at, address->length) != 0 &&
+        errno != EINPROGRESS && errno != EINTR) {
+        int kept = errno;
+        (void)close(fd);
+        return -kept;
+    }
+    return fd;
+}
+
+static int dlocki_connected(void *context, int fd)
+{
+    int failed = 0;
+    socklen_t size = sizeof failed;
+    (void)context;
+    return getsockopt(fd, SOL_SOCKET, SO_ERROR, &failed, &size) == 0 ? failed : errno;
+}
+
+static long dlocki_send(void *context, int fd, const void *bytes, size_t count)
+{
+    ssize_t sent;
+    (void)context;
+    do {
+        sent = send(fd, bytes, count, MSG_NOSIGNAL);
+    } while (sent < 0 && errno == EINTR);
+    return sent >= 0 ? (long)sent : -errno;
+}
+
+static long dlocki_receive(void *context, int fd, void *bytes, size_t count)
+{
+    ssize_t got;
+    (void)context;
+    do {
+        got = recv(fd, bytes, count, 0);
+    } while (got < 0 && errno == EINTR);
+    return got >= 0 ? (long)got : -errno;
+}
+
+static void dlocki_close_fd(void *context, int fd)
+{
+    (void)context;
+    (void)close(fd);
+}
+
+static void dlocki_end(void *context, int fd)
+{
+    (void)context;
+    (void)shutdown(fd, SHUT_RDWR);
+}
+
+static const dlocki_kernel dlocki_system = {
+    dlocki_now,
+    dlocki_random,
+    dlocki_pid,
+    dlocki_wake_fd,
+    dlocki_resolve,
+    dlocki_connect,
+    dlocki_connected,
+    dlocki_send,
+    dlocki_receive,
+    dlocki_close_fd,
+    dlocki_wait_fds,
+    dlocki_set_open,
+    dlocki_set_watch,
+    dlocki_timer_open,
+    dlocki_timer_set,
+    dlocki_end,
+    dlocki_mark_open,
+    dlocki_mark_close,
+    1,
+    dlocki_abort,
+    dlocki_wake_pair,
+    dlocki_set_refresh,
+    DLOCKI_FORK_CLOSES_SETS,
+};

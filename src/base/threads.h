@@ -1,0 +1,114 @@
+/* The mutex, semaphores and atomics.
+ * Callers sleep on semaphores: unlike a condition variable, a semaphore needs no mutex, and may be
+ * destroyed as soon as the wait returns. */
+#pragma once
+#include "base/config.h"
+
+#ifdef DLOCK_NO_THREADS
+typedef int dlocki_mutex;
+typedef int dlocki_condition;
+#define dlocki_mutex_open(mutex) ((void)(mutex))
+#define dlocki_mutex_close(mutex) ((void)(mutex))
+#define dlocki_mutex_lock(mutex) ((void)(mutex))
+#define dlocki_mutex_unlock(mutex) ((void)(mutex))
+#define dlocki_condition_open(condition) (*(condition) = 0)
+#define dlocki_condition_close(condition) ((void)(condition))
+#define dlocki_condition_wait(condition, mutex) ((void)(condition), (void)(mutex))
+#define dlocki_condition_signal(condition) ((void)(condition))
+#define dlocki_condition_wake_all(condition) ((void)(condition))
+typedef int dlocki_semaphore;
+#define dlocki_semaphore_open(semaphore) (*(semaphore) = 0)
+#define dlocki_semaphore_close(semaphore) ((void)(semaphore))
+#define dlocki_semaphore_wait(semaphore) ((void)(semaphore))
+#define dlocki_semaphore_post(semaphore) ((void)(semaphore))
+typedef int dlocki_thread;
+#define dlocki_thread_self() 0
+#define dlocki_thread_is_self(thread) ((void)(thread), true)
+#else
+typedef pthread_mutex_t dlocki_mutex;
+typedef pthread_cond_t dlocki_condition;
+#define dlocki_mutex_open(mutex) (void)pthread_mutex_init(mutex, NULL)
+#define dlocki_mutex_close(mutex) (void)pthread_mutex_destroy(mutex)
+#define dlocki_mutex_lock(mutex) (void)pthread_mutex_lock(mutex)
+#define dlocki_mutex_unlock(mutex) (void)pthread_mutex_unlock(mutex)
+#define dlocki_condition_open(condition) (void)pthread_cond_init(condition, NULL)
+#define dlocki_condition_close(condition) (void)pthread_cond_destroy(condition)
+#define dlocki_condition_wait(condition, mutex) (void)pthread_cond_wait(condition, mutex)
+#define dlocki_condition_signal(condition) (void)pthread_cond_signal(condition)
+#define dlocki_condition_wake_all(condition) (void)pthread_cond_broadcast(condition)
+#ifdef DLOCKI_BSD   /* macOS has no unnamed semaphores */
+typedef struct dlocki_semaphore {
+    dlocki_mutex mutex;
+    dlocki_condition changed;
+    bool posted;
+} dlocki_semaphore;
+
+static void dlocki_semaphore_open(dlocki_semaphore *semaphore)
+{
+    dlocki_mutex_open(&semaphore->mutex);
+    dlocki_condition_open(&semaphore->changed);
+    semaphore->posted = false;
+}
+
+static void dlocki_semaphore_close(dlocki_semaphore *semaphore)
+{
+    dlocki_condition_close(&semaphore->changed);
+    dlocki_mutex_close(&semaphore->mutex);
+}
+
+static void dlocki_semaphore_wait(dlocki_semaphore *semaphore)
+{
+    dlocki_mutex_lock(&semaphore->mutex);
+    while (!semaphore->posted) {
+        dlocki_condition_wait(&semaphore->changed, &semaphore->mutex);
+    }
+    dlocki_mutex_unlock(&semaphore->mutex);
+}
+
+static void dlocki_semaphore_post(dlocki_semaphore *semaphore)
+{
+    dlocki_mutex_lock(&semaphore->mutex);
+    semaphore->posted = true;
+    dlocki_condition_signal(&semaphore->changed);
+    dlocki_mutex_unlock(&semaphore->mutex);
+}
+#else
+typedef sem_t dlocki_semaphore;
+#define dlocki_semaphore_open(semaphore) (void)sem_init(semaphore, 0, 0)
+#define dlocki_semaphore_close(semaphore) (void)sem_destroy(semaphore)
+#define dlocki_semaphore_wait(semaphore) \
+    do { \
+    } while (sem_wait(semaphore) != 0)   /* EINTR */
+#define dlocki_semaphore_post(semaphore) (void)sem_post(semaphore)
+#endif
+typedef pthread_t dlocki_thread;
+#define dlocki_thread_self() pthread_self()
+#define dlocki_thread_is_self(thread) (pthread_equal(thread, pthread_self()) != 0)
+#endif
+
+static int dlocki_load(const int *from)
+{
+    return __atomic_load_n(from, __ATOMIC_ACQUIRE);
+}
+
+static void dlocki_store(int *to, int value)
+{
+    __atomic_store_n(to, value, __ATOMIC_RELEASE);
+}
+
+/* For times that other threads read without the mutex. */
+static int64_t dlocki_load_instant(const int64_t *from)
+{
+    return __atomic_load_n(from, __ATOMIC_ACQUIRE);
+}
+
+static void dlocki_store_instant(int64_t *to, int64_t value)
+{
+    __atomic_store_n(to, value, __ATOMIC_RELEASE);
+}
+
+/* Compare-and-swap. */
+static bool dlocki_swap(int *value, int from, int to)
+{
+    return __atomic_compare_exchange_n(value, &from, to, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE);
+}

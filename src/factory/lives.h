@@ -1,0 +1,94 @@
+/* Tells a handle whether its factory is still open. */
+#pragma once
+#include "base/config.h"
+#include "base/kernel.h"
+#include "base/threads.h"
+#include "base/system.h"
+
+/* A handle may outlive its factory, so it reaches the factory only through a gate of the factory's
+ * life, which is never freed. `state` counts the visitors in its low bits, and has the life's epoch
+ * above them. Several gates, far apart, keep threads from writing to the same cache line. */
+typedef struct dlocki_gate {
+    int64_t state;             /* atomic */
+    struct dlocki_life *life;
+    char padding[120 - sizeof(void *)];
+} dlocki_gate;
+
+#define DLOCKI_EPOCH (INT64_C(1) << 20)
+
+typedef struct dlocki_life {
+    dlocki_gate gates[DLOCKI_GATES];
+    int64_t epoch;             /* grows by DLOCKI_EPOCH at each close                   */
+    int taken;                 /* atomic                                                */
+    struct dlocki_life *next;
+    dlock_factory *factory;
+    const dlocki_kernel *kernel;   /* these four detect fork(), even while a child closes */
+    void *context;
+    const int *mark;
+    long pid;
+} dlocki_life;
+
+/* The library's only global variable: a list that only grows. It has no mutex, which fork() could
+ * leave locked. Each copy of dlock in a program has its own, and can use the others' handles. */
+static dlocki_life *dlocki_lives;
+
+#define DLOCKI_SWAP(at, from, to) \
+    __atomic_compare_exchange_n(at, from, to, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)
+
+/* Takes an unused life, or adds one. NULL: out of memory. */
+static dlocki_life *dlocki_life_begin(void)
+{
+    dlocki_life *life = __atomic_load_n(&dlocki_lives, __ATOMIC_ACQUIRE);
+    int i;
+    while (life != NULL && !dlocki_swap(&life->taken, 0, 1)) {
+        life = life->next;
+    }
+    if (life != NULL) {
+        return life;
+    }
+    life = (dlocki_life *)dlocki_allocate_for_good(sizeof *life);
+    if (life == NULL) {
+        return NULL;
+    }
+    life->taken = 1;
+    for (i = 0; i < DLOCKI_GATES; i++) {
+        life->gates[i].life = life;
+    }
+    while (!DLOCKI_SWAP(&dlocki_lives, &life->next, life)) {
+    }
+    return life;
+}
+
+/* Shuts out all handles of the factory. A forked child must not wait for visitors, because they may
+ * be threads of its parent. If there are any, it never reuses the life. */
+static void dlocki_life_end(dlocki_life *life, bool waits)
+{
+    dlocki_gate *gate;
+    bool visited = false;
+    life->epoch += DLOCKI_EPOCH;
+    for (gate = life->gates; gate < life->gates + DLOCKI_GATES; gate++) {
+        (void)__atomic_add_fetch(&gate->state, DLOCKI_EPOCH, __ATOMIC_ACQ_REL);
+        while (waits && dlocki_load_instant(&gate->state) != life->epoch) {
+            (void)poll(NULL, 0, 1);
+        }
+        visited = visited || dlocki_load_instant(&gate->state) != life->epoch;
+    }
+    dlocki_store(&life->taken, visited);
+}
+
+/* True: the factory's memory stays until dlocki_gate_leave. False: the factory was closed. */
+static inline bool dlocki_gate_enter(dlocki_gate *gate, int64_t epoch)
+{
+    int64_t state = epoch;
+    while (!DLOCKI_SWAP(&gate->state, &state, state + 1)) {
+        if ((state & -DLOCKI_EPOCH) != epoch) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static inline void dlocki_gate_leave(dlocki_gate *gate)
+{
+    (void)__atomic_sub_fetch(&gate->state, 1, __ATOMIC_RELEASE);
+}

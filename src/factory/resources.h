@@ -1,0 +1,135 @@
+/* A factory's memory, descriptors, random bytes and nodes. */
+#pragma once
+#include "base/config.h"
+#include "base/kernel.h"
+#include "base/threads.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "protocol/url.h"
+#include "factory/state.h"
+
+/* Returns memory that is all zero, or NULL. */
+static void *dlocki_allocate(dlock_factory *factory, size_t size)
+{
+    void *memory =
+        factory->alloc != NULL ? factory->alloc(size, factory->user) : DLOCK_MALLOC(size);
+    return memory != NULL ? memset(memory, 0, size) : NULL;
+}
+
+/* Wipes the memory first, because it may hold owners or passwords. Accepts NULL. */
+static void dlocki_deallocate(dlock_factory *factory, void *memory, size_t size)
+{
+    if (memory == NULL) {
+        return;
+    }
+    DLOCKI_UNPOISON(memory, size);
+    dlocki_wipe(memory, size);
+    if (factory->free != NULL) {
+        factory->free(memory, factory->user);
+    } else {
+        DLOCK_FREE(memory);
+    }
+}
+
+static void dlocki_fd_close(dlock_factory *factory, int fd)
+{
+    if (fd >= 0) {
+        factory->kernel->close(factory->context, fd);
+    }
+}
+
+/* Returns 0, or -errno. After a failure the waker may still be passed to dlocki_waker_close. */
+static int dlocki_waker_open(dlock_factory *factory, dlocki_waker *waker)
+{
+    int fds[2];
+    int result = factory->kernel->wake_fd(factory->context);
+    fds[0] = fds[1] = result;
+    if (result < 0 && !dlocki_is_shortage(-result) && factory->kernel->wake_pair != NULL) {
+        result = factory->kernel->wake_pair(factory->context, fds);
+    }
+    waker->read_fd = result < 0 ? -1 : fds[0];
+    waker->write_fd = result < 0 ? -1 : fds[1];
+    return result < 0 ? result : 0;
+}
+
+static void dlocki_waker_close(dlock_factory *factory, dlocki_waker *waker)
+{
+    const dlocki_waker old = *waker;
+    waker->read_fd = waker->write_fd = -1;
+    if (old.write_fd != old.read_fd) {   /* first: a write without a reader would raise SIGPIPE */
+        dlocki_fd_close(factory, old.write_fd);
+    }
+    dlocki_fd_close(factory, old.read_fd);
+}
+
+/* Takes eight random bytes from the pool. */
+static bool dlocki_random_draw(dlock_factory *factory, unsigned char *bytes)
+{
+    unsigned char *from;
+    if (factory->pool_left < 8) {
+        if (!factory->kernel->random(factory->context, factory->pool, sizeof factory->pool)) {
+            return false;
+        }
+        factory->pool_left = (int)sizeof factory->pool;
+    }
+    factory->pool_left -= 8;
+    from = factory->pool + factory->pool_left;
+    memcpy(bytes, from, 8);
+    dlocki_wipe(from, 8);
+    return true;
+}
+
+static void dlocki_say_place(const dlocki_place *place, const char *what, dlock_error *error,
+                             int code, int os_errno, const char *says)
+{
+    if (place->is_unix) {
+        dlocki_say(error, code, os_errno, "The %s at %.64s %s.", what, place->host, says);
+    } else {
+        dlocki_say(error, code, os_errno, "The %s at %.64s, port %d, %s.", what, place->host,
+                   (int)place->port, says);
+    }
+}
+
+static const char dlocki_says_no_memory[] = "redirects to a server for which no memory is left";
+
+static void dlocki_say_server(const dlocki_node *node, dlock_error *error, int code, int os_errno,
+                              const char *says)
+{
+    code = says == dlocki_says_no_memory ? DLOCK_MEMORY : code;
+    dlocki_say_place(&node->place, "server", error, code, os_errno, says);
+    error->node = node->index;
+}
+
+static const char dlocki_says_garbage[] = "sent an invalid or unexpected reply";
+static const char dlocki_says_closed[] = "closed the connection";
+static const char dlocki_says_unacked[] = "has too few replicas that confirm the lock";
+static const char dlocki_says_wordless[] =
+    "closes connections without replying; if it requires TLS, write rediss://";
+static const char dlocki_says_unproven[] =
+    "closes connections after the TLS handshake; perhaps it wants a certificate: tls_cert_file";
+
+/* --- nodes */
+
+static bool dlocki_is_command_link(const dlocki_link *link)
+{
+    return link == &link->node->link;
+}
+
+static void dlocki_node_activate(dlocki_node *node)
+{
+    dlocki_active *active = &node->factory->active;
+    int i;
+    if (!node->is_active) {
+        node->is_active = true;
+        active->nodes[active->node_count++] = node;
+        for (i = 0; i < node->link_count; i++) {
+            active->links[active->link_count++] = node->links[i];
+        }
+    }
+}
+
+/* Returns false in a forked child of the process that opened the factory. */
+static bool dlocki_is_opener(const dlocki_kernel *kernel, void *context, const int *mark, long pid)
+{
+    return mark != NULL ? dlocki_load(mark) != 0 : kernel->pid(context) == pid;
+}

@@ -1,0 +1,306 @@
+/* The phases of holding and releasing, and the entry to the machine. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "machine/acquire.h"
+
+#define DLOCKI_SAYS_LATE "The reply came so late that the new lease may have expired."
+#define DLOCKI_SAYS_EXPIRED "The lock's lease expired before it was renewed."
+
+/* Keeps the reason for a call that finds its lock lost. */
+static void dlocki_say_gone(dlocki_record *lock, int64_t lease_ms, bool expired)
+{
+    dlocki_say(&lock->_why, DLOCK_LOST, 0,
+               "The lock was no longer held: its lease of %lld ms had expired%s.",
+               (long long)lease_ms, expired ? "" : ", or its key was removed");
+}
+
+/* The lock is lost: its validity has ended, the server denies it, or it was broken. It is released
+ * all the same if the server may have something: its lease ends later than our validity, and a
+ * replica that took over may have the old ticket. But a margin has to pass first. */
+static unsigned dlocki_lose(dlocki_record *lock, const dlocki_event *in)
+{
+    bool expired = in->now >= lock->_valid_until;
+    bool denied =
+        in->verdict != NULL && in->verdict->kind == DLOCKI_VERDICT_FLAGS && in->verdict->flags == 0;
+    bool in_margin = expired && in->now - lock->_options.margin_ms < lock->_valid_until;
+    bool left = lock->_phase == DLOCKI_PHASE_DEGRADED || (denied ? lock->_score == 0 : in_margin);
+    unsigned undo = left ? 0u : DLOCKI_DO_UNDO;
+    dlock_error cause = lock->_lost_why;   /* OK: the last renewal did not fail */
+    lock->_ticket = lock->_score > 0 ? DLOCKI_TICKET_PERHAPS : lock->_ticket;
+    if (dlocki_phases[lock->_phase].listing == DLOCKI_IN_PENDING) {
+        dlocki_say_gone(lock, lock->_options.expiry_ms, expired);
+        return undo | DLOCKI_GO(RELEASED) | dlocki_finish(lock, false);
+    }
+    dlocki_say(&lock->_lost_why, DLOCK_LOST, 0, "%s",
+               expired           ? DLOCKI_SAYS_EXPIRED
+               : denied          ? "The lock was no longer held when dlock tried to renew it."
+               : in->why != NULL ? in->why->text
+                                 : "The lock was released by force by an operator.");
+    lock->_lost_why.node = in->node;
+    if (expired && cause.code != DLOCK_OK) {
+        lock->_lost_why.os_errno = cause.os_errno;
+        dlocki_append(&lock->_lost_why, " %s", cause.text);
+    }
+    return undo | DLOCKI_GO(LOST);
+}
+
+/* No reply says what became of the command. A renewal is retried until the validity ends; it must
+ * not touch _why, which the program may be reading. A release becomes a debt, unless refused. */
+static unsigned dlocki_command_fail(dlocki_record *lock, const dlocki_event *in, int code)
+{
+    dlocki_keep_why(lock->_phase == DLOCKI_PHASE_RENEW ? &lock->_lost_why : &lock->_why, code, in);
+    switch (lock->_phase) {
+    case DLOCKI_PHASE_RENEW:
+        lock->_wake_at = dlocki_plus(
+            in->now, dlocki_least(DLOCK_DEFAULT_RETRY_MAX_MS, lock->_options.expiry_ms / 10 + 1));
+        return DLOCKI_GO(HELD);
+    case DLOCKI_PHASE_EXTEND:
+    case DLOCKI_PHASE_LEAVE:
+        lock->_lost_why = lock->_why;   /* if the lease ends now, this is the cause */
+        dlocki_renewal_plan(lock);
+        return DLOCKI_GO(HELD) | dlocki_finish(lock, false);
+    case DLOCKI_PHASE_RELEASE:
+        dlocki_append(&lock->_why, " The lock expires in %lld ms at the latest.",
+                      (long long)dlocki_most(0, dlocki_plus(lock->_expired_by, -in->now)));
+        return (code == DLOCK_REFUSED ? DLOCKI_GO(RELEASED) : DLOCKI_DO_UNDO | DLOCKI_GO(OWED)) |
+               dlocki_finish(lock, false);
+    default:
+        return DLOCKI_GO(UNUSED) | dlocki_finish(lock, false);
+    }
+}
+
+/* The lease lasts for _lease_ms from `begins` on. An extend never shortens it. */
+static void dlocki_lengthen(dlocki_record *lock, int64_t begins)
+{
+    int64_t ends =
+        dlocki_validity_ends(lock, begins, dlocki_capped(lock->_lease_ms, lock->_cap_ms));
+    dlocki_store_instant(&lock->_valid_until, dlocki_most(lock->_valid_until, ends));
+    lock->_lost_why.code = DLOCK_OK;
+    dlocki_renewal_plan(lock);
+}
+
+static unsigned dlocki_extend_replied(dlocki_record *lock, const dlocki_event *in)
+{
+    bool renewal = lock->_phase == DLOCKI_PHASE_RENEW;
+    /* The program may have seen that the validity ended: a renewal must not bring the lock back. */
+    if (in->verdict->flags == 0 || (renewal && in->now >= lock->_valid_until)) {
+        return dlocki_lose(lock, in);
+    }
+    if (lock->_lift > lock->_fence) {
+        lock->_fence = lock->_lift;
+    }
+    if (lock->_phase == DLOCKI_PHASE_LEAVE) {   /* a part is still needed if other parts fail */
+        return (lock->_is_part ? DLOCKI_GO(HELD) : DLOCKI_GO(RELEASED)) | dlocki_finish(lock, true);
+    }
+    dlocki_lengthen(lock, lock->_sent_at);
+    if (in->now >= lock->_valid_until) {
+        dlocki_say(&lock->_why, DLOCK_UNREACHABLE, 0, DLOCKI_SAYS_LATE);
+        return DLOCKI_GO(HELD) | dlocki_finish(lock, false);
+    }
+    return DLOCKI_GO(HELD) | DLOCKI_DO_RENEWED | (renewal ? 0u : dlocki_finish(lock, true));
+}
+
+/* If the reply to an earlier release was lost, "not held" means that that release worked, as long
+ * as the lease cannot have ended. The script also removes a sharer whose lease has ended. */
+static unsigned dlocki_release_replied(dlocki_record *lock, const dlocki_event *in)
+{
+    bool expired = in->now >= lock->_valid_before_release;
+    bool ended = lock->_options.holders != 0 &&
+                 lock->_sent_at - lock->_options.margin_ms >= lock->_valid_before_release;
+    bool released = ((in->verdict->flags & 1) != 0 && !ended) || (lock->_unsure && !expired);
+    if (!released && lock->_unsure) {
+        dlocki_say(&lock->_why, DLOCK_UNREACHABLE, 0,
+                   "A reply was lost: either this call released the lock, or its lease expired.");
+    } else if (!released) {
+        dlocki_say_gone(lock, lock->_lease_ms, expired);
+    }
+    return DLOCKI_GO(RELEASED) | dlocki_finish(lock, released);
+}
+
+static unsigned dlocki_adopt_replied(dlocki_record *lock, const dlocki_event *in)
+{
+    const dlocki_verdict *reply = in->verdict;
+    int64_t valid_until = dlocki_validity_ends(lock, lock->_sent_at, lock->_lease_ms);
+    if (reply->kind != DLOCKI_VERDICT_GRANTED) {
+        dlocki_say(&lock->_why, DLOCK_LOST, 0,
+                   "This owner does not hold the lock: it has expired, was released, or was "
+                   "acquired with another options.holders.");
+    } else if (!dlocki_seat_fits(reply->seat, lock->_options.holders)) {
+        dlocki_say(&lock->_why, DLOCK_ARGUMENT, 0,
+                   "The lock was acquired with another options.holders.");
+    } else if (in->now >= valid_until) {
+        dlocki_say(&lock->_why, DLOCK_UNREACHABLE, 0, DLOCKI_SAYS_LATE);
+    } else {
+        lock->_lease_ms =
+            dlocki_most(lock->_lease_ms, dlocki_least(reply->lease_ms, DLOCK_EXPIRY_MAX_MS));
+        dlocki_grant_keep(lock, reply->fence, reply->seat);
+        return DLOCKI_GO(HELD) | dlocki_acquired(lock, in, valid_until);
+    }
+    return DLOCKI_GO(UNUSED) | dlocki_finish(lock, false);
+}
+
+static unsigned dlocki_command_replied(dlocki_record *lock, const dlocki_event *in)
+{
+    const dlocki_verdict *reply = in->verdict;
+    if (reply->kind >= DLOCKI_VERDICT_LATER) {
+        return dlocki_command_fail(
+            lock, in, reply->kind == DLOCKI_VERDICT_REFUSED ? DLOCK_REFUSED : DLOCK_UNREACHABLE);
+    }
+    switch (lock->_phase) {
+    case DLOCKI_PHASE_RELEASE:
+        return dlocki_release_replied(lock, in);
+    case DLOCKI_PHASE_ADOPT:
+        return dlocki_adopt_replied(lock, in);
+    case DLOCKI_PHASE_INSPECT:
+        dlocki_say_ok(&lock->_why);   /* "it is free" is false, and no error */
+        return DLOCKI_GO(UNUSED) | dlocki_finish(lock, reply->lease_ms != -2);
+    case DLOCKI_PHASE_BREAK:
+        dlocki_say_ok(&lock->_why);
+        return DLOCKI_GO(UNUSED) | dlocki_finish(lock, (reply->flags & 1) != 0);
+    case DLOCKI_PHASE_QUERY:
+        return DLOCKI_GO(UNUSED) | dlocki_finish(lock, true);
+    default:
+        return dlocki_extend_replied(lock, in);
+    }
+}
+
+/* RENEW, EXTEND, LEAVE, RELEASE, ADOPT, INSPECT, BREAK and QUERY: one command and its reply. */
+static unsigned dlocki_in_command(dlocki_record *lock, const dlocki_event *in)
+{
+    bool renewal = lock->_phase == DLOCKI_PHASE_RENEW;
+    switch (in->kind) {
+    case DLOCKI_EVENT_REPLIED:
+        return dlocki_command_replied(lock, in);
+    case DLOCKI_EVENT_BOUNCED:
+        return dlocki_bounce(lock, in);
+    case DLOCKI_EVENT_CUT_UNSENT:
+    case DLOCKI_EVENT_CUT:
+    case DLOCKI_EVENT_OVERDUE:
+        lock->_unsure = lock->_unsure || in->kind != DLOCKI_EVENT_CUT_UNSENT;
+        /* A second break would take the lock from the next holder. */
+        if ((lock->_phase == DLOCKI_PHASE_BREAK && lock->_unsure) || !dlocki_may_resend(lock)) {
+            return dlocki_command_fail(lock, in, DLOCK_UNREACHABLE);
+        }
+        return dlocki_bounce(lock, in);
+    case DLOCKI_EVENT_UNCONNECTED:
+        return dlocki_command_fail(lock, in, DLOCK_UNREACHABLE);
+    case DLOCKI_EVENT_GARBAGE:
+        return dlocki_command_fail(lock, in, DLOCK_PROTOCOL);
+    case DLOCKI_EVENT_BROKEN:   /* a release learns it from its reply */
+        return lock->_phase == DLOCKI_PHASE_RELEASE ? DLOCKI_STAY : dlocki_lose(lock, in);
+    case DLOCKI_EVENT_TIME:
+        return renewal ? dlocki_lose(lock, in) : dlocki_command_fail(lock, in, DLOCK_UNREACHABLE);
+    case DLOCKI_EVENT_CANCEL:
+        return dlocki_command_fail(lock, in, DLOCK_CANCELLED);
+    default:
+        return DLOCKI_STAY;
+    }
+}
+
+/* The new lease covers all of the validity: after a failover the master may know a shorter one. */
+static unsigned dlocki_renew(dlocki_record *lock, const dlocki_event *in)
+{
+    int64_t wanted = dlocki_renews_at(lock, in->now) ? lock->_options.expiry_ms : 0;
+    if (in->now >= lock->_valid_until) {
+        return dlocki_lose(lock, in);
+    }
+    /* dlock_close may wait for a callback that hangs, and the lock must still expire. */
+    if (in->closing ||
+        (in->kind == DLOCKI_EVENT_TIME && lock->_options.auto_renew && wanted == 0)) {
+        lock->_wake_at = DLOCKI_NEVER;
+        return DLOCKI_STEP(lock->_phase);
+    }
+    lock->_lease_ms = dlocki_most(
+        wanted, dlocki_lease_for(lock->_valid_until - in->now + lock->_options.margin_ms));
+    if (lock->_phase == DLOCKI_PHASE_DEGRADED) {
+        dlocki_lengthen(lock, in->now);
+        return DLOCKI_GO(DEGRADED);
+    }
+    lock->_resent = false;
+    return DLOCKI_GO(RENEW);
+}
+
+/* HELD and DEGRADED. */
+static unsigned dlocki_in_held(dlocki_record *lock, const dlocki_event *in)
+{
+    switch (in->kind) {
+    case DLOCKI_EVENT_TIME:
+    case DLOCKI_EVENT_FAILED_OVER:
+        return dlocki_renew(lock, in);
+    case DLOCKI_EVENT_BROKEN:
+        return dlocki_lose(lock, in);
+    default:
+        return DLOCKI_STAY;
+    }
+}
+
+/* The drivers have checked that the handle's phase allows this call. */
+static unsigned dlocki_call_begin(dlocki_record *lock, const dlocki_event *in)
+{
+    bool degraded = lock->_phase == DLOCKI_PHASE_DEGRADED;
+    lock->_unsure = lock->_phase == DLOCKI_PHASE_OWED;
+    lock->_resent = false;
+    lock->_deadline = dlocki_plus(in->now, in->bound_ms);
+    dlocki_say_ok(&lock->_why);
+    switch (in->kind) {
+    case DLOCKI_EVENT_ACQUIRE:
+        return dlocki_acquire_begin(lock, in);
+    case DLOCKI_EVENT_ADOPT:
+        lock->_began_at = in->now;
+        return DLOCKI_GO(ADOPT);
+    case DLOCKI_EVENT_EXTEND:
+        lock->_lease_ms = in->lease_ms > 0 ? in->lease_ms : lock->_options.expiry_ms;
+        if (degraded) {
+            dlocki_lengthen(lock, in->now);
+            return DLOCKI_GO(DEGRADED) | DLOCKI_DO_RENEWED | dlocki_finish(lock, true);
+        }
+        return DLOCKI_GO(EXTEND);
+    case DLOCKI_EVENT_LEAVE:   /* the shorter lease may apply from now on */
+        lock->_lease_ms = in->lease_ms;
+        dlocki_store_instant(
+            &lock->_valid_until,
+            dlocki_least(lock->_valid_until, dlocki_validity_ends(lock, in->now, in->lease_ms)));
+        return degraded ? DLOCKI_GO(RELEASED) | dlocki_finish(lock, true) : DLOCKI_GO(LEAVE);
+    case DLOCKI_EVENT_RELEASE:   /* the next owner may have the lock before our reply comes */
+        if (lock->_phase != DLOCKI_PHASE_OWED) {
+            lock->_valid_before_release = lock->_valid_until;
+            dlocki_store_instant(&lock->_valid_until, 0);
+        }
+        return degraded ? DLOCKI_GO(RELEASED) | dlocki_finish(lock, true) : DLOCKI_GO(RELEASE);
+    case DLOCKI_EVENT_INSPECT:
+        return DLOCKI_GO(INSPECT);
+    case DLOCKI_EVENT_BREAK:
+        return DLOCKI_GO(BREAK);
+    default:
+        return DLOCKI_GO(QUERY);
+    }
+}
+
+/* The only way in. TIME comes only when the handle's timer is due: see dlocki_phase_enter. */
+static unsigned dlocki_machine(dlocki_record *lock, const dlocki_event *in)
+{
+    if (in->kind <= DLOCKI_EVENT_QUERY) {
+        return dlocki_call_begin(lock, in);
+    }
+    switch (lock->_phase) {
+    case DLOCKI_PHASE_ASK:
+        return dlocki_in_ask(lock, in);
+    case DLOCKI_PHASE_REST:
+        return dlocki_in_rest(lock, in);
+    case DLOCKI_PHASE_CONFIRM:
+        return in->kind == DLOCKI_EVENT_REPLIED ? dlocki_confirm_replied(lock, in)
+                                                : dlocki_in_acquire(lock, in);
+    case DLOCKI_PHASE_HELD:
+    case DLOCKI_PHASE_DEGRADED:
+        return dlocki_in_held(lock, in);
+    default:
+        DLOCK_ASSERT(dlocki_phases[lock->_phase].command != DLOCKI_NO_COMMAND);
+        return dlocki_in_command(lock, in);
+    }
+}

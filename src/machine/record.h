@@ -1,0 +1,90 @@
+/* The record: all that the machine and the factory know about one lock. */
+#pragma once
+#include "protocol/commands.h"
+
+/* The links of a doubly linked list. */
+struct dlocki_item {
+    struct dlocki_item *next;
+    struct dlocki_item *previous;
+    struct dlocki_list *list;   /* NULL = in none */
+};
+
+/* The state of one lock. It belongs to the factory; the program's dlock_lock only names it. */
+typedef struct dlocki_record dlocki_record;
+struct dlocki_record {
+    struct dlocki_item _in_pool;      /* spare, unsorted, or in the chain of its key              */
+    int _phase;                       /* atomic: enum dlocki_phase                                */
+    int64_t _valid_until;             /* atomic                                                   */
+    int64_t _generation;              /* atomic: grows before the record is reused                */
+    int64_t _reclaimed;               /* atomic: the last generation that expired while held      */
+    struct dlocki_gate *_gate;
+    /* In a spare record the rest must not be used. */
+    dlock_lock *_caller;              /* the handle of the call under way; NULL between calls     */
+    dlock_lock *_address;             /* for on_lost; the library never follows this pointer      */
+    int64_t _reclaim_at;              /* 0 = unsorted; never = not in the heap `expiring`         */
+    dlock_factory *_factory;
+    struct dlocki_node *_home;        /* the server that keeps this lock                          */
+    dlock_options _options;
+    /* Where the factory keeps it. Each acquire clears everything from here to _label. */
+    struct dlocki_item _in_phase;     /* pending, held or lost                                    */
+    struct dlocki_item _in_unsent;    /* its command waits to be sent                             */
+    struct dlocki_item _in_owners;    /* messages find it by its owner                            */
+    struct dlocki_item _in_done;      /* its `done` is due                                        */
+    struct dlocki_flight *_flight;    /* its command, while the reply is awaited                  */
+    dlocki_record *_heap_child;       /* the timers                                               */
+    dlocki_record *_heap_next;
+    dlocki_record *_heap_previous;
+    int64_t _due_at;                  /* its timer; never = not in the heap                       */
+    struct dlocki_quorum *_quorum;    /* NULL unless several servers keep the lock                */
+    bool _is_part;                    /* it is the hidden handle for one of those servers         */
+    uint64_t _arrival;                /* orders the asks                                          */
+    bool _listens;                    /* it is counted among the handles that need the inbox      */
+    /* The call. */
+    bool _answer;
+    bool _unsure;                     /* a command may have had an effect that we cannot use      */
+    bool _resent;                     /* a command was sent again after a connection ended        */
+    int _call;                        /* the event that began it, until the caller has the answer */
+    dlock_done *_done;
+    void *_done_user;                 /* INSPECT, QUERY: where the result goes                    */
+    struct dlocki_sleeper *_sleeper;  /* the caller, while another thread drives                  */
+    int64_t _deadline;
+    int64_t _wake_at;                 /* REST: when to ask; HELD: when to renew                   */
+    int64_t _sent_at;                 /* just before the last command was sent                    */
+    int64_t _lease_ms;                /* what that command asks for                               */
+    struct dlocki_detour _detour;
+    int64_t _resend_at;               /* when the command's pause in a cluster ends               */
+    /* The acquire. */
+    const struct dlocki_batch *_batch;   /* NULL unless dlock_acquire_all is under way            */
+    int64_t _began_at;
+    int64_t _attempt_at;              /* asks before this instant do not count as attempts        */
+    int32_t _attempts;                /* that have failed                                         */
+    int32_t _cleanup_rounds;          /* asks of this attempt that only removed dead waiters      */
+    int _ticket;                      /* enum dlocki_ticket                                       */
+    bool _heard;                      /* the last attempt got a reply other than "later"          */
+    bool _wants_full_lease;           /* it has missed a short lease, and accepts no other        */
+    bool _hinted;                     /* the lock may have come free since the last ask was sent  */
+    bool _waiting_reported;           /* DLOCK_EVENT_WAITING                                      */
+    int64_t _score;                   /* of its place in line; 0 = none yet                       */
+    int64_t _place;                   /* in line, from 1, at the last ask; 0 = none yet           */
+    int64_t _refused_at;              /* when the last refused ask was sent                       */
+    int64_t _refused_us;              /* the server's clock at the last refusal                   */
+    unsigned _refused_on;             /* its connection; 0 = it cannot date a grant               */
+    int64_t _given_us;                /* the server's clock at the hand-off; 0 = none             */
+    /* The lock. */
+    uint64_t _fence;
+    uint64_t _lift;                   /* a part: the fence that its server must learn             */
+    int32_t _seat;                    /* of a sharer; -1 = none                                   */
+    int64_t _held_since;
+    int64_t _valid_before_release;
+    int64_t _expired_by;              /* the server has dropped the lock by then                  */
+    int _plain;                       /* enum dlocki_plain                                        */
+    uint64_t _stray_on;               /* exact extends: the connection of the last one,           */
+    int64_t _stray_ms;                /* the shortest there that has no reply; 0 = none,          */
+    int64_t _cap_ms;                  /* and the same for all earlier connections                 */
+    char _owner[37];                  /* "" = none                                                */
+    char _label[65];
+    unsigned short _key_length;
+    char _key[DLOCK_KEY_MAX];
+    dlock_error _why;
+    dlock_error _lost_why;            /* LOST: why; before that, why the last extend failed       */
+};

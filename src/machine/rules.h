@@ -1,0 +1,244 @@
+/* Rules that all phases share: commands, leases, pauses, and the end of a call. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "protocol/keys.h"
+#include "protocol/commands.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+
+/* --- what is sent */
+
+static bool dlocki_may_retry(const dlocki_record *lock)
+{
+    return lock->_options.retry_count != 0 || lock->_options.wait_ms != 0;
+}
+
+static bool dlocki_queues(const dlocki_record *lock)
+{
+    return !lock->_options.no_queue && dlocki_may_retry(lock);
+}
+
+/* The kind of this lock's ticket; 0 if it has none. */
+static char dlocki_letter(const dlocki_record *lock, bool has_ticket)
+{
+    const dlock_options *options = &lock->_options;
+    return (char)(!has_ticket ? 0 : options->holders != 0 ? 's' : options->no_fence ? 'n' : 'g');
+}
+
+/* Does the server issue a fence? A sharer always gets one, because others may need it. */
+static bool dlocki_is_fenced(const dlocki_record *lock)
+{
+    return !lock->_options.no_fence || lock->_options.holders != 0;
+}
+
+/* The command of the handle's phase. An ask carries a ticket only while the inbox is subscribed,
+ * because the server drops a waiter that it cannot notify. */
+static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscribed)
+{
+    dlocki_command command;
+    memset(&command, 0, sizeof command);
+    command.kind = dlocki_phases[lock->_phase].command;
+    command.expiry_ms = lock->_lease_ms;
+    command.fenced = dlocki_is_fenced(lock);
+    if (lock->_phase == DLOCKI_PHASE_RELEASE) {
+        command.letter = dlocki_letter(lock, lock->_ticket != DLOCKI_TICKET_NONE);
+        command.expiry_ms = lock->_options.expiry_ms;   /* as in the ticket */
+        command.crowded = lock->_place > 0;
+    } else if (lock->_phase == DLOCKI_PHASE_QUERY) {
+        command.query = (dlocki_query *)lock->_done_user;
+    } else if (lock->_phase == DLOCKI_PHASE_ASK && dlocki_queues(lock)) {
+        command.letter = dlocki_letter(lock, subscribed);
+        command.score = lock->_score;
+    } else if (lock->_phase == DLOCKI_PHASE_ASK) {
+        command.kind =
+            command.fenced || dlocki_may_retry(lock) ? DLOCKI_COMMAND_ASK : DLOCKI_COMMAND_SET;
+    } else if (lock->_phase == DLOCKI_PHASE_ADOPT) {
+        command.letter = dlocki_letter(lock, true);
+    } else {
+        command.seated = lock->_seat >= 0;
+        command.seat = lock->_seat;
+        command.lift = lock->_lift > lock->_fence ? lock->_lift : 0;
+    }
+    command.holders = lock->_options.holders;
+    command.plain = lock->_plain;
+    command.detour = lock->_detour;
+    command.label = lock->_label;
+    command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
+    command.owner = lock->_owner;
+    command.key = lock->_key;
+    command.key_length = lock->_key_length;
+    return command;
+}
+
+/* Call before sending that command. It may run within `bound_ms` even if its reply is lost. */
+static void dlocki_note_sent(dlocki_record *lock, const dlocki_command *command, int64_t now,
+                             int64_t bound_ms)
+{
+    lock->_sent_at = now;
+    if (lock->_phase == DLOCKI_PHASE_ASK) {
+        lock->_unsure = true;
+        lock->_hinted = false;
+        if (command->letter != 0 && lock->_ticket == DLOCKI_TICKET_NONE) {
+            lock->_ticket = DLOCKI_TICKET_PERHAPS;
+        }
+    } else if (command->kind == DLOCKI_COMMAND_EXTEND) {
+        int64_t span = bound_ms + lock->_lease_ms + dlocki_drift_ms(lock->_lease_ms);
+        lock->_expired_by = dlocki_most(lock->_expired_by, dlocki_plus(now, span));
+    }
+}
+
+/* --- leases and pauses */
+
+/* The end of the validity of a lease that began at `begins` or later. */
+static int64_t dlocki_validity_ends(const dlocki_record *lock, int64_t begins, int64_t lease_ms)
+{
+    return dlocki_plus(begins, lease_ms) - dlocki_drift_ms(lease_ms) - lock->_options.margin_ms;
+}
+
+/* The shortest lease that is valid for this time once dlocki_drift_ms is subtracted. */
+static int64_t dlocki_lease_for(int64_t valid_ms)
+{
+    return valid_ms + 2 + (valid_ms + 1) / 99;
+}
+
+/* A lease, cut to a limit; 0 is no limit. */
+static int64_t dlocki_capped(int64_t lease_ms, int64_t cap_ms)
+{
+    return cap_ms != 0 && (cap_ms < lease_ms || lease_ms == 0) ? cap_ms : lease_ms;
+}
+
+/* LEAVE and a plain extend set the lease exactly, so they can shorten it. A plain extend therefore
+ * asks for at least the validity that is left. If such a command has no reply when its connection
+ * ends, it may still run after a later, longer extend. Its lease then becomes _cap_ms, the limit
+ * for every later validity. */
+static void dlocki_extend_prepare(dlocki_record *lock, int64_t now, uint64_t connection)
+{
+    bool plain = lock->_plain != DLOCKI_PLAIN_NO;
+    if (plain && lock->_phase != DLOCKI_PHASE_LEAVE && now < lock->_valid_until) {
+        lock->_lease_ms = dlocki_most(
+            lock->_lease_ms, dlocki_lease_for(lock->_valid_until - now + lock->_options.margin_ms));
+    }
+    if (connection != lock->_stray_on) {
+        lock->_cap_ms = dlocki_capped(lock->_stray_ms, lock->_cap_ms);
+    }
+    lock->_stray_on = connection;
+    if (plain || lock->_phase == DLOCKI_PHASE_LEAVE) {
+        lock->_stray_ms = dlocki_capped(lock->_lease_ms, lock->_stray_ms);
+    }
+}
+
+static bool dlocki_renews_at(const dlocki_record *lock, int64_t at)
+{
+    int64_t max_hold_ms = lock->_options.max_hold_ms;
+    return lock->_batch != NULL ||
+           (lock->_options.auto_renew &&
+            (max_hold_ms == 0 || at < dlocki_plus(lock->_held_since, max_hold_ms)));
+}
+
+/* Plans the renewal for when a third of the lease has passed. The instant is rounded down, so that
+ * many locks are renewed together. */
+static void dlocki_renewal_plan(dlocki_record *lock)
+{
+    int64_t lease = dlocki_capped(lock->_options.expiry_ms, lock->_cap_ms);
+    int64_t usable = lease - lock->_options.margin_ms;
+    int64_t at = lock->_valid_until - (usable - dlocki_drift_ms(lease)) + usable / 3;
+    at -= at % dlocki_most(1, usable / 16);
+    lock->_wake_at = dlocki_renews_at(lock, at) ? at : DLOCKI_NEVER;
+}
+
+/* The one backoff: `first_ms` after one failure, twice as long after each further one. */
+static int64_t dlocki_backoff_ms(int64_t first_ms, int64_t most_ms, int failures)
+{
+    int64_t doublings = dlocki_least(dlocki_most(failures, 1) - 1, 16);
+    return dlocki_least(first_ms << doublings, most_ms);
+}
+
+/* The caller's pace: retry_delay_ms, or 50 to 250 ms at random with backoff; plus the jitter. */
+static int64_t dlocki_poll_ms(const dlocki_record *lock, const dlocki_event *in)
+{
+    int64_t most = dlocki_backoff_ms(DLOCK_DEFAULT_RETRY_MAX_MS, DLOCKI_PAUSE_MAX_MS, in->failures);
+    int64_t least = most * DLOCK_DEFAULT_RETRY_MIN_MS / DLOCK_DEFAULT_RETRY_MAX_MS;
+    int64_t pause = lock->_options.retry_delay_ms;
+    pause = pause > 0 ? pause : least + in->random[0] % (most - least + 1);
+    return pause + in->random[1] % ((uint32_t)lock->_options.retry_jitter_ms + 1u);
+}
+
+/* Is this call bounded by a number of attempts? */
+static bool dlocki_is_counted(const dlocki_record *lock)
+{
+    int32_t count = lock->_options.retry_count;
+    return count != DLOCK_FOREVER && (count > 0 || lock->_options.wait_ms == 0);
+}
+
+/* The one rule for pauses. The next attempt comes at the caller's pace, but no later than the end
+ * of the holder's lease. A waiter in line needs no pace, unless the caller asked for one or the
+ * holder uses another library. It still checks every DLOCKI_LOOK_MS, which is no attempt: messages
+ * get lost, and waiters ahead of it may die. Each later place waits a little longer, so that the
+ * waiters do not all ask at once. */
+static void dlocki_pause(dlocki_record *lock, const dlocki_event *in)
+{
+    const dlocki_verdict *reply = in->verdict;
+    bool held = reply != NULL && reply->kind == DLOCKI_VERDICT_HELD;
+    bool in_line = held && reply->place > 0 && in->subscription != 0;
+    int64_t ahead =
+        dlocki_least(dlocki_most(lock->_place - 1, 0), DLOCKI_REASK_MAX_MS / DLOCKI_STAGGER_MS);
+    int64_t stagger = ahead * DLOCKI_STAGGER_MS;
+    int64_t look = lock->_place > 0 ? DLOCKI_LOOK_MS + stagger : DLOCKI_NEVER;
+    int64_t pace = dlocki_poll_ms(lock, in);
+    if (in_line && !dlocki_is_counted(lock)) {
+        look = dlocki_least(look, lock->_options.expiry_ms + stagger);
+        if (lock->_options.retry_delay_ms == 0) {
+            pace = reply->foreign ? pace + stagger : DLOCKI_NEVER;
+        }
+    }
+    if (held && reply->lease_ms >= 0) {
+        pace = dlocki_least(pace, dlocki_plus(reply->lease_ms, 1 + (in_line ? stagger : 0)));
+    }
+    lock->_attempt_at = dlocki_least(lock->_attempt_at, dlocki_plus(in->now, pace));
+    lock->_wake_at = dlocki_least(lock->_attempt_at, dlocki_plus(in->now, look));
+}
+
+/* --- the end of a call */
+
+static unsigned dlocki_finish(dlocki_record *lock, bool answer)
+{
+    lock->_answer = answer;
+    if (answer) {
+        dlocki_say_ok(&lock->_why);
+    }
+    return DLOCKI_DO_FINISH;
+}
+
+/* Keeps the reason for the end of the call. A later attempt may still succeed. */
+static void dlocki_keep_why(dlock_error *why, int code, const dlocki_event *in)
+{
+    if (in->why != NULL) {
+        *why = *in->why;
+        if (code != DLOCK_UNREACHABLE ||
+            (why->code != DLOCK_MEMORY && why->code != DLOCK_REFUSED)) {
+            why->code = code;   /* MEMORY and REFUSED are more specific than UNREACHABLE */
+        }
+    } else if (why->code != code) {
+        dlocki_say(why, code, 0, "%s", dlock_code_text(code));
+    }
+}
+
+/* The command is sent again. A reason is kept in case the time runs out. */
+static unsigned dlocki_bounce(dlocki_record *lock, const dlocki_event *in)
+{
+    if (in->why != NULL) {
+        dlocki_keep_why(lock->_phase == DLOCKI_PHASE_RENEW ? &lock->_lost_why : &lock->_why,
+                        DLOCK_UNREACHABLE, in);
+    }
+    return DLOCKI_STEP(lock->_phase);
+}
+
+/* A command whose connection ended is resent at once, but only the first time. */
+static bool dlocki_may_resend(dlocki_record *lock)
+{
+    bool first = !lock->_resent;
+    lock->_resent = true;
+    return first;
+}

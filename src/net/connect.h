@@ -1,0 +1,210 @@
+/* Tries the addresses of a server until a connection is established. */
+#pragma once
+#include "base/config.h"
+#include "base/kernel.h"
+#include "base/numbers.h"
+#include "protocol/url.h"
+#include "protocol/replies.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/calls.h"
+#include "net/tls.h"
+#include "net/link.h"
+#include "net/flights.h"
+#include "net/failure.h"
+
+static const char *dlocki_errno_says(int os_errno)
+{
+    switch (os_errno) {
+    case ECONNREFUSED:
+        return "refuses connections";
+    case ENOENT:
+        return "cannot be found";
+    case EACCES:
+        return "cannot be reached: permission denied";
+    case EMFILE:
+    case ENFILE:
+        return "cannot be reached: no descriptor is left";
+    case ENOMEM:
+        return "cannot be reached: no memory is left";
+    case ETIME:
+        return "did not answer the TLS handshake in time; perhaps it does not speak TLS";
+    case EPROTO:
+        return "aborted the TLS handshake";
+    case ETIMEDOUT:
+        return "did not accept a connection in time";
+    default:
+        return "cannot be reached";
+    }
+}
+
+static void dlocki_connect_fail(dlocki_link *link, int os_errno)
+{
+    dlock_error why;
+    int code = os_errno == ENOMEM ? DLOCK_MEMORY : DLOCK_UNREACHABLE;
+    dlocki_say_link(link, &why, code, os_errno, dlocki_errno_says(os_errno));
+    dlocki_link_fail(link, DLOCKI_EVENT_UNCONNECTED, &why);
+}
+
+/* When may this link reconnect? The rate limit keeps waiters from overloading a weak server. */
+static int64_t dlocki_dial_at(const dlocki_link *link)
+{
+    return dlocki_most(link->retry_at, link->node->dials[link->node->dial_next]);
+}
+
+/* Begins to connect to the next address that does not fail at once. Each gets its share of the
+ * time that is left, so that a silent one does not use up all of it. */
+static void dlocki_connect_next(dlocki_link *link, int os_errno)
+{
+    dlock_factory *factory = link->node->factory;
+    dlocki_link_hang_up(link);
+    while (link->address_next < link->address_count && factory->now < link->connect_ends) {
+        int left = link->address_count - link->address_next;
+        int fd = factory->kernel->connect(factory->context, &link->addresses[link->address_next]);
+        if (fd == -EAGAIN) {   /* a unix socket's backlog is full; only TCP retries by itself */
+            link->state = DLOCKI_LINK_CONNECTING;
+            dlocki_generation_next(link);
+            link->connect_deadline =
+                dlocki_least(link->connect_ends, factory->now + DLOCKI_QUIET_MS);
+            return;
+        }
+        link->address_next++;
+        if (fd >= 0) {
+            link->fd = fd;
+            link->state = DLOCKI_LINK_CONNECTING;
+            dlocki_generation_next(link);
+            link->connect_deadline = factory->now + (link->connect_ends - factory->now) / left;
+            return;
+        }
+        os_errno = -fd;
+    }
+    dlocki_connect_fail(link, os_errno);
+}
+
+/* Returns the index of an address in a list; `count` if it is not there. */
+static int dlocki_address_find(const dlocki_address *list, int count, const dlocki_address *address)
+{
+    int i = 0;
+    while (i < count && (list[i].length != address->length ||
+                         memcmp(&list[i].at, &address->at, (size_t)address->length) != 0)) {
+        i++;
+    }
+    return i;
+}
+
+/* Moves an address to the end of a list. False: it is not in the list. */
+static bool dlocki_address_defer(dlocki_address *list, int count, const dlocki_address *address)
+{
+    int i = dlocki_address_find(list, count, address);
+    if (i < count) {
+        memmove(list + i, list + i + 1, (size_t)(count - 1 - i) * sizeof *list);
+        list[count - 1] = *address;
+    }
+    return i < count;
+}
+
+/* Of a name's addresses, the one that worked last is tried first, and replicas last. */
+static void dlocki_addresses_sort(dlocki_link *link)
+{
+    const dlocki_node *node = link->node;
+    int i;
+    for (i = 0; i < node->replica_count; i++) {
+        (void)dlocki_address_defer(link->addresses, link->address_count, &node->replicas[i]);
+    }
+    i = dlocki_address_find(link->addresses, link->address_count, &node->good);
+    if (i < link->address_count) {
+        memmove(link->addresses + 1, link->addresses, (size_t)i * sizeof *link->addresses);
+        link->addresses[0] = node->good;
+    }
+}
+
+/* Remembers that the command connection leads to a replica. True: that was not known, and the name
+ * has another address that may be the master's. */
+static bool dlocki_replica_note(dlocki_node *node)
+{
+    const dlocki_link *link = &node->link;
+    const dlocki_address *address = &link->addresses[link->address_next - 1];
+    node->good.length = 0;
+    if (dlocki_address_defer(node->replicas, node->replica_count, address)) {
+        return false;
+    }
+    node->replica_count %= DLOCKI_ADDRESS_MAX;   /* if it is full, the addresses have changed */
+    node->replicas[node->replica_count++] = *address;
+    return node->replica_count < link->address_count;
+}
+
+static void dlocki_link_open(dlocki_link *link)
+{
+    dlock_factory *factory = link->node->factory;
+    const dlocki_place *place = dlocki_link_place(link);
+    int found = 1;
+    link->stale = false;
+    link->opened_at = factory->now;
+    if (link->sentinel == NULL) {
+        link->node->dials[link->node->dial_next] = dlocki_plus(factory->now, 1000);
+        link->node->dial_next = (link->node->dial_next + 1) % DLOCKI_DIALS_MAX;
+    }
+    if (place->is_unix) {
+        struct sockaddr_un address;
+        memset(&address, 0, sizeof address);
+        address.sun_family = AF_UNIX;
+        memcpy(address.sun_path, place->host, strlen(place->host));
+        memcpy(&link->addresses[0].at, &address, sizeof address);
+        link->addresses[0].length = (socklen_t)sizeof address;
+    } else {
+        found = factory->kernel->resolve(factory->context, place->host, (int)place->port,
+                                         link->addresses, DLOCKI_ADDRESS_MAX);
+        factory->now = factory->kernel->now(factory->context);   /* that may have blocked */
+    }
+    link->address_count = found > 0 ? found : 0;
+    link->address_next = 0;
+    dlocki_addresses_sort(link);
+    link->connect_ends = dlocki_plus(factory->now, factory->connect_timeout_ms);
+    link->opened_for = factory->handles.arrivals;
+    dlocki_connect_next(link, found < 0 ? -found : ENOENT);
+}
+
+/* The connection is established: queues the handshake. */
+static void dlocki_link_up(dlocki_link *link)
+{
+    dlock_factory *factory = link->node->factory;
+    link->reader = dlocki_reader_open(&link->reply);
+    if (link->reader == NULL) {
+        dlocki_connect_fail(link, ENOMEM);
+        return;
+    }
+    link->state = DLOCKI_LINK_UP;
+    if (dlocki_is_command_link(link)) {
+        link->node->good = link->addresses[dlocki_most(1, link->address_next) - 1];
+    }
+    link->used_at = factory->now;
+    link->heard_at = factory->now;
+    dlocki_note_link(link, true, NULL);
+    dlocki_put_handshake(link);
+    if (dlocki_is_command_link(link)) {
+        dlocki_feed_pending(link->node, DLOCKI_EVENT_CONNECTED, false, NULL);
+    }
+}
+
+/* Continues connecting after poll() has reported an event on the socket. */
+static void dlocki_link_connected(dlocki_link *link)
+{
+    const dlock_factory *factory = link->node->factory;
+    int failed = link->tls != NULL ? 0 : factory->kernel->connected(factory->context, link->fd);
+    if (failed != 0) {
+        dlocki_connect_next(link, failed);
+    } else if (!link->node->url->is_tls ||
+               (link->sentinel != NULL && factory->url.sentinel_plain)) {
+        dlocki_link_up(link);
+    } else {
+        int shaken = dlocki_tls_shake(link);
+        if (shaken == 0) {
+            dlocki_link_up(link);
+        } else if (link->tls_says != NULL) {   /* the other addresses would fail in the same way */
+            dlocki_link_ended(link, shaken);
+        } else if (shaken != EAGAIN) {
+            dlocki_connect_next(link, shaken);
+        }
+    }
+}

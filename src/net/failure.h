@@ -1,0 +1,229 @@
+/* Reports a failed connection to the calls, and sets the pause before the next one. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "protocol/commands.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/lists.h"
+#include "factory/debts.h"
+#include "factory/calls.h"
+#include "net/tls.h"
+#include "net/link.h"
+#include "net/flights.h"
+
+/* Sets the pause before the next connection: none if this one worked. Otherwise it grows with each
+ * failure, with jitter so that clients do not reconnect together. It counts from when the failed
+ * connection was opened, because the failure may have gone unnoticed for a long time. */
+static void dlocki_link_back_off(dlocki_link *link, bool served)
+{
+    unsigned char random[8] = {0};
+    int64_t pause;
+    link->calm_at = 0;
+    link->retry_at = 0;
+    link->failures += !served && link->failures < INT_MAX;
+    if (served) {
+        link->failures = 0;
+        return;
+    }
+    pause = dlocki_backoff_ms(DLOCKI_DIAL_MS, DLOCKI_PAUSE_MAX_MS, link->failures);
+    (void)dlocki_random_draw(link->node->factory, random);
+    link->calm_at = dlocki_plus(link->opened_at, DLOCKI_DIAL_MS - random[0] % (DLOCKI_DIAL_MS / 4));
+    link->retry_at = dlocki_plus(link->opened_at, pause - random[0] % (pause / 4));
+}
+
+/* Reports to the calls up to number `last` that their commands cannot be sent. Later calls wait for
+ * another try. False: there was no such call. */
+static bool dlocki_feed_unsent(dlocki_node *node, uint64_t last, int kind, const dlock_error *why)
+{
+    dlocki_list told = {NULL, NULL};
+    bool any;
+    int i;
+    for (i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
+        dlocki_item *item = node->unsent[i].first;
+        while (item != NULL) {
+            dlocki_record *lock = DLOCKI_LOCK(item, _in_unsent);
+            item = item->next;
+            if (lock->_arrival <= last) {
+                dlocki_list_append(&told, &lock->_in_unsent);
+            }
+        }
+    }
+    any = told.first != NULL;
+    while (told.first != NULL) {
+        dlocki_feed_kind(node->factory, DLOCKI_LOCK(told.first, _in_unsent), kind, why);
+    }
+    return any;
+}
+
+/* Reports a failed connection to the calls with flights. Unsent commands wait for the next
+ * connection, unless this one could not be made or never worked: a server that always hangs up
+ * would otherwise keep them waiting forever. Returns false if no call was affected. */
+static bool dlocki_feed_flights(dlocki_node *node, int cause, const dlock_error *why)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_link *link = &node->link;
+    dlocki_acks *acks = node->acks;
+    int count = link->flight_count;
+    bool none = cause == DLOCKI_EVENT_UNCONNECTED || link->barrier;
+    bool told = false;
+    int i;
+    if (none || (!link->proven && count > 0)) {
+        /* If the connection ended unnoticed, perhaps long ago, later calls get a new one. */
+        uint64_t last = link->unseen && link->reader != NULL ? link->opened_for : UINT64_MAX;
+        told = dlocki_feed_unsent(node, last,
+                                  none ? DLOCKI_EVENT_UNCONNECTED : DLOCKI_EVENT_CUT_UNSENT, why);
+    }
+    while (acks != NULL && acks->count > 0) {   /* they are the oldest */
+        dlocki_record *lock = acks->kept[--acks->count].flight.lock;
+        if (lock != NULL) {
+            dlocki_feed_kind(factory, lock, DLOCKI_EVENT_CUT, why);
+            told = true;
+        }
+    }
+    for (i = 0; i < count; i++) {
+        dlocki_flight *flight = dlocki_flight_at(link, i);
+        bool left = flight->begins < link->sent;
+        int kind = cause;
+        if (cause != DLOCKI_EVENT_UNCONNECTED && !left) {
+            kind = DLOCKI_EVENT_CUT_UNSENT;
+        } else if (cause == DLOCKI_EVENT_OVERDUE && factory->now < flight->deadline) {
+            kind = DLOCKI_EVENT_CUT;   /* an older flight timed out, not this one */
+        }
+        if (flight->lock != NULL) {
+            dlocki_feed_kind(factory, flight->lock, kind, why);
+            told = true;
+        }
+        link->barrier = link->barrier || (left && cause != DLOCKI_EVENT_UNCONNECTED);
+        /* An ask that arrived after its undo would queue, and win the lock, for a retired owner. */
+        link->aborts = link->aborts || (left && dlocki_asks(flight->kind));
+    }
+    return told;
+}
+
+/* Sends the debts on a connection that timed out, just before it is closed. A server that was only
+ * slow then undoes its grants at once. Commands that have not begun to be sent are dropped, because
+ * their calls already treat them as unsent. */
+static void dlocki_link_send_last(dlocki_node *node)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_link *link = &node->link;
+    size_t kept = link->out.to;
+    int i;
+    if (link->tls != NULL) {
+        return;   /* a partly sent TLS record can be neither withdrawn nor skipped */
+    }
+    for (i = link->flight_count - 1; i >= 0; i--) {
+        const dlocki_flight *flight = dlocki_flight_at(link, i);
+        if (flight->begins >= link->sent) {
+            kept = link->out.from + (size_t)(flight->begins - link->sent);
+        }
+    }
+    link->out.to = kept;
+    link->queued = link->sent + (kept - link->out.from);
+    link->flight_count = 0;
+    dlocki_debts_recall(node, false);
+    dlocki_pump_debts(node, 0);
+    (void)factory->kernel->send(factory->context, link->fd, link->out.bytes + link->out.from,
+                                link->out.to - link->out.from);
+}
+
+/* An inbox that ends right after subscribing gets a backoff, because each new subscription makes
+ * all waiters ask again. An inbox that we replace ourselves gets none. */
+static void dlocki_inbox_fail(dlocki_node *node, const dlock_error *why)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_link *inbox = &node->inbox;
+    bool subscribed = node->subscription != 0;
+    bool stood = subscribed && factory->now - inbox->subscribed_at >= DLOCKI_PAUSE_MAX_MS;
+    dlocki_link_back_off(inbox, stood || inbox->stale);
+    inbox->turned_away = inbox->refused;
+    if (inbox->turned_away) {   /* a new waiter ends this pause early */
+        inbox->retry_at = dlocki_plus(inbox->opened_at, DLOCKI_REASK_MAX_MS);
+    }
+    dlocki_link_close(inbox);
+    if (inbox->turned_away) {
+        dlocki_feed_pending(node, DLOCKI_EVENT_INBOX_REFUSED, true, why);
+    } else if (subscribed) {
+        dlocki_feed_pending(node, DLOCKI_EVENT_UNSUBSCRIBED, true, why);
+    }
+}
+
+/* Closes a failed connection, and reports that to the calls. */
+static void dlocki_link_fail(dlocki_link *link, int cause, const dlock_error *why)
+{
+    dlocki_node *node = link->node;
+    bool silent;
+    dlocki_note_link(link, false, why);
+    if (link->sentinel != NULL) {
+        node->topology->lose(link, why);
+        return;
+    }
+    if (link->is_inbox) {
+        dlocki_inbox_fail(node, why);
+        return;
+    }
+    if (node->topology->doubt != NULL) {
+        node->topology->doubt(node, link->proven);
+    }
+    silent = !link->proven || cause == DLOCKI_EVENT_OVERDUE;
+    dlocki_link_back_off(link, link->proven);
+    if (dlocki_feed_flights(node, cause, why) && silent && node->factory->layout == NULL) {
+        node->factory->outage_until = dlocki_plus(node->factory->now, DLOCKI_OUTAGE_MS);
+    }
+    if (cause == DLOCKI_EVENT_OVERDUE && !link->refused) {
+        dlocki_link_send_last(node);
+    }
+    dlocki_debts_recall(node, !link->proven);
+    dlocki_link_close(link);
+}
+
+/* The server has closed the connection. */
+static void dlocki_link_ended(dlocki_link *link, int os_errno)
+{
+    dlocki_node *node = link->node;
+    bool wordless = !node->spoke && link->sent > 0 && !node->place.is_unix;
+    const char *says = !wordless           ? dlocki_says_closed
+                       : link->tls == NULL ? dlocki_says_wordless
+                                           : dlocki_says_unproven;
+    dlock_error why;
+    if (link->flight_count > 0 && dlocki_flight_at(link, 0)->kind == DLOCKI_COMMAND_ROLE) {
+        link->info_unsafe = true;
+    }
+    dlocki_say_link(link, &why, DLOCK_UNREACHABLE, os_errno, says);
+    if (link->tls_says != NULL) {
+        dlocki_say_link(link, &why, DLOCK_REFUSED, os_errno, link->tls_says);
+    }
+    if (link->refused) {   /* the refusal is the real cause */
+        why = link->refusal;
+    }
+    dlocki_link_fail(link, link->tls_says != NULL ? DLOCKI_EVENT_UNCONNECTED : DLOCKI_EVENT_CUT,
+                     &why);
+}
+
+static void dlocki_flush(dlocki_link *link)
+{
+    dlock_factory *factory = link->node->factory;
+    while (link->state == DLOCKI_LINK_UP && link->out.from < link->out.to) {
+        long sent =
+            dlocki_link_send(link, link->out.bytes + link->out.from, link->out.to - link->out.from);
+        if (sent == -EAGAIN) {
+            return;
+        }
+        if (sent <= 0 && link->tls != NULL) {   /* a TLS alert may give the reason */
+            (void)dlocki_link_receive(link, link->node->factory->in, DLOCKI_IN_MAX);
+        }
+        if (sent <= 0) {
+            dlocki_link_ended(link, (int)-sent);
+            return;
+        }
+        link->sent += (uint64_t)sent;
+        link->used_at = factory->now;
+        link->out.from += (size_t)sent;
+    }
+    link->out.from = 0;
+    link->out.to = 0;
+    dlocki_link_check(link);
+}

@@ -1,0 +1,229 @@
+/* Writes the handshake and commands to a link, and records that their replies are awaited. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "protocol/url.h"
+#include "protocol/commands.h"
+#include "factory/state.h"
+#include "factory/debts.h"
+#include "factory/calls.h"
+
+/* Records a flight for the command that was just put into `out`. */
+static inline dlocki_flight *dlocki_flight_add(dlocki_link *link, int kind)
+{
+    dlock_factory *factory = link->node->factory;
+    dlocki_flight *flight = dlocki_flight_at(link, link->flight_count);
+    DLOCK_ASSERT(link->flight_count < DLOCKI_FLIGHT_MAX);
+    memset(flight, 0, sizeof *flight);
+    flight->kind = kind;
+    flight->begins = link->queued;
+    flight->sent_at = factory->now;
+    flight->deadline = dlocki_plus(factory->now, factory->reply_timeout_ms);
+    link->flight_count++;
+    link->queued = link->sent + (link->out.to - link->out.from);
+    return flight;
+}
+
+static void dlocki_put_role(dlocki_link *link)
+{
+    dlocki_put_frame(&link->out, '*', 2);
+    dlocki_put_text(&link->out, "INFO");
+    dlocki_put_text(&link->out, "replication");
+    dlocki_flight_add(link, DLOCKI_COMMAND_ROLE);
+}
+
+static void dlocki_put_ping(dlocki_link *link)
+{
+    dlocki_put_frame(&link->out, '*', 1);
+    dlocki_put_text(&link->out, "PING");
+    dlocki_flight_add(link, DLOCKI_COMMAND_PING);
+}
+
+/* Asks the server about itself. No command about a lock is sent until the reply has come. */
+static void dlocki_put_greeting(dlocki_link *link, int kind, const char *command,
+                                const char *subcommand)
+{
+    dlocki_text *greeting = &link->node->greeting;
+    greeting->length = 0;
+    greeting->bytes[0] = 0;
+    dlocki_put_frame(&link->out, '*', 2);
+    dlocki_put_text(&link->out, command);
+    dlocki_put_text(&link->out, subcommand);
+    dlocki_flight_add(link, kind)->copy = greeting;
+    link->barrier = true;
+}
+
+static void dlocki_put_subscribe(dlocki_link *link)
+{
+    dlocki_put_frame(&link->out, '*', 2);
+    dlocki_put_text(&link->out, "SUBSCRIBE");
+    dlocki_put_frame(&link->out, '$', 22);
+    dlocki_put(&link->out, "dlock:", 6);
+    dlocki_put(&link->out, link->node->factory->id, 16);
+    dlocki_put_end(&link->out, 0);
+    dlocki_flight_add(link, DLOCKI_COMMAND_SUBSCRIBE);
+}
+
+/* Runs before each connection, because passwords change and tokens expire within minutes. */
+static void dlocki_ask_login(dlock_factory *factory, dlocki_url *url)
+{
+    factory->login(url->username, url->password, sizeof url->password, factory->user);
+    url->username[DLOCKI_SECRET_MAX] = 0;
+    url->password[DLOCKI_SECRET_MAX] = 0;
+    url->username_length = dlocki_secret_length(url->username);
+    url->password_length = dlocki_secret_length(url->password);
+    url->has_password = url->username_length > 0 || url->password_length > 0;
+}
+
+static void dlocki_put_auth(dlocki_link *link, const char *username, size_t username_length,
+                            const char *password, size_t password_length)
+{
+    dlocki_put_frame(&link->out, '*', username_length > 0 ? 3 : 2);
+    dlocki_put_text(&link->out, "AUTH");
+    if (username_length > 0) {
+        dlocki_put_bulk(&link->out, username, username_length);
+    }
+    dlocki_put_bulk(&link->out, password, password_length);
+    dlocki_flight_add(link, DLOCKI_COMMAND_AUTH);
+}
+
+/* Pub/sub ignores databases, so the inbox needs no SELECT. */
+static void dlocki_put_handshake(dlocki_link *link)
+{
+    dlock_factory *factory = link->node->factory;
+    dlocki_url *url = link->node->url;
+    if (link->sentinel != NULL) {
+        link->node->topology->greet(link);
+        return;
+    }
+    if (factory->login != NULL) {
+        dlocki_ask_login(factory, url);
+    }
+    if (url->has_password) {
+        dlocki_put_auth(link, url->username, url->username_length, url->password,
+                        url->password_length);
+    }
+    if (url->database != 0 && !link->is_inbox) {
+        dlocki_put_frame(&link->out, '*', 2);
+        dlocki_put_text(&link->out, "SELECT");
+        dlocki_put_number(&link->out, url->database);
+        dlocki_flight_add(link, DLOCKI_COMMAND_SELECT);
+    }
+    if (factory->client_name[0] != 0) {
+        dlocki_put_frame(&link->out, '*', 3);
+        dlocki_put_text(&link->out, "CLIENT");
+        dlocki_put_text(&link->out, "SETNAME");
+        dlocki_put_text(&link->out, factory->client_name);
+        dlocki_flight_add(link, DLOCKI_COMMAND_SETNAME);
+    }
+    if (link->node->topology->greet != NULL) {
+        link->node->topology->greet(link);
+    } else if (!link->is_inbox && link->address_count > 1 && !link->info_unsafe) {
+        dlocki_put_role(link);   /* a replica answers reads without an error, from old data */
+    }
+    if (link->is_inbox) {
+        dlocki_put_subscribe(link);
+    } else if (link->barrier) {
+        dlocki_put_ping(link);
+    }
+}
+
+/* Shortens the timeout of a flight whose reply is useless after `useful_ms`. It still gets two
+ * round trips: on a slow network a new connection would be no faster. */
+static void dlocki_flight_hurry(const dlocki_link *link, dlocki_flight *flight, int64_t useful_ms)
+{
+    int64_t span = dlocki_most(useful_ms, 2 * link->trip_ms + DLOCKI_QUIET_MS);
+    span = dlocki_plus(span, link->node->factory->replicas_timeout_ms);
+    flight->deadline = dlocki_least(flight->deadline, dlocki_plus(flight->sent_at, span));
+}
+
+static bool dlocki_asks(int kind)
+{
+    return kind == DLOCKI_COMMAND_SET || kind == DLOCKI_COMMAND_ASK;
+}
+
+/* Writes a lock command to the link; NULL: try later. A script is sent as EVAL if the server lacks
+ * it, or if `whole` says that there may be no chance to retry. That happens only once per
+ * connection, so that many releases fit into the socket buffer of a stopped server. */
+static dlocki_flight *dlocki_launch(dlocki_node *node, dlocki_command *command)
+{
+    dlocki_link *link = &node->link;
+    dlocki_acks *acks = node->acks;
+    unsigned script = 1u << dlocki_script_of(command);
+    dlocki_flight *flight;
+    /* The server would keep an acquire until the WAIT ahead of it ends. If the connection broke
+     * meanwhile, the acquire could run after its release on the next connection. */
+    if (acks != NULL && acks->asked && dlocki_asks(command->kind)) {
+        return NULL;
+    }
+    command->whole =
+        ((command->whole ? ~link->scripts_sent : link->scripts_missing) & script) != 0 ||
+        command->detour.asking; /* NOSCRIPT would use up the ASKING */
+    /* Redis writes first to the client that it answered last. After a PING of ours, that is the
+     * next owner, which then learns of the hand-off before we get our reply. */
+    if (command->crowded && link->flight_count == 0) {
+        dlocki_put_ping(link);
+    }
+    if (link->flight_count + command->detour.asking + (acks != NULL ? acks->count + 1 : 0) >=
+            DLOCKI_FLIGHT_MAX ||
+        !dlocki_put_command(&link->out, command)) {
+        return NULL;
+    }
+    if (acks != NULL && command->kind <= DLOCKI_COMMAND_EXTEND) {
+        acks->needed = true;
+    }
+    link->scripts_sent |= command->whole ? script : 0u;
+    link->scripts_missing &= ~script;
+    if (command->detour.asking) {
+        flight = dlocki_flight_add(link, DLOCKI_COMMAND_ASKING);
+        link->queued = flight->begins + sizeof DLOCKI_ASKING - 1;
+    }
+    flight = dlocki_flight_add(link, command->kind);
+    flight->whole = command->whole;
+    flight->fenced = command->fenced;
+    flight->script = script;
+    flight->holders = command->holders;
+    flight->expiry_ms = command->expiry_ms;
+    flight->copy = command->query != NULL ? &command->query->reply : NULL;
+    node->factory->stats.commands++;
+    if (command->kind <= DLOCKI_COMMAND_EXTEND && !command->exactly) {
+        dlocki_flight_hurry(link, flight, command->expiry_ms);   /* a later reply is useless */
+    }
+    return flight;
+}
+
+/* Sends a debt; false: not now. One without an owner first asks who holds the lock. */
+static bool dlocki_debt_send(dlocki_node *node, dlocki_debt *debt)
+{
+    dlocki_command command = DLOCK_INIT;
+    dlocki_flight *flight;
+    command.kind = debt->owner[0] != 0 ? DLOCKI_COMMAND_RELEASE : DLOCKI_COMMAND_INSPECT;
+    command.whole = true;
+    command.letter = debt->letter;
+    command.holders = debt->holders;
+    command.plain = debt->plain;
+    command.detour = debt->detour;
+    command.crowded = debt->crowded;
+    command.expiry_ms = debt->expiry_ms;
+    command.owner = debt->owner;
+    command.key = debt->key;
+    command.key_length = debt->key_length;
+    flight = dlocki_launch(node, &command);
+    if (flight != NULL) {
+        flight->debt = debt;
+        dlocki_debt_mark(&node->debts, debt, true);
+    }
+    return flight != NULL;
+}
+
+/* Sends the debts that are due; `bound_to` 0: those that any connection can pay. */
+static void dlocki_pump_debts(dlocki_node *node, unsigned bound_to)
+{
+    dlocki_debt *debt;
+    DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
+        if (!debt->sent && debt->bound_to == bound_to && node->factory->now >= debt->due_at &&
+            !dlocki_debt_send(node, debt)) {
+            return;
+        }
+    }
+}

@@ -1,0 +1,181 @@
+/* Sets up nodes and their links, and closes links. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "protocol/commands.h"
+#include "protocol/replies.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/lists.h"
+#include "factory/events.h"
+#include "factory/debts.h"
+#include "factory/calls.h"
+#include "net/tls.h"
+
+static void dlocki_link_start(dlocki_node *node, dlocki_link *link)
+{
+    link->node = node;
+    link->index = 2 * node->index + node->link_count;   /* only a single node has more than two */
+    node->links[node->link_count++] = link;
+    link->fd = -1;
+    link->generation = 1;
+}
+
+/* Adds a node, which has no place yet. NULL: out of memory. */
+static dlocki_node *dlocki_node_add(dlock_factory *factory, const dlocki_topology *topology)
+{
+    dlocki_acks *acks = NULL;
+    dlocki_node *node = &factory->node;
+    int i;
+    if (factory->replicas > 0 &&
+        (acks = (dlocki_acks *)dlocki_allocate(factory, sizeof *acks)) == NULL) {
+        return NULL;
+    }
+    if (factory->node_count > 0 &&
+        (node = (dlocki_node *)dlocki_allocate(factory, sizeof *node)) == NULL) {
+        dlocki_deallocate(factory, acks, sizeof *acks);
+        return NULL;
+    }
+    node->acks = acks;
+    node->factory = factory;
+    node->index = factory->node_count;
+    node->topology = topology;
+    node->url = &factory->url;
+    node->is_found = true;
+    dlocki_link_start(node, &node->link);
+    dlocki_link_start(node, &node->inbox);
+    node->inbox.is_inbox = true;
+    for (i = 0; i < DLOCK_DEBT_MAX; i++) {
+        dlocki_list_append(&node->debts.spare, &node->debts.own[i].item);
+    }
+    factory->nodes[node->index] = node;
+    dlocki_store(&factory->node_count, node->index + 1);   /* last, because of fork() */
+    return node;
+}
+
+static bool dlocki_greeting_reserve(dlocki_node *node)
+{
+    if (node->greeting.bytes == NULL) {
+        node->greeting.size = DLOCKI_GREETING_MAX;
+        node->greeting.bytes = (char *)dlocki_allocate(node->factory, DLOCKI_GREETING_MAX);
+    }
+    return node->greeting.bytes != NULL;
+}
+
+static void dlocki_note_link(dlocki_link *link, bool up, const dlock_error *why)
+{
+    dlock_factory *factory = link->node->factory;
+    dlock_event *event;
+    link->told_up = up;
+    *(up ? &factory->stats.connects : &factory->stats.disconnects) += 1;
+    event = dlocki_note(factory, NULL, up ? DLOCK_EVENT_CONNECTED : DLOCK_EVENT_DISCONNECTED, why);
+    if (event != NULL) {
+        event->inbox = link->is_inbox;
+        event->node = link->node->index;
+    }
+}
+
+static void dlocki_say_link(const dlocki_link *link, dlock_error *error, int code, int os_errno,
+                            const char *says)
+{
+    dlocki_say_place(dlocki_link_place(link), link->sentinel != NULL ? "sentinel" : "server", error,
+                     code, os_errno, says);
+    error->node = link->node->index;
+}
+
+/* Removes the link's descriptor from the set of dlock_fd. */
+static void dlocki_link_unwatch(dlocki_link *link, int fd)
+{
+    const dlock_factory *factory = link->node->factory;
+    if (link->watched != 0 && factory->loop_fd >= 0) {
+        (void)factory->kernel->set_watch(factory->context, factory->loop_fd, fd, 0);
+    }
+    link->watched = 0;
+}
+
+static void dlocki_link_hang_up(dlocki_link *link)
+{
+    dlock_factory *factory = link->node->factory;
+    int fd = link->fd;
+    bool aborts = link->aborts;
+    link->aborts = false;
+    dlocki_tls_end(link, link->state == DLOCKI_LINK_UP && !aborts && !factory->forked);
+    link->fd = -1;
+    link->state = DLOCKI_LINK_DOWN;
+    /* Clear link->fd before close(), or a child forked in between could close a reused number. */
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    if (fd >= 0) {
+        dlocki_link_unwatch(link, fd);   /* a forked child may keep it open */
+        if (aborts && factory->kernel->abort != NULL) {
+            factory->kernel->abort(factory->context, fd);
+        }
+        if (factory->kernel->end != NULL && !factory->forked) {
+            factory->kernel->end(factory->context, fd);
+        }
+        factory->kernel->close(factory->context, fd);
+    }
+}
+
+static void dlocki_generation_next(dlocki_link *link)
+{
+    link->generation += link->generation == UINT_MAX ? 2u : 1u;
+}
+
+/* The invariants of a link. */
+static void dlocki_link_check(const dlocki_link *link)
+{
+    DLOCK_ASSERT(link->generation != 0);
+    DLOCK_ASSERT(link->state != DLOCKI_LINK_UP || (link->fd >= 0 && link->reader != NULL));
+    DLOCK_ASSERT(link->state != DLOCKI_LINK_DOWN || (link->fd < 0 && link->flight_count == 0));
+    DLOCK_ASSERT(link->out.from <= link->out.to && link->out.to <= DLOCKI_OUT_MAX);
+    DLOCK_ASSERT(link->sent <= link->queued);
+    (void)link;
+}
+
+static void dlocki_link_close(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    redisReader *reader = link->reader;
+    dlocki_item *item = link == &node->link ? node->debts.owed.first : NULL;
+    /* Clear the pointer first, so that a child forked meanwhile does not free the reader again. */
+    link->reader = NULL;
+    dlocki_link_hang_up(link);
+    dlocki_reader_close(reader);
+    while (item != NULL) {
+        dlocki_debt *debt = (dlocki_debt *)(void *)item;
+        item = item->next;
+        if (debt->bound_to != 0) {
+            dlocki_debt_remove(&node->debts, debt);   /* no other connection can pay it */
+        }
+    }
+    if (link->is_inbox) {
+        node->subscription = 0;
+    } else if (link->sentinel == NULL) {
+        node->before_inbox = 0;
+        if (node->acks != NULL) {
+            node->acks->count = 0;
+            node->acks->needed = false;
+            node->acks->asked = false;
+        }
+    }
+    if (link->told_up) {
+        dlocki_note_link(link, false, link->refused || link->stale ? &link->refusal : NULL);
+    }
+    dlocki_generation_next(link);
+    link->flight_count = 0;
+    link->proven = false;
+    link->runs_scripts = false;
+    link->plain = DLOCKI_PLAIN_NO;
+    link->scripts_sent = 0;
+    link->scripts_missing = 0;
+    link->stale = false;
+    link->redirected = false;
+    link->unread = false;
+    link->refused = false;
+    link->tls_says = NULL;
+    link->queued = 0;
+    link->sent = 0;
+    link->out.from = 0;
+    link->out.to = 0;
+}

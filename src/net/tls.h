@@ -1,0 +1,43 @@
+/* TLS with OpenSSL. OpenSSL never sees a socket: it reads and writes through the kernel table, so
+ * it raises no SIGPIPE, and tests can script every byte. Its error queue belongs to the calling
+ * thread, and so to the program: we leave it empty. */
+#pragma once
+#include "base/config.h"
+#include "base/errors.h"
+#include "factory/state.h"
+
+#ifdef DLOCK_TLS
+
+#include "net/tls_base.h"
+#include "net/tls_files.h"
+#include "net/tls_context.h"
+#include "net/tls_link.h"
+
+#else   /* without DLOCK_TLS connections use the kernel table directly */
+
+static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dlock_error *error)
+{
+    (void)factory;
+    (void)words;
+    return dlocki_say(error, DLOCK_ARGUMENT, 0,
+                      "TLS needs OpenSSL: define DLOCK_TLS where DLOCK_IMPLEMENTATION is, and link "
+                      "with -lssl -lcrypto (Debian: libssl-dev).");
+}
+
+#define dlocki_tls_close(factory) ((void)(factory))
+#define dlocki_tls_shake(link) ((void)(link), 0)
+#define dlocki_tls_end(link, polite) ((void)(link), (void)(polite))
+#define dlocki_link_pends(link) ((void)(link), false)
+
+static long dlocki_link_send(dlocki_link *link, const void *bytes, size_t count)
+{
+    const dlock_factory *factory = link->node->factory;
+    return factory->kernel->send(factory->context, link->fd, bytes, count);
+}
+
+static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
+{
+    const dlock_factory *factory = link->node->factory;
+    return factory->kernel->receive(factory->context, link->fd, bytes, count);
+}
+#endif

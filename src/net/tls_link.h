@@ -1,0 +1,238 @@
+/* TLS on one connection. */
+#pragma once
+#include "base/config.h"
+#include "protocol/url.h"
+#include "factory/state.h"
+#include "factory/calls.h"
+#include "net/tls_base.h"
+#include "net/tls_context.h"
+
+/* Why the server's certificate is refused, or the server refuses ours; NULL = neither happened. */
+static const char *dlocki_tls_says(long verified, int reason)
+{
+    switch (verified) {
+    case X509_V_OK:
+        break;
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return "has a certificate for another host: if that is intended, set tls_server_name";
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+        return "has a certificate that has expired";
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+        return "has a certificate that is not valid yet: check the clock";
+    case X509_V_ERR_INVALID_PURPOSE:
+        return "has a certificate with the wrong purpose: its key usage does not allow a server";
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+        return "has a certificate whose root authority is missing: add the root to tls_ca_file";
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+        return "has a certificate of an unknown authority: name the authority in tls_ca_file";
+    default:
+        return dlocki_says_invalid;
+    }
+    switch (reason) {
+    case SSL_R_WRONG_VERSION_NUMBER:
+    case SSL_R_PACKET_LENGTH_TOO_LONG:
+    case SSL_R_UNEXPECTED_MESSAGE:
+        return "does not speak TLS: without it the URL begins with redis://";
+    case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
+        return "refuses the TLS handshake; perhaps it wants a certificate: tls_cert_file";
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+    case SSL_R_TLSV1_ALERT_ACCESS_DENIED:
+    case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+        return "wants a client certificate that it trusts: tls_cert_file and tls_key_file";
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+    case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
+        return "speaks only versions of TLS before 1.2";
+    default:
+        return NULL;
+    }
+}
+
+/* dlocki_tls_says, with OpenSSL's words for a rare fault. If a file could not be loaded again, the
+ * text says so: the old certificates may be why the connection is refused. */
+static const char *dlocki_tls_explain(dlocki_tls *tls, long verified, int reason)
+{
+    const char *says = dlocki_tls_says(verified, reason);
+    const char *detail = says == dlocki_says_invalid ? X509_verify_cert_error_string(verified) : "";
+    int faulty = dlocki_tls_faulty(tls);
+    if (says == NULL) {
+        return NULL;
+    }
+    if (faulty < 0) {
+        (void)snprintf(tls->says, sizeof tls->says, "%s%s", says, detail);
+    } else {
+        (void)snprintf(tls->says, sizeof tls->says, "%s%s. Not reloaded: %s %s", says, detail,
+                       dlocki_tls_settings[faulty], tls->files[faulty].cause);
+    }
+    return tls->says;
+}
+
+/* Prepares a call of OpenSSL on a connection; false: OpenSSL must no longer be called. */
+static bool dlocki_tls_enter(dlocki_link *link)
+{
+    if (!dlocki_tls_usable()) {
+        link->tls_says = dlocki_says_shut_down;
+        return false;
+    }
+    ERR_clear_error();   /* SSL_get_error would mistake the program's errors for ours */
+    return true;
+}
+
+/* The result of a call of OpenSSL. Above 0: success; 0: the server closed the connection; -EAGAIN:
+ * retry later; else -errno, and `tls_says` may be set. Sets `wanted` if it waits for `wants`. */
+static long dlocki_tls_result(dlocki_link *link, int done, int wants, bool *wanted)
+{
+    SSL *tls = (SSL *)link->tls;
+    int error = done > 0 ? SSL_ERROR_NONE : SSL_get_error(tls, done);
+    int reason = ERR_GET_REASON(ERR_peek_error());
+    ERR_clear_error();
+    *wanted = error == wants;
+    if (error == SSL_ERROR_NONE) {
+        return done;
+    }
+    if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) {
+        return -EAGAIN;
+    }
+    if (error != SSL_ERROR_ZERO_RETURN) {
+        const dlock_factory *factory = link->node->factory;
+        long verified = factory->tls_insecure ? X509_V_OK : SSL_get_verify_result(tls);
+        link->tls_says = dlocki_tls_explain((dlocki_tls *)factory->tls, verified, reason);
+    }
+    if (link->tls_says != NULL) {
+        return -EPROTO;
+    }
+    return error == SSL_ERROR_ZERO_RETURN || link->tls_ended || link->tls_errno != 0
+               ? -link->tls_errno
+               : -EPROTO;
+}
+
+/* Sets the name that the certificate must have. A final dot is for the resolver: SNI forbids it,
+ * and few certificates have it. A lone dot stays, because an empty name turns the check off. */
+static bool dlocki_tls_expect(SSL *tls, const char *host)
+{
+    char name[DLOCKI_HOST_MAX + 1];
+    int length = (int)strlen(host);
+    length -= length > 1 && host[length - 1] == '.';
+    (void)snprintf(name, sizeof name, "%.*s", length, host);
+    return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls), name) == 1 ||
+           (SSL_set1_host(tls, name) == 1 && (host[length] == 0 || SSL_add1_host(tls, host) == 1) &&
+            SSL_set_tlsext_host_name(tls, name) == 1);
+}
+
+/* Sets up TLS on a new connection; false: no memory. */
+static bool dlocki_tls_begin(dlocki_link *link)
+{
+    const dlock_factory *factory = link->node->factory;
+    const char *name = link->node->url->tls[DLOCKI_TLS_SERVER_NAME];
+    dlocki_tls *shared = (dlocki_tls *)factory->tls;
+    BIO *bio;
+    SSL *tls;
+    dlocki_tls_refresh(shared);
+    bio = BIO_new(shared->method);
+    tls = SSL_new(shared->context);
+    link->tls = tls;
+    if (bio == NULL || tls == NULL || !dlocki_identity_use(&shared->identity, tls) ||
+        !dlocki_tls_expect(tls, name[0] != 0 ? name : dlocki_link_place(link)->host)) {
+        BIO_free(bio);
+        ERR_clear_error();
+        return false;
+    }
+    BIO_set_data(bio, link);
+    BIO_set_init(bio, 1);
+    SSL_set_bio(tls, bio, bio);
+    SSL_set_connect_state(tls);
+    return true;
+}
+
+/* Starts or continues the handshake. Returns 0 when it is complete, else an errno. */
+static int dlocki_tls_shake(dlocki_link *link)
+{
+    long shaken;
+    if (link->tls == NULL && dlocki_tls_usable() && !dlocki_tls_begin(link)) {
+        return ENOMEM;
+    }
+    if (!dlocki_tls_enter(link)) {
+        return EPROTO;
+    }
+    shaken = dlocki_tls_result(link, SSL_do_handshake((SSL *)link->tls), SSL_ERROR_WANT_READ,
+                               &link->tls_reads);
+    return shaken > 0 ? 0 : shaken == -EAGAIN ? EAGAIN : EPROTO;
+}
+
+/* `polite`: sends close_notify, without waiting for the server's. */
+static void dlocki_tls_end(dlocki_link *link, bool polite)
+{
+    SSL *tls = (SSL *)link->tls;
+    link->tls = NULL;   /* first: a child that is forked meanwhile must not free it again */
+    link->tls_record = 0;
+    link->tls_reads = false;
+    link->tls_writes = false;
+    link->tls_ended = false;
+    link->tls_errno = 0;
+    if (tls == NULL || !dlocki_tls_usable()) {
+        return;
+    }
+    if (polite) {
+        (void)SSL_shutdown(tls);
+    }
+    SSL_free(tls);
+    ERR_clear_error();
+}
+
+/* Sends one record at a time. A record that was sent in part is retried with the same length:
+ * otherwise we could not know how many bytes have been sent. */
+static long dlocki_tls_send(dlocki_link *link, const void *bytes, size_t count)
+{
+    long sent;
+    if (link->tls_record == 0) {
+        link->tls_record = count < SSL3_RT_MAX_PLAIN_LENGTH ? count : SSL3_RT_MAX_PLAIN_LENGTH;
+    }
+    if (!dlocki_tls_enter(link)) {
+        return -EPROTO;
+    }
+    sent = dlocki_tls_result(link, SSL_write((SSL *)link->tls, bytes, (int)link->tls_record),
+                             SSL_ERROR_WANT_READ, &link->tls_reads);
+    link->tls_record = sent == -EAGAIN ? link->tls_record : 0;
+    return sent;
+}
+
+static long dlocki_tls_receive(dlocki_link *link, void *bytes, size_t count)
+{
+    if (link->tls_record != 0) {
+        return -EAGAIN;   /* a read may need to write, and a record is still half sent */
+    }
+    if (!dlocki_tls_enter(link)) {
+        return -EPROTO;
+    }
+    return dlocki_tls_result(link, SSL_read((SSL *)link->tls, bytes, (int)count),
+                             SSL_ERROR_WANT_WRITE, &link->tls_writes);
+}
+
+static long dlocki_link_send(dlocki_link *link, const void *bytes, size_t count)
+{
+    const dlock_factory *factory = link->node->factory;
+    return link->tls != NULL ? dlocki_tls_send(link, bytes, count)
+                             : factory->kernel->send(factory->context, link->fd, bytes, count);
+}
+
+static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
+{
+    const dlock_factory *factory = link->node->factory;
+    return link->tls != NULL ? dlocki_tls_receive(link, bytes, count)
+                             : factory->kernel->receive(factory->context, link->fd, bytes, count);
+}
+
+/* Has OpenSSL buffered bytes that we have not read yet? poll does not report those. */
+static bool dlocki_link_pends(const dlocki_link *link)
+{
+    return link->tls != NULL && SSL_has_pending((const SSL *)link->tls) == 1;
+}

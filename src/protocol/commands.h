@@ -1,0 +1,423 @@
+/* Encodes commands in RESP2. */
+#pragma once
+#include "base/config.h"
+#include "base/scan.h"
+#include "protocol/keys.h"
+#include "protocol/scripts.h"
+
+typedef struct dlocki_out {
+    size_t from;   /* first byte not yet sent */
+    size_t to;
+    unsigned char bytes[DLOCKI_OUT_MAX];
+} dlocki_out;
+
+enum dlocki_command_kind {
+    DLOCKI_COMMAND_AUTH,
+    DLOCKI_COMMAND_SELECT,
+    DLOCKI_COMMAND_SETNAME,
+    DLOCKI_COMMAND_ROLE,     /* is it a master?                                        */
+    DLOCKI_COMMAND_PING,
+    DLOCKI_COMMAND_SUBSCRIBE,
+    DLOCKI_COMMAND_EPOCH,    /* SENTINEL MASTER, for the epoch                         */
+    DLOCKI_COMMAND_SEEK,     /* SENTINEL GET-MASTER-ADDR-BY-NAME                       */
+    DLOCKI_COMMAND_MAP,      /* CLUSTER SLOTS                                          */
+    DLOCKI_COMMAND_AGE,      /* INFO server, for the id and the uptime                 */
+    DLOCKI_COMMAND_ASKING,
+    DLOCKI_COMMAND_WAIT,     /* how many replicas have all that this connection wrote? */
+    DLOCKI_COMMAND_SET,      /* acquire: plain SET NX PX; from here on: about a lock   */
+    DLOCKI_COMMAND_ASK,      /* acquire: the script                                    */
+    DLOCKI_COMMAND_ADOPT,
+    DLOCKI_COMMAND_EXTEND,
+    DLOCKI_COMMAND_RELEASE,
+    DLOCKI_COMMAND_INSPECT,
+    DLOCKI_COMMAND_BREAK,
+    DLOCKI_COMMAND_QUERY     /* dlock_server_command; the key is its argument          */
+};
+
+/* Receives a whole reply as text, one element on each line. What does not fit is cut off. */
+typedef struct dlocki_text {
+    char *bytes;
+    size_t size;   /* 1 or more */
+    size_t length;
+} dlocki_text;
+
+/* A call of dlock_server_command. */
+typedef struct dlocki_query {
+    const char *command;
+    dlocki_text reply;
+} dlocki_query;
+
+/* How a lock is released where scripts are forbidden, in the order in which they are tried. */
+enum dlocki_plain { DLOCKI_PLAIN_NO, DLOCKI_PLAIN_DELEX, DLOCKI_PLAIN_DELIFEQ };
+
+/* How a cluster has redirected a command so far. */
+struct dlocki_detour {
+    int hops;      /* since the last pause                                       */
+    int pauses;
+    bool named;    /* another node has named the one that it goes to now         */
+    bool asking;   /* by ASK, so that node serves it only after ASKING           */
+    bool split;    /* the lock's keys are on two nodes: use only K if possible   */
+};
+
+/* A command about a lock, before it is encoded. */
+typedef struct dlocki_command {
+    int kind;
+    bool fenced;
+    bool whole;         /* EVAL with the script instead of EVALSHA                */
+    char letter;        /* the kind of the ticket to write or to remove; 0 = none */
+    int32_t holders;    /* as in the options; 0 = alone                           */
+    bool seated;        /* EXTEND, INSPECT: it is about `seat`                    */
+    int32_t seat;
+    int64_t score;      /* of the caller's earlier ticket; 0 = none               */
+    const char *owner;
+    const char *label;  /* EXTEND; NULL: none                                     */
+    dlocki_query *query;   /* QUERY                                               */
+    uint64_t lift;      /* EXTEND: a fence for the server to remember; 0 = none   */
+    int plain;          /* EXTEND, RELEASE: enum dlocki_plain                     */
+    bool exactly;       /* EXTEND: may shorten                                    */
+    struct dlocki_detour detour;
+    bool crowded;       /* RELEASE: there may be waiters                          */
+    int64_t expiry_ms;
+    const char *key;
+    size_t key_length;
+} dlocki_command;
+
+/* The longest command: a script, three keys, an owner, numbers and their frames. */
+#define DLOCKI_COMMAND_BYTES (DLOCKI_SCRIPT_MAX + 3 * (DLOCK_KEY_MAX + 32) + 512)
+/* The send buffer must fit a handshake and two commands. */
+typedef char
+    dlocki_out_fits[2 * DLOCKI_SECRET_MAX + 512 + 2 * DLOCKI_COMMAND_BYTES <= DLOCKI_OUT_MAX ? 1
+                                                                                             : -1];
+
+static void dlocki_put(dlocki_out *out, const void *bytes, size_t count)
+{
+    DLOCK_ASSERT(count <= DLOCKI_OUT_MAX - out->to);
+    memcpy(out->bytes + out->to, bytes, count);
+    out->to += count;
+}
+
+/* Appends a string literal that is already RESP. */
+#define dlocki_put_words(out, words) dlocki_put(out, words, sizeof words - 1)
+
+/* Advances over `length` bytes that the caller has written, and appends "\r\n". */
+static void dlocki_put_end(dlocki_out *out, size_t length)
+{
+    out->to += length;
+    dlocki_put_words(out, "\r\n");
+}
+
+/* "*3\r\n" or "$3\r\n" */
+static inline void dlocki_put_frame(dlocki_out *out, char mark, size_t count)
+{
+    char *to = (char *)out->bytes + out->to;
+    DLOCK_ASSERT(out->to <= DLOCKI_OUT_MAX - 24);
+    to[0] = mark;
+    if (count < 10) {   /* fast paths: a command has about ten frames, and most are small */
+        to[1] = (char)('0' + count);
+        dlocki_put_end(out, 2);
+    } else if (count < 100) {
+        to[1] = (char)('0' + count / 10);
+        to[2] = (char)('0' + count % 10);
+        dlocki_put_end(out, 3);
+    } else {
+        dlocki_put_end(out, 1 + dlocki_digits((int64_t)count, to + 1));
+    }
+}
+
+static inline void dlocki_put_bulk(dlocki_out *out, const void *bytes, size_t count)
+{
+    dlocki_put_frame(out, '$', count);
+    dlocki_put(out, bytes, count);
+    dlocki_put_end(out, 0);
+}
+
+static void dlocki_put_text(dlocki_out *out, const char *text)
+{
+    dlocki_put_bulk(out, text, strlen(text));
+}
+
+static void dlocki_put_number(dlocki_out *out, int64_t number)
+{
+    char digits[21];
+    dlocki_put_bulk(out, digits, dlocki_digits(number, digits));
+}
+
+/* A fast path: almost every command has an owner, and its length is fixed. */
+static inline void dlocki_put_owner(dlocki_out *out, const char *owner)
+{
+    unsigned char *to = out->bytes + out->to;
+    memcpy(to, "$36\r\n", 5);
+    memcpy(to + 5, owner, DLOCKI_OWNER_LENGTH);
+    dlocki_put_end(out, 5 + DLOCKI_OWNER_LENGTH);
+}
+
+static inline void dlocki_put_helper(dlocki_out *out, const dlocki_command *command,
+                                     const char *head, const char *tail)
+{
+    size_t before = strlen(head);
+    size_t behind = strlen(tail);
+    dlocki_put_frame(out, '$', before + command->key_length + behind);
+    dlocki_put(out, head, before);
+    dlocki_put(out, command->key, command->key_length);
+    dlocki_put(out, tail, behind);
+    dlocki_put_end(out, 0);
+}
+
+/* While a slot moves, a cluster runs only commands with one key. If it has no ticket to remove, a
+ * single holder can then release by an extend to 0 ms. The waiters find out at their next check. */
+static bool dlocki_releases_by_extend(const dlocki_command *command)
+{
+    return command->detour.split && command->holders == 0 && command->letter == 0;
+}
+
+static inline int dlocki_script_of(const dlocki_command *command)
+{
+    if (command->plain != DLOCKI_PLAIN_NO) {
+        return DLOCKI_SCRIPT_NONE;
+    }
+    switch (command->kind) {
+    case DLOCKI_COMMAND_ASK:
+        return command->holders != 0 ? DLOCKI_SCRIPT_JOIN : DLOCKI_SCRIPT_ACQUIRE;
+    case DLOCKI_COMMAND_ADOPT:
+        return DLOCKI_SCRIPT_ADOPT;
+    case DLOCKI_COMMAND_EXTEND:
+        return command->holders != 0 ? DLOCKI_SCRIPT_PROLONG : DLOCKI_SCRIPT_EXTEND;
+    case DLOCKI_COMMAND_RELEASE:
+        return dlocki_releases_by_extend(command) ? DLOCKI_SCRIPT_EXTEND : DLOCKI_SCRIPT_RELEASE;
+    case DLOCKI_COMMAND_INSPECT:
+        return DLOCKI_SCRIPT_INSPECT;
+    case DLOCKI_COMMAND_BREAK:
+        return DLOCKI_SCRIPT_BREAK;
+    default:
+        return DLOCKI_SCRIPT_NONE;
+    }
+}
+
+/* Writes EVALSHA or EVAL up to its arguments. The keys are K; K L; K Q F; or K Q F L. */
+static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, int key_count,
+                              size_t argument_count)
+{
+    const struct dlocki_script *script = &dlocki_scripts[dlocki_script_of(command)];
+    const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
+    dlocki_put_frame(out, '*', 3 + (size_t)key_count + argument_count);
+    if (command->whole) {
+        const char *const *parts = script->parts;
+        int i;
+        dlocki_put_text(out, "EVAL");
+        dlocki_put_frame(out, '$', strlen(parts[0]) + strlen(parts[1]) + strlen(parts[2]));
+        for (i = 0; i < 3; i++) {
+            dlocki_put(out, parts[i], strlen(parts[i]));
+        }
+    } else {
+        dlocki_put_words(out, "$7\r\nEVALSHA\r\n$40\r\n");
+        dlocki_put(out, script->sha1, 40);
+    }
+    dlocki_put_end(out, 0);
+    dlocki_put_words(out, "$1\r\n");
+    out->bytes[out->to] = (unsigned char)('0' + key_count);
+    dlocki_put_end(out, 1);
+    dlocki_put_bulk(out, command->key, command->key_length);
+    if (key_count >= 3) {
+        size_t from = out->to;
+        dlocki_put_helper(out, command, names->head, names->queue);
+        dlocki_put(out, out->bytes + from, out->to - from - strlen("queue\r\n"));
+        dlocki_put_words(out, "fence\r\n");   /* the two names differ only in this word */
+    }
+    if (key_count == 2 || key_count == 4) {
+        dlocki_put_helper(out, command, names->head, names->label);
+    }
+}
+
+/* Writes the kind of the command's ticket, such as "g" or "s5", and returns its length. */
+static size_t dlocki_ticket_kind(const dlocki_command *command, char *to)
+{
+    if (command->letter == 0) {
+        return 0;
+    }
+    to[0] = command->letter;
+    return 1 + (command->holders > 0 ? dlocki_digits(command->holders, to + 1) : 0);
+}
+
+/* Trailing arguments are omitted if they have their default values. */
+static void dlocki_put_ask(dlocki_out *out, const dlocki_command *command)
+{
+    size_t count = command->letter == 0 ? 2 : command->score == 0 ? 3 : 4;
+    char kind[24];
+    if (!command->fenced || command->holders > 0) {
+        count = 5;
+    }
+    dlocki_put_script(out, command, 3, count);
+    dlocki_put_owner(out, command->owner);
+    dlocki_put_number(out, command->expiry_ms);
+    if (count >= 3) {
+        dlocki_put_bulk(out, kind, dlocki_ticket_kind(command, kind));
+    }
+    if (count >= 4) {
+        dlocki_put_number(out, command->score);
+    }
+    if (count == 5) {   /* for join the limit; for acquire 0, which means no fence */
+        dlocki_put_number(out, command->holders);
+    }
+}
+
+static void dlocki_put_release(dlocki_out *out, const dlocki_command *command)
+{
+    size_t count = command->holders > 0 ? 3 : command->letter != 0 ? 2 : 1;
+    if (dlocki_releases_by_extend(command)) {
+        dlocki_put_script(out, command, 1, 4);
+        dlocki_put_owner(out, command->owner);
+        dlocki_put_text(out, "0");
+        dlocki_put_text(out, "");
+        dlocki_put_text(out, "exactly");
+        return;
+    }
+    dlocki_put_script(out, command, 3, count);
+    dlocki_put_owner(out, command->owner);
+    if (command->letter != 0) {   /* the ticket, as the acquire script wrote it */
+        char rest[48] = " ";
+        size_t length = 1 + dlocki_digits(command->expiry_ms, rest + 1);
+        rest[length++] = ' ';
+        length += dlocki_ticket_kind(command, rest + length);
+        dlocki_put_frame(out, '$', DLOCKI_OWNER_LENGTH + length);
+        dlocki_put(out, command->owner, DLOCKI_OWNER_LENGTH);
+        dlocki_put(out, rest, length);
+        dlocki_put_end(out, 0);
+    } else if (count == 3) {
+        dlocki_put_text(out, "");
+    }
+    if (count == 3) {
+        dlocki_put_text(out, "1");
+    }
+}
+
+/* Writes an extend, a prolong or an adopt. */
+static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
+{
+    const char *label = command->label != NULL && !command->detour.split ? command->label : "";
+    const char kind[2] = {command->letter, 0};
+    bool adopts = command->kind == DLOCKI_COMMAND_ADOPT;
+    bool lifts = command->lift != 0;
+    size_t count = command->seated || lifts     ? 5
+                   : command->exactly || adopts ? 4
+                   : label[0] != 0              ? 3
+                                                : 2;
+    int keys = command->holders != 0 || adopts || lifts ? 3 : 1;
+    dlocki_put_script(out, command, keys + (label[0] != 0), count);
+    dlocki_put_owner(out, command->owner);
+    dlocki_put_number(out, command->expiry_ms);
+    if (count >= 3) {
+        dlocki_put_text(out, label);
+    }
+    if (count >= 4) {
+        dlocki_put_text(out, command->exactly ? "exactly" : kind);
+    }
+    if (count == 5) {
+        dlocki_put_number(out, lifts ? (int64_t)command->lift : command->seat);
+    }
+}
+
+static void dlocki_put_set(dlocki_out *out, const dlocki_command *command)
+{
+    dlocki_put_words(out, "*6\r\n$3\r\nSET\r\n");
+    dlocki_put_bulk(out, command->key, command->key_length);
+    dlocki_put_owner(out, command->owner);
+    dlocki_put_words(out, "$2\r\nNX\r\n$2\r\nPX\r\n");
+    dlocki_put_number(out, command->expiry_ms);
+}
+
+/* An extend or a release without a script. */
+static void dlocki_put_plain(dlocki_out *out, const dlocki_command *command)
+{
+    bool extends = command->kind == DLOCKI_COMMAND_EXTEND;
+    bool delex = command->plain == DLOCKI_PLAIN_DELEX;
+    dlocki_put_frame(out, '*', extends ? 7 : delex ? 4 : 3);
+    dlocki_put_text(out, extends ? "SET" : delex ? "DELEX" : "DELIFEQ");
+    dlocki_put_bulk(out, command->key, command->key_length);
+    if (extends) {
+        dlocki_put_owner(out, command->owner);
+    }
+    if (extends || delex) {
+        dlocki_put_text(out, "IFEQ");
+    }
+    dlocki_put_owner(out, command->owner);
+    if (extends) {
+        dlocki_put_text(out, "PX");
+        dlocki_put_number(out, command->expiry_ms);
+    }
+}
+
+/* The name of the command has one word or two. */
+static void dlocki_put_query(dlocki_out *out, const dlocki_command *command)
+{
+    const char *name = command->query->command;
+    const char *blank = strchr(name, ' ');
+    dlocki_put_frame(out, '*', 1u + (blank != NULL) + (command->key_length > 0));
+    dlocki_put_bulk(out, name, strcspn(name, " "));
+    if (blank != NULL) {
+        dlocki_put_text(out, blank + 1);
+    }
+    if (command->key_length > 0) {
+        dlocki_put_bulk(out, command->key, command->key_length);
+    }
+}
+
+/* Makes room for the longest command; false: not now. */
+static bool dlocki_out_reserve(dlocki_out *out)
+{
+    if (out->from > 0 && DLOCKI_OUT_MAX - out->to < DLOCKI_COMMAND_BYTES) {
+        memmove(out->bytes, out->bytes + out->from, out->to - out->from);
+        out->to -= out->from;
+        out->from = 0;
+    }
+    return DLOCKI_OUT_MAX - out->to >= DLOCKI_COMMAND_BYTES;
+}
+
+#define DLOCKI_ASKING "*1\r\n$6\r\nASKING\r\n"
+
+/* Appends a command about a lock; false: no room now. */
+static bool dlocki_put_command(dlocki_out *out, const dlocki_command *command)
+{
+    if (!dlocki_out_reserve(out)) {
+        return false;
+    }
+    if (command->detour.asking) {
+        dlocki_put_words(out, DLOCKI_ASKING);
+    }
+    if (command->plain != DLOCKI_PLAIN_NO && command->kind != DLOCKI_COMMAND_SET) {
+        dlocki_put_plain(out, command);
+        return true;
+    }
+    switch (command->kind) {
+    case DLOCKI_COMMAND_SET:
+        dlocki_put_set(out, command);
+        break;
+    case DLOCKI_COMMAND_ASK:
+        dlocki_put_ask(out, command);
+        break;
+    case DLOCKI_COMMAND_RELEASE:
+        dlocki_put_release(out, command);
+        break;
+    case DLOCKI_COMMAND_INSPECT:
+        dlocki_put_script(out, command, 4, command->seated);
+        if (command->seated) {
+            dlocki_put_number(out, command->seat);
+        }
+        break;
+    case DLOCKI_COMMAND_QUERY:
+        dlocki_put_query(out, command);
+        break;
+    case DLOCKI_COMMAND_BREAK:
+        dlocki_put_script(out, command, 3, 0);
+        break;
+    default:
+        DLOCK_ASSERT(command->kind == DLOCKI_COMMAND_EXTEND ||
+                     command->kind == DLOCKI_COMMAND_ADOPT);
+        dlocki_put_extend(out, command);
+        break;
+    }
+    return true;
+}
+
+#define DLOCKI_VALUE_MAX 7    /* elements in the longest array that we ask for            */
+#define DLOCKI_ID_LENGTH 16   /* bytes kept of a server's random id                       */
+#define DLOCKI_PART_MAX 256   /* bytes kept of a string in an array: a host name plus one */

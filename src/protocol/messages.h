@@ -1,0 +1,90 @@
+/* Decodes the messages that an inbox receives. */
+#pragma once
+#include "base/config.h"
+#include "base/scan.h"
+#include "protocol/replies.h"
+#include "protocol/verdicts.h"
+
+enum dlocki_message_kind {
+    DLOCKI_MESSAGE_NONE,    /* bytes that no server sends to a subscriber of one channel */
+    DLOCKI_MESSAGE_SUBSCRIBED,
+    DLOCKI_MESSAGE_PONG,
+    DLOCKI_MESSAGE_GRANT,   /* the lock was handed to this owner                         */
+    DLOCKI_MESSAGE_BROKEN,  /* dlock_break took the lock from this owner                 */
+    DLOCKI_MESSAGE_HINT,    /* this key may be free                                      */
+    DLOCKI_MESSAGE_HEARSAY  /* an unknown payload; any client can publish                */
+};
+
+typedef struct dlocki_message {
+    int kind;
+    const char *owner;    /* lives as long as the reply         */
+    const char *key;      /* HINT; may be truncated             */
+    size_t key_length;
+    uint64_t fence;
+    int64_t now_us;       /* the server's clock at the hand-off */
+    int64_t seat;         /* -1 = none                          */
+} dlocki_message;
+
+/* "g owner fence server-time [seat]", "b owner", "h key" */
+static void dlocki_judge_payload(const char *text, size_t length, dlocki_message *message)
+{
+    dlocki_part number;
+    int64_t values[3] = {0, 0, -1};
+    int i;
+    message->kind = DLOCKI_MESSAGE_HEARSAY;
+    message->owner = text + 2;
+    if (length > 2 && memcmp(text, "h ", 2) == 0) {
+        message->kind = DLOCKI_MESSAGE_HINT;
+        message->key = text + 2;
+        message->key_length = length - 2;
+        return;
+    }
+    if (length < 2 + DLOCKI_OWNER_LENGTH || text[1] != ' ' ||
+        !dlocki_is_owner(text + 2, DLOCKI_OWNER_LENGTH)) {
+        return;
+    }
+    number.to = text + 2 + DLOCKI_OWNER_LENGTH;
+    if (text[0] == 'b' && number.to == text + length) {
+        message->kind = DLOCKI_MESSAGE_BROKEN;
+    }
+    for (i = 0; text[0] == 'g' && i < 3 && number.to < text + length; i++) {
+        if (*number.to != ' ') {
+            return;
+        }
+        number.from = number.to + 1;
+        number.to = number.from;
+        number.to += strspn(number.from, "0123456789");
+        if (!dlocki_number(number, DLOCKI_NUMBER_MAX - 1, &values[i])) {
+            return;
+        }
+    }
+    if (text[0] == 'g' && number.to == text + length && values[1] > 0) {
+        message->kind = DLOCKI_MESSAGE_GRANT;
+        message->fence = (uint64_t)values[0];
+        message->now_us = values[1];
+        message->seat = values[2];
+    }
+}
+
+/* Decodes what the inbox has received. `id` is the factory's 16 digits. */
+static dlocki_message dlocki_judge_inbox(const dlocki_reply *reply, const char *id)
+{
+    dlocki_message message;
+    memset(&message, 0, sizeof message);
+    if (reply->type != REDIS_REPLY_ARRAY || reply->count < 2 || (reply->texts & 3u) != 3u) {
+        return message;
+    }
+    if (reply->count == 2 && strcmp(reply->parts[0], "pong") == 0) {
+        message.kind = DLOCKI_MESSAGE_PONG;
+    }
+    if (reply->count != 3 || reply->lengths[1] != 22 || memcmp(reply->parts[1], "dlock:", 6) != 0 ||
+        memcmp(reply->parts[1] + 6, id, 16) != 0) {
+        return message;
+    }
+    if (strcmp(reply->parts[0], "subscribe") == 0 && reply->texts == 3u && reply->values[2] == 1) {
+        message.kind = DLOCKI_MESSAGE_SUBSCRIBED;
+    } else if (strcmp(reply->parts[0], "message") == 0 && reply->texts == 7u) {
+        dlocki_judge_payload(reply->parts[2], reply->lengths[2], &message);
+    }
+    return message;
+}

@@ -1,0 +1,222 @@
+/* Collects one reply from hiredis's parser, in bounded memory. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/scan.h"
+#include "protocol/commands.h"
+
+/* One reply. hiredis's reader calls the functions below while it parses; nothing is allocated. */
+typedef struct dlocki_reply {
+    redisReplyObjectFunctions functions;
+    int type;      /* REDIS_REPLY_... of the top level                               */
+    int count;     /* of an array                                                    */
+    bool strange;  /* none of our commands has a reply of this shape                 */
+    bool is_long;  /* the command may be answered by an array of any length          */
+    bool is_map;   /* and by arrays within arrays: see dlocki_reply_map              */
+    dlocki_text *copy;   /* NULL: only the beginning is kept, in the members below   */
+    int64_t values[DLOCKI_VALUE_MAX];   /* an integer, or those in an array          */
+    unsigned texts;   /* a bit for each array element that is a string               */
+    size_t lengths[DLOCKI_VALUE_MAX];
+    char parts[DLOCKI_VALUE_MAX][DLOCKI_PART_MAX + 1];   /* those strings, truncated */
+    char text[288];   /* the beginning of a status, a string or an error             */
+} dlocki_reply;
+
+static void *dlocki_reply_strange(const redisReadTask *task)
+{
+    ((dlocki_reply *)task->privdata)->strange = true;
+    return NULL;
+}
+
+/* Appends a value to the copy of the reply. False: its index is too large for `values`. */
+static bool dlocki_reply_copy(const redisReadTask *task, const char *bytes, size_t count)
+{
+    dlocki_text *copy = ((dlocki_reply *)task->privdata)->copy;
+    int index = task->parent != NULL ? task->idx : 0;
+    if (copy != NULL) {
+        if (index == 0) {
+            copy->length = 0;
+        } else if (copy->length + 1 < copy->size) {
+            copy->bytes[copy->length++] = '\n';
+        }
+        count = count < copy->size - copy->length ? count : copy->size - copy->length - 1;
+        memcpy(copy->bytes + copy->length, bytes, count);
+        copy->length += count;
+        copy->bytes[copy->length] = 0;
+    }
+    return index < DLOCKI_VALUE_MAX;
+}
+
+static int dlocki_reply_depth(const redisReadTask *task)
+{
+    int depth = 0;
+    for (; task->parent != NULL; task = task->parent) {
+        depth++;
+    }
+    return depth;
+}
+
+/* CLUSTER SLOTS replies with {first, last, {host, port, id, ...}, ...} for each range of slots.
+ * Each value becomes a line of the copy, after a letter: f, l, h, p or i. Ids are shortened. */
+static void *dlocki_reply_map(const redisReadTask *task, const char *bytes, size_t count)
+{
+    dlocki_text *copy = ((dlocki_reply *)task->privdata)->copy;
+    int depth = dlocki_reply_depth(task);
+    if ((depth == 2 || depth == 3) && task->idx < depth) {
+        char letter = (depth == 2 ? "fl" : "hpi")[task->idx];
+        int kept =
+            (int)dlocki_least((int64_t)count, letter == 'i' ? DLOCKI_ID_LENGTH : DLOCKI_PART_MAX);
+        if (copy->size - copy->length > DLOCKI_PART_MAX + 2) {
+            copy->length += (size_t)snprintf(copy->bytes + copy->length, copy->size - copy->length,
+                                             "%c%.*s\n", letter, kept, bytes);
+        }
+    }
+    return task->privdata;
+}
+
+static void *dlocki_reply_string(const redisReadTask *task, char *text, size_t length)
+{
+    dlocki_reply *reply = (dlocki_reply *)task->privdata;
+    size_t kept = length < sizeof reply->text - 1 ? length : sizeof reply->text - 1;
+    if (reply->is_map && task->parent != NULL) {
+        return dlocki_reply_map(task, text, length);
+    }
+    if (reply->is_long && !dlocki_reply_copy(task, text, length)) {
+        return reply;
+    }
+    if (task->parent != NULL && task->type == REDIS_REPLY_STRING) {
+        kept = length < DLOCKI_PART_MAX ? length : DLOCKI_PART_MAX;
+        memcpy(reply->parts[task->idx], text, kept);
+        reply->parts[task->idx][kept] = 0;
+        reply->lengths[task->idx] = kept;
+        reply->texts |= 1u << task->idx;
+        return reply;
+    }
+    if (task->parent != NULL || task->type > REDIS_REPLY_ERROR) {
+        return dlocki_reply_strange(task);
+    }
+    reply->type = task->type;
+    memcpy(reply->text, text, kept);
+    reply->text[kept] = 0;
+    if (strlen(reply->text) < kept) {   /* no valid reply contains a NUL */
+        reply->text[0] = 0;
+    }
+    return reply;
+}
+
+#if HIREDIS_MAJOR >= 1
+static void *dlocki_reply_array(const redisReadTask *task, size_t count)
+#else
+static void *dlocki_reply_array(const redisReadTask *task, int count)
+#endif
+{
+    dlocki_reply *reply = (dlocki_reply *)task->privdata;
+    if (reply->is_map && task->parent != NULL && dlocki_reply_depth(task) <= 3) {
+        return reply;
+    }
+    if (task->parent != NULL || task->type != REDIS_REPLY_ARRAY ||
+        (count > DLOCKI_VALUE_MAX && !reply->is_long)) {
+        return dlocki_reply_strange(task);
+    }
+    reply->type = REDIS_REPLY_ARRAY;
+    reply->count = (int)count;
+    reply->texts = 0;
+    return reply;
+}
+
+static void *dlocki_reply_integer(const redisReadTask *task, long long value)
+{
+    dlocki_reply *reply = (dlocki_reply *)task->privdata;
+    char digits[21];
+    if (reply->is_map && task->parent != NULL) {
+        return dlocki_reply_map(task, digits, dlocki_digits(value, digits));
+    }
+    if (reply->is_long && !dlocki_reply_copy(task, digits, dlocki_digits(value, digits))) {
+        return reply;
+    }
+    if (task->parent == NULL) {
+        reply->type = REDIS_REPLY_INTEGER;
+    }
+    reply->values[task->parent == NULL ? 0 : task->idx] = value;
+    return reply;
+}
+
+static void *dlocki_reply_nil(const redisReadTask *task)
+{
+    dlocki_reply *reply = (dlocki_reply *)task->privdata;
+    if (reply->is_map && task->parent != NULL) {
+        return dlocki_reply_map(task, "", 0);
+    }
+    if (task->parent != NULL || task->type == REDIS_REPLY_NIL) {   /* RESP3 has a type for it */
+        return dlocki_reply_strange(task);
+    }
+    reply->type = REDIS_REPLY_NIL;
+    return reply;
+}
+
+#if HIREDIS_MAJOR >= 1
+static void *dlocki_reply_double(const redisReadTask *task, double value, char *text, size_t length)
+{
+    (void)value;
+    (void)text;
+    (void)length;
+    return dlocki_reply_strange(task);
+}
+
+static void *dlocki_reply_bool(const redisReadTask *task, int value)
+{
+    (void)value;
+    return dlocki_reply_strange(task);
+}
+#endif
+
+static void dlocki_reply_free(void *reply)
+{
+    (void)reply;
+}
+
+static void dlocki_reader_close(redisReader *reader)
+{
+    if (reader != NULL) {
+        if (reader->buf != NULL) {   /* a server may quote what it was sent */
+            dlocki_wipe(reader->buf, sdslen(reader->buf) + sdsavail(reader->buf));
+        }
+        redisReaderFree(reader);
+    }
+}
+
+/* Creates a reader and grows its buffer now, so that replies allocate nothing. NULL: no memory. */
+static redisReader *dlocki_reader_open(dlocki_reply *reply)
+{
+    static const char filler[65] =
+        "................................................................";
+    redisReader *reader;
+    void *parsed = NULL;
+    int i;
+    memset(reply, 0, sizeof *reply);   /* `copy` may point into a call that has returned */
+    reply->functions.createString = dlocki_reply_string;
+    reply->functions.createArray = dlocki_reply_array;
+    reply->functions.createInteger = dlocki_reply_integer;
+    reply->functions.createNil = dlocki_reply_nil;
+    reply->functions.freeObject = dlocki_reply_free;
+#if HIREDIS_MAJOR >= 1
+    reply->functions.createDouble = dlocki_reply_double;
+    reply->functions.createBool = dlocki_reply_bool;
+#endif
+    reader = redisReaderCreateWithFunctions(&reply->functions);
+    if (reader == NULL) {
+        return NULL;
+    }
+    reader->privdata = reply;
+    reader->maxbuf = 0;   /* never shrink the buffer; 0.14.1 mishandles out-of-memory there */
+    (void)redisReaderFeed(reader, "+", 1);
+    for (i = 0; i < 64; i++) {
+        (void)redisReaderFeed(reader, filler, sizeof filler - 1);
+    }
+    (void)redisReaderFeed(reader, "\r\n", 2);
+    (void)redisReaderGetReply(reader, &parsed);
+    if (parsed == NULL) {   /* reader errors are sticky, so one check is enough */
+        dlocki_reader_close(reader);
+        return NULL;
+    }
+    return reader;
+}

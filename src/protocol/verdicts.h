@@ -1,0 +1,419 @@
+/* Decodes each reply into a verdict: its meaning. */
+#pragma once
+#include "base/config.h"
+#include "base/scan.h"
+#include "protocol/commands.h"
+#include "protocol/replies.h"
+
+/* The kinds up to FLAGS report the state of a lock. */
+enum dlocki_verdict_kind {
+    DLOCKI_VERDICT_GRANTED,
+    DLOCKI_VERDICT_HELD,
+    DLOCKI_VERDICT_AGAIN,      /* dead waiters were cleared, there may be more    */
+    DLOCKI_VERDICT_SEEN,       /* inspect                                         */
+    DLOCKI_VERDICT_FLAGS,      /* release, break: what was done; extend: 1 = held */
+    DLOCKI_VERDICT_FINE,       /* handshake, PING                                 */
+    DLOCKI_VERDICT_LATER,      /* not executed; trying again may help             */
+    DLOCKI_VERDICT_REFUSED,    /* not executed; trying again would not help       */
+    DLOCKI_VERDICT_NOSCRIPT,
+    DLOCKI_VERDICT_DOUBT,      /* an error; the command may have had an effect    */
+    DLOCKI_VERDICT_GARBAGE     /* not a valid reply to this command               */
+};
+
+typedef struct dlocki_verdict {
+    int kind;
+    bool elsewhere;      /* this server is a replica: resolve the name again               */
+    uint64_t fence;
+    int64_t lease_ms;    /* -1 = no expiry; SEEN: -2 = free                                */
+    int64_t now_us;      /* the server's clock; 0 = not in the reply                       */
+    int64_t score;       /* HELD: of our ticket; 0 = none                                  */
+    int64_t place;       /* HELD: in the queue, from 1; 0 = none. SEEN: the queue's length */
+    bool foreign;        /* HELD, SEEN: the holder uses another library                    */
+    bool unheard;        /* HELD: our inbox is not subscribed on this server               */
+    bool requeued;       /* HELD: our ticket was missing, and was added again              */
+    int32_t seat;        /* GRANTED, SEEN: -1 = none                                       */
+    int64_t holders;     /* SEEN                                                           */
+    int64_t flags;
+    int64_t replicas;    /* WAIT: the number that confirmed                                */
+    const char *owner;   /* SEEN; lives as long as the reply                               */
+    size_t owner_length;
+    const char *label;   /* the same                                                       */
+    size_t label_length;
+    const char *says;    /* our own text for an error message; NULL = none                 */
+} dlocki_verdict;
+
+typedef struct dlocki_error_class {
+    const char *begins;
+    int kind;
+    bool elsewhere;
+    const char *says;
+} dlocki_error_class;
+
+static const char dlocki_says_replica[] = "is a replica and rejects writes";
+static const char dlocki_says_unknown[] =
+    "does not know a command that a lock needs; for a sentinel write redis+sentinel://";
+static const char dlocki_says_denied[] =
+    "denies this user a command, key or channel that a lock needs";
+static const char dlocki_says_forbidden[] = "does not allow this command";
+static const char dlocki_says_other_type[] =
+    "holds other data in this lock's key, fence key or queue key";
+static const char dlocki_says_scriptless[] =
+    "denies Lua scripts, or is a sentinel (redis+sentinel://)";
+static const char dlocki_says_moved[] = "belongs to a cluster and does not have this key";
+static const char dlocki_says_ask[] =
+    "belongs to a cluster and has moved this key to another server";
+static const char dlocki_says_split[] = "is moving this key to another server";
+static const char dlocki_says_down[] = "belongs to a cluster that is down";
+
+/* The first word of an error gives its kind (redis.io, "RESP errors"). ERR is generic, so a longer
+ * prefix is matched. The server's text is never passed on, because it may quote what we sent. */
+static const dlocki_error_class dlocki_error_classes[] = {
+    {"NOSCRIPT", DLOCKI_VERDICT_NOSCRIPT, false, "lost a script"},
+    {"OOM", DLOCKI_VERDICT_LATER, false, "is out of memory"},
+    {"LOADING", DLOCKI_VERDICT_LATER, false, "is still loading its data"},
+    {"BUSY", DLOCKI_VERDICT_LATER, false, "is busy running a script"},
+    {"READONLY", DLOCKI_VERDICT_LATER, true, dlocki_says_replica},
+    {"MASTERDOWN", DLOCKI_VERDICT_LATER, true, "is a replica that has lost its master"},
+    {"MISCONF", DLOCKI_VERDICT_LATER, false, "cannot save its data and rejects writes"},
+    {"NOREPLICAS", DLOCKI_VERDICT_LATER, false, "has too few replicas and rejects writes"},
+    {"MOVED", DLOCKI_VERDICT_REFUSED, false, dlocki_says_moved},   /* unless it can be followed */
+    {"ASK", DLOCKI_VERDICT_REFUSED, false, dlocki_says_ask},
+    {"TRYAGAIN", DLOCKI_VERDICT_LATER, false, dlocki_says_split},
+    {"CLUSTERDOWN", DLOCKI_VERDICT_LATER, false, dlocki_says_down},
+    {"ERR max number of clients", DLOCKI_VERDICT_LATER, false, "has reached its client limit"},
+    {"NOAUTH", DLOCKI_VERDICT_REFUSED, false, "requires a password"},
+    {"ERR Protocol error: unauth", DLOCKI_VERDICT_REFUSED, false, "requires a password"},
+    {"WRONGPASS", DLOCKI_VERDICT_REFUSED, false, "rejects this user and password"},
+    {"ERR invalid password", DLOCKI_VERDICT_REFUSED, false, "rejects this password"},
+    {"ERR AUTH", DLOCKI_VERDICT_REFUSED, false, "has no password, but one was given"},
+    {"ERR Client sent AUTH", DLOCKI_VERDICT_REFUSED, false, "has no password, but one was given"},
+    {"NOPERM", DLOCKI_VERDICT_REFUSED, false, dlocki_says_denied},
+    {"ERR The user executing", DLOCKI_VERDICT_REFUSED, false, dlocki_says_denied},
+    {"ERR ACL failure", DLOCKI_VERDICT_REFUSED, false, dlocki_says_denied},
+    {"DENIED", DLOCKI_VERDICT_REFUSED, false,
+     "is in protected mode: it accepts local clients only"},
+    {"NOPROTO", DLOCKI_VERDICT_REFUSED, false, "does not speak this protocol"},
+    {"WRONGTYPE", DLOCKI_VERDICT_REFUSED, false, dlocki_says_other_type},
+    {"ERR Key should be of string type", DLOCKI_VERDICT_REFUSED, false, dlocki_says_other_type},
+    {"CROSSSLOT", DLOCKI_VERDICT_REFUSED, false,
+     "cannot keep this lock's keys together: in a cluster a key with a '}' needs a hash tag"},
+    {"ERR unknown", DLOCKI_VERDICT_REFUSED, false, dlocki_says_unknown},
+    {"ERR Unknown", DLOCKI_VERDICT_REFUSED, false, dlocki_says_unknown},
+    {"ERR This instance has Lua", DLOCKI_VERDICT_REFUSED, false, dlocki_says_scriptless},
+    {"ERR This Redis command is not allowed", DLOCKI_VERDICT_REFUSED, false,
+     "does not allow a command that a lock needs"},
+    {"ERR syntax", DLOCKI_VERDICT_REFUSED, false, "does not know an option that a lock needs"},
+    {"ERR invalid expire", DLOCKI_VERDICT_REFUSED, false, "rejects this expiry"},
+    {"ERR wrong number", DLOCKI_VERDICT_REFUSED, false, "expects other arguments, or is too old"},
+    {"ERR DB index", DLOCKI_VERDICT_REFUSED, false, "has no database with this number"},
+    {"ERR SELECT", DLOCKI_VERDICT_REFUSED, false, "does not have more than one database"},
+    {"ERR value is not a valid float", DLOCKI_VERDICT_REFUSED, false,
+     "does not know ZADD GT: it is older than Redis 6.2"},
+    {"ERR value is not", DLOCKI_VERDICT_REFUSED, false, "holds a fence that is not a number"},
+};
+
+/* Before Redis 7, script errors are wrapped: "ERR Error running script (call to f_...):
+ * @user_script:1: @user_script: 1: -WORD ...", or "@user_script: 1: -WORD ..." if the script caught
+ * and returned the error. Returns a pointer to WORD, or NULL if the error is not wrapped. */
+static const char *dlocki_unwrap(const char *text)
+{
+    const char *mark = strstr(text, "@user_script:");
+    if (mark == NULL || (mark != text && strncmp(text, "ERR Error running script", 24) != 0)) {
+        return NULL;
+    }
+    while (strncmp(mark, "@user_script:", 13) == 0) {
+        mark += 13;
+        mark += strspn(mark, " 0123456789:");
+    }
+    return *mark == '-' ? mark + 1 : mark;
+}
+
+/* Is this error about EVAL or EVALSHA itself? Servers word that differently, but all quote the
+ * command first. */
+static bool dlocki_is_about_eval(const char *text)
+{
+    dlocki_part name;
+    name.from = text + strcspn(text, "'`");
+    name.from += *name.from != 0;
+    name.to = name.from + strcspn(name.from, "'`");
+    return dlocki_among("eval evalsha", name) &&
+           (strncmp(text, "NOPERM ", 7) == 0 || strstr(text, "nknown") != NULL ||
+            strstr(text, "not allowed") != NULL || strstr(text, "support") != NULL);
+}
+
+static void dlocki_classify(const char *text, dlocki_verdict *verdict)
+{
+    const char *inner = dlocki_unwrap(text);
+    size_t i;
+    if (inner == NULL && dlocki_is_about_eval(text)) {
+        verdict->kind = DLOCKI_VERDICT_REFUSED;
+        verdict->says = dlocki_says_scriptless;
+        return;
+    }
+    for (i = 0; i < sizeof dlocki_error_classes / sizeof *dlocki_error_classes; i++) {
+        const dlocki_error_class *is = &dlocki_error_classes[i];
+        const char *begins = is->begins;
+        bool word = strchr(begins, ' ') == NULL;
+        const char *said = inner != NULL ? inner : text;
+        size_t length;
+        if (!word && strncmp(said, "ERR ", 4) != 0) {
+            begins += 4;   /* some servers omit "ERR " inside scripts */
+        }
+        length = strlen(begins);
+        if (strncmp(said, begins, length) == 0 &&
+            (!word || said[length] == ' ' || said[length] == 0)) {
+            verdict->kind = is->kind;
+            verdict->elsewhere = is->elsewhere;
+            verdict->says = is->says;
+            return;
+        }
+    }
+    verdict->kind = DLOCKI_VERDICT_DOUBT;
+    verdict->says = "replied with an unknown error";
+}
+
+static const char dlocki_says_data[] =
+    "holds a value that never expires in this lock's key: it may be data";
+
+static bool dlocki_fence_fits(int64_t fence, bool fenced)
+{
+    return fenced ? fence > 0 && fence < DLOCKI_NUMBER_MAX : fence == 0;
+}
+
+/* Can a request with this limit get this seat? Programs use it as an index. */
+static bool dlocki_seat_fits(int64_t seat, int32_t holders)
+{
+    return holders > 0 ? seat >= 0 && seat < holders : seat == -1;
+}
+
+/* Decodes the acquire script's reply. Values that the script cannot return stay GARBAGE. */
+static void dlocki_judge_ask(const dlocki_reply *reply, bool fenced, int64_t expiry_ms,
+                             dlocki_verdict *verdict)
+{
+    const int64_t *v = reply->values;
+    int count = reply->type == REDIS_REPLY_ARRAY && reply->texts == 0 ? reply->count : 0;
+    if (reply->type == REDIS_REPLY_INTEGER && fenced && v[0] >= DLOCKI_FENCE_MIN &&
+        dlocki_fence_fits(v[0], fenced)) {
+        verdict->kind = DLOCKI_VERDICT_GRANTED;
+        verdict->fence = (uint64_t)v[0];
+        verdict->lease_ms = expiry_ms;
+    } else if ((count == 4 || count == 5) && v[0] == 1) {
+        int64_t seat = count == 5 ? v[4] : -1;
+        if (dlocki_fence_fits(v[1], fenced) && v[2] >= -1 && v[3] > 0 && seat >= -1 &&
+            seat < DLOCKI_SEATS) {
+            verdict->seat = (int32_t)seat;
+            verdict->kind = DLOCKI_VERDICT_GRANTED;
+            verdict->fence = (uint64_t)v[1];
+            verdict->lease_ms = v[2];
+            verdict->now_us = v[3];
+        }
+    } else if (count == 6 && v[0] == 0) {
+        if (v[1] >= -1 && v[2] > 0 && v[3] >= 0 && v[3] < DLOCKI_NUMBER_MAX && v[4] >= 0 &&
+            v[5] >= 0 && v[5] <= (v[4] > 0 ? 7 : 3)) {
+            verdict->kind = DLOCKI_VERDICT_HELD;
+            verdict->lease_ms = v[1];
+            verdict->now_us = v[2];
+            verdict->score = v[3];
+            verdict->place = v[4];
+            verdict->foreign = (v[5] & 1) != 0;
+            verdict->says = verdict->foreign && v[1] == -1 ? dlocki_says_data : NULL;
+            verdict->unheard = (v[5] & 2) != 0;
+            verdict->requeued = (v[5] & 4) != 0;
+        }
+    } else if (count == 1 && v[0] == 2) {
+        verdict->kind = DLOCKI_VERDICT_AGAIN;
+    } else if (count == 1 && v[0] == 3) {
+        verdict->kind = DLOCKI_VERDICT_REFUSED;
+        verdict->says = "holds a fence that has reached its maximum";
+    }
+}
+
+/* Are these flags possible? 4 (handed over) and 8 (mute) exclude each other, and need 1 or 2. */
+static bool dlocki_flags_fit(int64_t flags, bool extend)
+{
+    int64_t done = flags & (4 | 8);
+    if (flags < 0 || flags > (extend ? 1 : 15)) {
+        return false;
+    }
+    return done == 0 || (done != (4 | 8) && (flags & 3) != 0);
+}
+
+/* Does the text have the format of a dlock owner? */
+static bool dlocki_is_owner(const char *text, size_t length)
+{
+    size_t i;
+    if (length != DLOCKI_OWNER_LENGTH || memcmp(text, "dl1-", 4) != 0) {
+        return false;
+    }
+    for (i = 4; i < length && dlocki_hex_value(text[i]) >= 0; i++) {
+    }
+    return i == length;
+}
+
+static void dlocki_judge_adopt(const dlocki_reply *reply, bool fenced, dlocki_verdict *verdict)
+{
+    if (reply->type == REDIS_REPLY_INTEGER && reply->values[0] == 0) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;
+    } else if (reply->type == REDIS_REPLY_ARRAY && reply->values[0] == 1) {
+        dlocki_judge_ask(reply, fenced, 0, verdict);
+    }
+}
+
+static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verdict)
+{
+    const int64_t *v = reply->values;
+    if (reply->type != REDIS_REPLY_ARRAY || reply->count < 5 || reply->texts != 3u << 3 ||
+        v[0] < -2 || v[1] < 0 || v[1] >= DLOCKI_NUMBER_MAX || v[2] < 0 || reply->lengths[3] > 64 ||
+        reply->lengths[4] > 64 || (reply->count > 5 && v[5] < 0) ||
+        (reply->count > 6 && !dlocki_seat_fits(v[6], DLOCKI_SEATS))) {
+        return;
+    }
+    verdict->holders = reply->count > 5 ? v[5] : v[0] != -2;
+    verdict->seat = reply->count > 6 ? (int32_t)v[6] : -1;
+    verdict->kind = DLOCKI_VERDICT_SEEN;
+    verdict->lease_ms = v[0];
+    verdict->fence = (uint64_t)v[1];
+    verdict->place = v[2];
+    verdict->owner = reply->parts[3];
+    verdict->owner_length = reply->lengths[3];
+    verdict->label = reply->parts[4];
+    verdict->label_length = reply->lengths[4];
+    verdict->foreign =
+        v[0] != -2 && reply->count != 6 && !dlocki_is_owner(verdict->owner, verdict->owner_length);
+}
+
+/* Is the reply to this command wanted as text, whatever its shape? */
+static bool dlocki_is_query(int kind)
+{
+    return kind == DLOCKI_COMMAND_QUERY || kind == DLOCKI_COMMAND_EPOCH ||
+           kind == DLOCKI_COMMAND_MAP || kind == DLOCKI_COMMAND_AGE;
+}
+
+/* Any reply but an error is fine. Error texts that speak of locks get a general replacement. */
+static void dlocki_judge_query(const dlocki_reply *reply, dlocki_verdict *verdict)
+{
+    verdict->kind = DLOCKI_VERDICT_FINE;
+    if (reply->type == REDIS_REPLY_ERROR) {
+        dlocki_classify(reply->text, verdict);
+    }
+    if (verdict->kind == DLOCKI_VERDICT_DOUBT || verdict->says == dlocki_says_denied ||
+        verdict->says == dlocki_says_unknown) {
+        verdict->kind = DLOCKI_VERDICT_REFUSED;
+        verdict->says = dlocki_says_forbidden;
+    }
+}
+
+/* The reply to a command that is not about a lock. */
+static void dlocki_judge_connection(int kind, const dlocki_reply *reply, dlocki_verdict *verdict)
+{
+    bool status = reply->type == REDIS_REPLY_STATUS;
+    switch (kind) {
+    case DLOCKI_COMMAND_AUTH:
+    case DLOCKI_COMMAND_SELECT:
+    case DLOCKI_COMMAND_SETNAME:
+    case DLOCKI_COMMAND_ASKING:
+        if (status && strcmp(reply->text, "OK") == 0) {
+            verdict->kind = DLOCKI_VERDICT_FINE;
+        }
+        break;
+    case DLOCKI_COMMAND_ROLE:
+        if (reply->type == REDIS_REPLY_STRING) {
+            bool follows = strstr(reply->text, "role:slave") != NULL;
+            verdict->kind = follows ? DLOCKI_VERDICT_LATER : DLOCKI_VERDICT_FINE;
+            verdict->says = follows ? dlocki_says_replica : NULL;
+        }
+        break;
+    case DLOCKI_COMMAND_PING:
+        if (status && strcmp(reply->text, "PONG") == 0) {
+            verdict->kind = DLOCKI_VERDICT_FINE;
+        }
+        break;
+    case DLOCKI_COMMAND_WAIT:
+        if (reply->type == REDIS_REPLY_INTEGER && reply->values[0] >= 0) {
+            verdict->kind = DLOCKI_VERDICT_FINE;
+            verdict->replicas = reply->values[0];
+        }
+        break;
+    default:
+        break;   /* the inbox and the sentinels read their other replies themselves */
+    }
+}
+
+/* Decodes the reply to a command of the given kind. */
+static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
+                                   const dlocki_reply *reply)
+{
+    dlocki_verdict verdict;
+    bool status = reply->type == REDIS_REPLY_STATUS;
+    memset(&verdict, 0, sizeof verdict);
+    verdict.kind = DLOCKI_VERDICT_GARBAGE;
+    if (dlocki_is_query(kind)) {
+        dlocki_judge_query(reply, &verdict);
+        return verdict;
+    }
+    if (reply->type == REDIS_REPLY_ERROR) {
+        dlocki_classify(reply->text, &verdict);
+        return verdict;
+    }
+    if (kind < DLOCKI_COMMAND_SET) {
+        dlocki_judge_connection(kind, reply, &verdict);
+        return verdict;
+    }
+    switch (kind) {
+    case DLOCKI_COMMAND_SET:
+        verdict.lease_ms = -1;   /* SET does not return the holder's lease */
+        if (status && strcmp(reply->text, "OK") == 0) {
+            verdict.kind = DLOCKI_VERDICT_GRANTED;
+            verdict.lease_ms = expiry_ms;
+        } else if (reply->type == REDIS_REPLY_NIL) {
+            verdict.kind = DLOCKI_VERDICT_HELD;
+        }
+        break;
+    case DLOCKI_COMMAND_ASK:
+        dlocki_judge_ask(reply, fenced, expiry_ms, &verdict);
+        break;
+    case DLOCKI_COMMAND_ADOPT:
+        dlocki_judge_adopt(reply, fenced, &verdict);
+        break;
+    case DLOCKI_COMMAND_INSPECT:
+        dlocki_judge_inspect(reply, &verdict);
+        break;
+    default:
+        if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
+            reply->values[0] == 16) {
+            verdict.kind = DLOCKI_VERDICT_REFUSED;
+            verdict.says = "holds a value that never expires and does not look like a lock: it may "
+                           "be data; to remove it, use DEL";
+        } else if (reply->type == REDIS_REPLY_INTEGER &&
+                   dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
+            verdict.kind = DLOCKI_VERDICT_FLAGS;
+            verdict.flags = reply->values[0];
+        }
+        break;
+    }
+    return verdict;
+}
+
+/* An extend or a release without a script. SET with IFEQ replies as SET with NX does. A key of
+ * another type is not held, as in the scripts. */
+static dlocki_verdict dlocki_judge_plain(int kind, const dlocki_reply *reply)
+{
+    dlocki_verdict verdict =
+        dlocki_judge(kind == DLOCKI_COMMAND_EXTEND ? DLOCKI_COMMAND_SET : kind, false, 0, reply);
+    if (verdict.kind <= DLOCKI_VERDICT_HELD || verdict.says == dlocki_says_other_type) {
+        verdict.flags = verdict.kind == DLOCKI_VERDICT_GRANTED;
+        verdict.kind = DLOCKI_VERDICT_FLAGS;
+        verdict.says = NULL;
+    }
+    return verdict;
+}
+
+/* Checks the seat of an ask that was granted. A plain fence means the first seat, or none. */
+static void dlocki_judge_seat(int32_t holders, dlocki_verdict *verdict)
+{
+    if (verdict->now_us == 0) {
+        verdict->seat = holders > 0 ? 0 : -1;
+    } else if (!dlocki_seat_fits(verdict->seat, holders)) {
+        verdict->kind = DLOCKI_VERDICT_GARBAGE;
+    }
+}

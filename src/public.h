@@ -1,0 +1,667 @@
+/* The public types and functions, and the C++ guard. */
+#ifndef DLOCK_H
+#define DLOCK_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* If the language standard is too old, this is the only error: the code below either still compiles
+ * or is left out. */
+#if defined(__cplusplus) && __cplusplus < 201103L
+#error "dlock.h: C++11 or later is needed: -std=c++11"
+#define DLOCKI_TOO_OLD
+#elif !defined(__cplusplus) && (!defined(__STDC_VERSION__) || __STDC_VERSION__ < 199901L)
+#error "dlock.h: C99 or later is needed: -std=gnu99"
+#define DLOCKI_TOO_OLD
+#endif
+
+/* ------------------------------------------------------------------ public: linkage and limits */
+
+#define DLOCK_VERSION_MAJOR 0
+#define DLOCK_VERSION_MINOR 5
+#define DLOCK_VERSION_PATCH 0
+#define DLOCK_VERSION \
+    (DLOCK_VERSION_MAJOR * 10000 + DLOCK_VERSION_MINOR * 100 + DLOCK_VERSION_PATCH)
+
+#if defined(DLOCK_STATIC) && !defined(DLOCK_IMPLEMENTATION)
+#error "dlock.h: DLOCK_STATIC needs DLOCK_IMPLEMENTATION in the same file"
+#endif
+
+#ifndef DLOCK_DEF
+#ifdef DLOCK_STATIC
+#define DLOCK_DEF static __attribute__((unused))
+#else
+#define DLOCK_DEF extern
+#endif
+#endif
+
+/* A C++20 module cannot export a static function. dlock_open is always inlined, so that it checks
+ * the DLOCK_KEY_MAX of the calling file. */
+#if defined(__cplusplus) && !defined(DLOCK_STATIC)
+#define DLOCKI_INLINE inline __attribute__((always_inline))
+#else
+#define DLOCKI_INLINE static __inline__
+#endif
+
+#ifndef DLOCK_KEY_MAX
+#define DLOCK_KEY_MAX 256
+#endif
+
+/* The defaults that a zero in dlock_config or dlock_options selects. */
+#define DLOCK_DEFAULT_CONNECT_TIMEOUT_MS 1500
+#define DLOCK_DEFAULT_COMMAND_TIMEOUT_MS 1000
+#define DLOCK_DEFAULT_REPLICAS_TIMEOUT_MS 250
+#define DLOCK_DEFAULT_ABSTAIN_MS 30000
+#define DLOCK_DEFAULT_RESERVE_LOCKS 64
+#define DLOCK_DEFAULT_EXPIRY_MS 30000
+#define DLOCK_DEFAULT_RETRY_MIN_MS 50
+#define DLOCK_DEFAULT_RETRY_MAX_MS 250
+
+/* No limit, for retry_count and wait_ms. */
+#define DLOCK_FOREVER (-1)
+
+/* For config.abstain_ms: the servers keep their data when they restart. */
+#define DLOCK_NO_ABSTAIN (-1)
+
+/* For options.holders: any number of holders, and the largest number of seats. */
+#define DLOCK_SHARED (-1)
+#define DLOCK_HOLDERS_MAX 1048576
+
+/* The most keys in one dlock_acquire_all. */
+#define DLOCK_KEYS_MAX 1024
+
+/* The longest lease: 30 days. */
+#define DLOCK_EXPIRY_MAX_MS INT64_C(2592000000)
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ------------------------------------------------------------------------------ public: errors */
+
+/* The result of a call. Comments omit the prefix: BUSY means DLOCK_BUSY. New codes are appended.
+ *   success           OK
+ *   lock not held     BUSY LOST
+ *   wait ended        TIMEOUT CANCELLED
+ *   no usable reply   UNREACHABLE REFUSED PROTOCOL
+ *   local error       MEMORY ARGUMENT */
+#define DLOCK_CODES(X) \
+    X(OK, 0, "Success.") \
+    X(BUSY, 1, "Another client holds the lock.") \
+    X(TIMEOUT, 2, "The lock was not acquired in time.") \
+    X(CANCELLED, 3, "The call was cancelled.") \
+    X(LOST, 4, "The lock is no longer held.") \
+    X(UNREACHABLE, 5, "No server is available.") \
+    X(REFUSED, 6, "The server refused the request, and retrying will not help.") \
+    X(PROTOCOL, 7, "The server sent an invalid or unexpected reply.") \
+    X(MEMORY, 8, "Out of memory.") \
+    X(ARGUMENT, 9, "Invalid argument or usage.")
+
+#define DLOCK_CODE(name, number, text) DLOCK_##name = number,
+enum dlock_code { DLOCK_CODES(DLOCK_CODE) };
+#undef DLOCK_CODE
+
+/* Describes an error. `text` is a sentence or two in printable ASCII. It names the server, if
+ * any, and never contains a password, an owner, or text that a server sent. */
+typedef struct dlock_error {
+    int code;       /* enum dlock_code                                          */
+    int node;       /* index of the server, from 0; -1 = not about one server   */
+    int os_errno;   /* the system's errno; 0 = none                             */
+    char text[256];
+} dlock_error;
+
+/* Returns a description of a code. Accepts any number. Thread-safe, and needs no factory. */
+DLOCK_DEF const char *dlock_code_text(int code);
+
+/* Returns the implementation's DLOCK_VERSION, which differs from the macro in a stale build. */
+DLOCK_DEF int dlock_version(void);
+
+/* ---------------------------------------------------------------- public: config and options */
+
+typedef struct dlock_lock dlock_lock;     /* the handle of one lock; see "public: handles"     */
+typedef struct dlock_event dlock_event;   /* passed to config.on_event; see "operators' tools" */
+
+/* The settings of a factory. A zero selects the field's default.
+ * dlock_open copies the struct and its strings.
+ * `alloc`, `free` and `login` can run in any thread that is inside dlock. They must not block or
+ * call dlock, because other threads may be waiting for them. */
+typedef struct dlock_config {
+    int32_t connect_timeout_ms;   /* to connect, shared by all addresses of the host; 0 = 1500 */
+    int32_t command_timeout_ms;   /* for one reply, capped at the lease; 0 = 1000              */
+    const char *username;         /* up to 4096 bytes; NULL = from the URL                     */
+    const char *password;         /* up to 4096 bytes; NULL = from the URL                     */
+    const char *client_name;      /* CLIENT SETNAME; up to 64 bytes, no spaces; NULL = none    */
+    void *(*alloc)(size_t, void *user);     /* the allocator; NULL = DLOCK_MALLOC              */
+    void (*free)(void *, void *user);       /* set both alloc and free, or neither             */
+    void (*on_event)(const dlock_event *, void *user);   /* runs for each event; NULL = none    */
+    void *user;                   /* passed to alloc, free, on_event and login                 */
+    void (*login)(char *username, char *password, size_t size, void *user);
+    /* `login`, if set, runs before each new connection, for credentials that change. Its buffers
+     * have `size` bytes each and contain the last credentials used, which it may overwrite. Two
+     * empty strings mean no authentication. */
+    const char *tls_ca_file;      /* trusted authorities, PEM or DER; NULL = the system's        */
+    const char *tls_ca_dir;       /* the same, as a directory prepared with openssl rehash       */
+    const char *tls_cert_file;    /* the client certificate; NULL = none                         */
+    const char *tls_key_file;     /* its key, without a pass phrase; NULL = in tls_cert_file     */
+    const char *tls_server_name;  /* required in the server's certificate; NULL = its host name  */
+    bool tls_insecure;            /* skip all certificate checks                                 */
+    const char *sentinel_username;   /* credentials for the sentinels; NULL = from the URL       */
+    const char *sentinel_password;
+    int32_t replicas;             /* number of replicas that must confirm a lock; 0 = none       */
+    int32_t replicas_timeout_ms;  /* time limit for that confirmation; 0 = 250                   */
+    const char *host;             /* connect here instead of to the URL's server or sentinels,
+                                     with the URL's login and TLS; NULL = as the URL says        */
+    int32_t port;                 /* of `host`; 0 = 6379                                         */
+    int64_t abstain_ms;           /* a quorum does not use a server for this long after its start,
+                                     or DLOCK_NO_ABSTAIN; 0 = from the URL, or else 30000        */
+    int32_t reserve_locks;        /* allocate room for this many locks at once; 0 = 64           */
+} dlock_config;
+
+/* The options of one acquire. All zeros means one attempt, and a lease of 30 seconds. */
+typedef struct dlock_options {
+    int64_t expiry_ms;         /* the lease, 3 ms to 30 days; 0 = 30000                        */
+    int32_t retry_count;       /* attempts after the first, or DLOCK_FOREVER; 0 = none         */
+    int32_t retry_delay_ms;    /* longest pause between attempts; 0 = 50 to 250, at random     */
+    int32_t retry_jitter_ms;   /* maximum random addition to each pause; 0 = none              */
+    int64_t wait_ms;           /* how long to keep trying, or DLOCK_FOREVER;
+                                  0 = only retry_count applies                                 */
+    size_t key_length;         /* for keys that contain NUL bytes; 0 = strlen(key)             */
+    bool no_queue;             /* poll instead of waiting in the queue                         */
+    bool no_fence;             /* dlock_fence returns 0. A single attempt can be a plain SET NX
+                                  PX, which gives BUSY for an existing key of any type         */
+    bool auto_renew;           /* renew whenever a third of the lease has passed               */
+    int64_t max_hold_ms;       /* stop renewing this long after the acquire; 0 = no limit      */
+    bool fail_open;            /* succeed without a lock if no server is reached; see WAITING  */
+    void (*on_lost)(dlock_lock *lock, void *user);   /* see RENEWAL and THREADS; NULL = none */
+    void *user;                /* passed to on_lost                                            */
+    const char *label;         /* describes the holder for dlock_inspect; up to 64 printable
+                                  bytes; costs one extra round trip; NULL = none               */
+    int32_t holders;           /* how many may hold the lock at a time, or DLOCK_SHARED for any
+                                  number; 0 or 1 = this client alone; see SEVERAL HOLDERS      */
+    int64_t margin_ms;         /* the validity ends this much earlier; see RENEWAL; 0 = none   */
+} dlock_options;
+
+/* ----------------------------------------------------------------------------- public: handles */
+
+/* Manages the connections to the servers. Created by dlock_open. */
+typedef struct dlock_factory dlock_factory;
+
+/* Receives the result of a start function. `answer` is what the blocking function would have
+ * returned, and dlock_why() explains a failure.
+ * Runs once for each start that returned true, and only from dlock_process or dlock_close.
+ * The call is no longer pending, so you may use, move or free the handle here. */
+typedef void dlock_done(dlock_lock *lock, bool answer, void *user);
+
+/* The handle of one lock. Initialize it with DLOCK_INIT, which is all zeros.
+ * Like a file descriptor, it only names a lock that the factory keeps. You may move it, drop it, or
+ * keep it after dlock_close. A dropped lock ends with its lease or at dlock_close, so one with
+ * auto_renew stays held until then. Copies name the same lock, and report LOST after its release.
+ * A handle must stay in place only while a callback is to receive its address: until `done`, and
+ * while it holds a lock with on_lost (but see dlock_move). The members are private. */
+struct dlock_lock {
+    int _claim;                       /* atomic: enum dlocki_claim                                */
+    int _wake_fd;                     /* atomic: what dlock_cancel writes to                      */
+    /* Which lock it names; all atomic. */
+    int64_t _seal;                    /* a checksum of the next four; 0 = it names none           */
+    int64_t _epoch;                   /* of _gate                                                 */
+    int64_t _generation;              /* of _record                                               */
+    struct dlocki_gate *_gate;
+    struct dlocki_record *_record;
+    /* What the program may read, or point to, even when the record is gone. */
+    struct {
+        uint64_t fence;
+        int32_t seat;
+        char owner[37];
+    } _grant;
+    int _last_phase;                  /* replaces the record's phase; see dlocki_settle           */
+    dlock_error _result;              /* of the last call                                         */
+    dlock_error _loss;                /* dlock_why's copy of why the lock was lost between calls  */
+};
+
+/* clang-format off */
+#ifdef __cplusplus
+#define DLOCK_INIT {}
+#else
+#define DLOCK_INIT {0}
+#endif
+/* clang-format on */
+
+/* ----------------------------------------------------------------------------- public: factory */
+
+/* Creates a factory. Does no network I/O or name lookup: it connects on first use.
+ *   redis://[[user]:password@]host[:port][/database]     (or valkey://, tcp://, no scheme)
+ *   rediss://...                                         the same with TLS; needs DLOCK_TLS
+ *   unix://[[user]:password@]/path/to.sock               (or unix:/path, /path, redis+socket://)
+ *   redis+sentinel://[[user]:password@]host[:port],host[:port].../name[/database]
+ *                                                        the sentinels, and the master's name
+ *   redis+cluster://[[user]:password@]host[:port],...    up to 8 nodes; rediss+cluster:// for TLS
+ *   redis://... redis://... unix://...                   a quorum; each URL has its own login
+ * Any one URL of a quorum may have ?abstain_ms=, where 0 means that the servers keep their data.
+ * rediss+sentinel:// uses TLS for both. ?sentinel_tls=false turns it off for the sentinels; then
+ * set tls_server_name, or an unprotected sentinel chooses the name that the certificate must have.
+ * Every form accepts ?db=, ?user= and ?password=. Tuning options of other clients are ignored, and
+ * unknown options are errors. TLS options are applied, but those that weaken the checks are errors:
+ * use config.tls_insecure instead. Certificate files are reread before each new connection.
+ * Spaces, line breaks and quotes around the URL are ignored. IPv6 addresses need brackets.
+ * User, password, host and path may be percent-encoded, and must be if the URL is ambiguous.
+ * The defaults are port 6379 (sentinels: 26379), database 0 and the server's default user. There is
+ * no default host. The config's user and password are used literally, minus a trailing line break.
+ * An empty password without a user means no authentication.
+ * `config` and `error` may be NULL. Thread-safe. Returns NULL on failure.
+ * Errors: ARGUMENT MEMORY; UNREACHABLE if the system has no descriptors or random bytes; REFUSED if
+ * OpenSSL has been shut down. */
+DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *config,
+                                        dlock_error *error);
+
+/* Closes and frees a factory. Does nothing for NULL. In this order, it:
+ *   1. stops renewals, ends pending calls with CANCELLED, and runs each `done` that is due;
+ *   2. waits for calls in other threads to return;
+ *   3. tries to release the locks that are still held. Their handles then hold nothing.
+ * Takes at most command_timeout_ms, plus the time spent in callbacks. The limit restarts after
+ * every 1000 releases that the server confirms.
+ * Other threads must not start new calls meanwhile. For use in a callback, see THREADS. */
+DLOCK_DEF void dlock_close(dlock_factory *factory);
+
+/* ---------------------------------------------------------------------- public: blocking verbs */
+/* When one of these functions returns false, dlock_why() has one of the listed errors. A NULL
+ * pointer gives ARGUMENT unless stated otherwise. All are thread-safe, but a handle allows one call
+ * at a time: a second, concurrent call returns false and does not change dlock_why(). */
+
+/* Tries to acquire the lock `key`, and returns true on success.
+ * `key` is NUL-terminated, or `options->key_length` bytes long: 1 to DLOCK_KEY_MAX.
+ * `key` and `options` are copied. NULL options select all defaults.
+ * Errors: BUSY TIMEOUT CANCELLED UNREACHABLE REFUSED PROTOCOL MEMORY ARGUMENT. */
+DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
+                             const dlock_options *options);
+
+/* Acquires all of `count` keys, or none of them. locks[i] is the handle for keys[i].
+ * The keys are acquired one by one in the order of their bytes, so two such calls cannot deadlock.
+ * Locks are renewed while the call waits for a later key. If one is lost, the call starts again.
+ * wait_ms limits the whole call, and the other options apply to each key. No key may appear twice.
+ * In a cluster, wait_ms starts again after each key to which fail_open has applied.
+ * dlock_cancel on any of the handles ends the call, and after a failure each has the reason.
+ * After a success, release each lock separately. Errors: as for dlock_acquire. */
+DLOCK_DEF bool dlock_acquire_all(dlock_factory *factory, dlock_lock *locks, const char *const *keys,
+                                 size_t count, const dlock_options *options);
+
+/* Takes over a held lock from another process, which has passed on its dlock_owner() and called
+ * dlock_forget(). Keep the owner secret: send it through a pipe, not on a command line.
+ * Use the same `holders` and `no_fence` as that process. The fence and the seat stay the same, and
+ * the lease is extended to expiry_ms. Makes one attempt, ignores fail_open, and may be repeated.
+ * The new holder learns of dlock_break() only at its next renewal.
+ * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
+DLOCK_DEF bool dlock_adopt(dlock_factory *factory, dlock_lock *lock, const char *key,
+                           const char *owner, const dlock_options *options);
+
+/* Makes the lease last at least `expiry_ms` from now; 0 means the expiry_ms of the acquire.
+ * Returns true on success. Never shortens the lease, and never recreates a lost lock.
+ * After any error except LOST, the lock keeps its previous validity.
+ * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
+DLOCK_DEF bool dlock_extend(dlock_lock *lock, int64_t expiry_ms);
+
+/* Returns true if the lock was still held and this call released it.
+ * You can reuse the handle whatever the result.
+ * LOST means that the lock was already gone. A second release reports this without I/O.
+ * UNREACHABLE means that the outcome is unknown. Later calls and dlock_close retry the release, and
+ * so may you. At worst the lock expires, within the time in the error text.
+ * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
+DLOCK_DEF bool dlock_release(dlock_lock *lock);
+
+/* Makes the lock expire `delay_ms` from now (1 ms to 30 days), whatever its lease was.
+ * For a job that many hosts start and only one should run: a late host finds the lock still held.
+ * Returns true on success, and you can then reuse the handle. After any error except LOST the
+ * handle still holds the lock, but its validity may have been cut to `delay_ms`. If no reply came,
+ * the command may still run, so later extends are valid for `delay_ms` at most.
+ * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
+DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms);
+
+/* Makes the handle reusable without releasing the lock. Sends nothing: the lock stays on the server
+ * until it expires, even after dlock_close.
+ * Does nothing if the handle is NULL or unused, or has a pending call. Thread-safe. */
+DLOCK_DEF void dlock_forget(dlock_lock *lock);
+
+/* Moves a lock to the handle `to`, and makes `from` unused. Unlike an assignment, it also makes
+ * on_lost receive `to`, and takes a lock out of a DLOCK_SCOPED handle. Sends nothing, but waits for
+ * a running on_lost. Returns false, and moves nothing, if either handle has a pending call or `to`
+ * holds another lock. Errors, in `from`: ARGUMENT. */
+DLOCK_DEF bool dlock_move(dlock_lock *to, dlock_lock *from);
+
+/* Ends a pending acquire on this handle with CANCELLED.
+ * If none is pending it has no effect, now or later, so use dlock_stop for shutdown.
+ * Safe in any thread or signal handler while the handle and the factory exist: it does one atomic
+ * store and one write to a descriptor, and preserves errno.
+ * In a signal handler, any function other than dlock_cancel and dlock_stop can hang forever. */
+DLOCK_DEF void dlock_cancel(dlock_lock *lock);
+
+/* For shutdown: ends all current and future acquires of this factory with CANCELLED, whether
+ * blocking or not. Held locks can still be renewed, extended and released. Does nothing for NULL.
+ * Safe in any thread or signal handler while the factory exists: it does one atomic store and one
+ * write to a descriptor, and preserves errno. */
+DLOCK_DEF void dlock_stop(dlock_factory *factory);
+
+/* --------------------------------------------------------------- public: questions without I/O */
+/* For a NULL or unused handle, these functions return false, 0 or "", unless stated otherwise. */
+
+/* Returns true while this process holds the lock, and false as soon as the validity ends. */
+DLOCK_DEF bool dlock_is_acquired(const dlock_lock *lock);
+
+/* Returns true if fail_open let the acquire succeed without a server. */
+DLOCK_DEF bool dlock_is_degraded(const dlock_lock *lock);
+
+/* Returns the remaining validity in milliseconds, or 0 if the lock is not held. */
+DLOCK_DEF int64_t dlock_remaining_ms(const dlock_lock *lock);
+
+/* Returns the fencing token. It stays available after the validity ends, until the lock is released
+ * or found to be lost. Returns 0 after that, with no_fence, and when degraded. */
+DLOCK_DEF uint64_t dlock_fence(const dlock_lock *lock);
+
+/* Returns this holder's seat: 0 to options.holders - 1, or 0 for a lock that is held alone. No
+ * other holder has the same seat. It never changes, and stays available as long as the fence does.
+ * Returns -1 with DLOCK_SHARED, when degraded, and if the lock is not held. */
+DLOCK_DEF int32_t dlock_seat(const dlock_lock *lock);
+
+/* Returns the string that identifies this holder; for a lock held alone, it is the key's value.
+ * The string is valid while the lock is held. */
+DLOCK_DEF const char *dlock_owner(const dlock_lock *lock);
+
+/* Returns why the last call on this handle failed. The code is OK for an unused handle and after a
+ * successful call, and changes from OK to LOST when the lease expires or the lock is lost.
+ * Never returns NULL: a NULL handle gives ARGUMENT.
+ * The result is valid until the next call on the handle. */
+DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock);
+
+/* ------------------------------------------------------------------- public: event-loop verbs */
+/* Non-blocking forms of acquire, extend and release. They send what they can, and return.
+ * If they return true, `done` later receives the result and `user`; they never run it themselves.
+ * If they return false, `done` does not run.
+ * Thread-safe, and allowed in `done`, on_lost and on_event.
+ * Errors: ARGUMENT LOST CANCELLED MEMORY, where the blocking form would fail without I/O. */
+
+DLOCK_DEF bool dlock_acquire_start(dlock_factory *factory, dlock_lock *lock, const char *key,
+                                   const dlock_options *options, dlock_done *done, void *user);
+DLOCK_DEF bool dlock_extend_start(dlock_lock *lock, int64_t expiry_ms, dlock_done *done,
+                                  void *user);
+
+/* If `done` is NULL, you can reuse the handle at once. The factory records the release as a debt,
+ * sends it as soon as it can, and retries until it gets a definite reply.
+ * Can also fail with MEMORY; the lock is then still held. */
+DLOCK_DEF bool dlock_release_start(dlock_lock *lock, dlock_done *done, void *user);
+
+/* Returns true while a call is in progress or its `done` has yet to run. No I/O. Thread-safe. */
+DLOCK_DEF bool dlock_is_pending(const dlock_lock *lock);
+
+/* Returns a descriptor that is readable whenever dlock_process has work, including timers.
+ * Do not close it: the factory owns it until dlock_close.
+ * On failure returns -1 and sets errno: EMFILE if no descriptor is left; EPERM or ENOSYS, usually,
+ * if a sandbox forbids epoll or timerfd (blocking calls need neither); EINVAL if the factory is
+ * NULL, is closing, or belongs to another process. Thread-safe. */
+DLOCK_DEF int dlock_fd(dlock_factory *factory);
+
+/* Reads, sends, handles timers, and runs the callbacks that are due: `done`, on_lost and on_event.
+ * Call it once each time that dlock_fd() becomes readable.
+ * Never blocks, except to look up a host name.
+ * Thread-safe. For use in a callback, see THREADS. */
+DLOCK_DEF void dlock_process(dlock_factory *factory);
+
+/* --------------------------------------------------------------------- public: operators' tools */
+
+/* The state of a lock on the server. */
+typedef struct dlock_info {
+    bool held;
+    bool foreign;              /* the holder uses another library                              */
+    int64_t remaining_ms;      /* until the key expires on the server; -1 = never              */
+    uint64_t fence;            /* the last fence issued; 0 = none is stored                    */
+    int64_t waiters;           /* the length of the queue                                      */
+    char owner[65];            /* the first 64 bytes of the value, with '?' for unprintable ones */
+    char label[65];            /* the holder's options.label; "" = none                        */
+    int64_t holders;           /* how many hold it; a shared lock has no `owner` and `label`   */
+    int32_t seat;              /* the seat that dlock_inspect_seat found; else -1              */
+} dlock_info;
+
+/* Reads the state of a lock in one round trip. Returns true if the lock is held, and false with the
+ * code OK if it is free. Both results fill in `info`.
+ * A `key_length` of 0 means strlen(key). `info` and `error` may be NULL.
+ * Blocks: see HOW LONG A CALL TAKES. Thread-safe.
+ * Errors: UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
+DLOCK_DEF bool dlock_inspect(dlock_factory *factory, const char *key, size_t key_length,
+                             dlock_info *info, dlock_error *error);
+
+/* As dlock_inspect, but for the holder of `seat`, or else of the next seat that is taken:
+ * remaining_ms, owner and label are that holder's. To list all, start at 0 and continue with
+ * info.seat + 1, until the result is false with the code OK. Readers have no seats. */
+DLOCK_DEF bool dlock_inspect_seat(dlock_factory *factory, const char *key, size_t key_length,
+                                  int32_t seat, dlock_info *info, dlock_error *error);
+
+/* Releases another client's lock by force, and hands it to the first waiter. The holder is notified
+ * if its inbox is open (it has waited, or it renews); else its next extend or release finds out.
+ * Returns false with the code OK if the lock was free. Fails with REFUSED if the key has no expiry
+ * and does not look like a lock, because it may hold data; use DEL to remove such a key.
+ * Blocks: see HOW LONG A CALL TAKES. Thread-safe.
+ * Errors: UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
+DLOCK_DEF bool dlock_break(dlock_factory *factory, const char *key, size_t key_length,
+                           dlock_error *error);
+
+/* For health checks: sends one command over the factory's own connection, with its credentials and
+ * TLS. Returns true on success.
+ * With Sentinel it goes to the master, and in a quorum to the first server. In a cluster DEL goes
+ * to the key's master, and the rest to any node; config.host selects one.
+ * `command` is "INFO", "CONFIG GET", "TIME", "DEL", "CLUSTER INFO" or "CLUSTER NODES"; others could
+ * disturb the connection. `argument` is NULL, or has 1 to DLOCK_KEY_MAX bytes.
+ * `reply` receives the server's text, unchecked, with '\n' between the elements of an array. The
+ * text is cut to fit `size` and ends with NUL. `reply` and `error` may be NULL.
+ * Blocks: see HOW LONG A CALL TAKES. Thread-safe.
+ * Errors: UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
+DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
+                                    const char *argument, char *reply, size_t size,
+                                    dlock_error *error);
+
+/* Totals since dlock_open, except for the three fields marked "now". */
+typedef struct dlock_stats {
+    uint64_t acquired;         /* successful acquires                                          */
+    uint64_t handed_over;      /* successful acquires that were served from the queue          */
+    uint64_t not_acquired;     /* failed acquires                                              */
+    uint64_t released;         /* successful releases                                          */
+    uint64_t lost;             /* locks reported as LOST                                       */
+    uint64_t renewed;
+    uint64_t undone;           /* debts settled                                                */
+    uint64_t commands;         /* lock commands sent                                           */
+    uint64_t connects;         /* connections established                                      */
+    uint64_t disconnects;      /* connections that ended or could not be established           */
+    int64_t held;              /* locks held now                                               */
+    int64_t pending;           /* calls pending now                                            */
+    int64_t debts;             /* debts outstanding now                                        */
+    uint64_t missed;           /* events dropped because on_event could not keep up            */
+} dlock_stats;
+
+/* Fills in `stats`, with zeros if the factory is NULL or belongs to another process.
+ * Takes time proportional to the number of held locks and pending calls. Thread-safe. */
+DLOCK_DEF void dlock_stats_get(const dlock_factory *factory, dlock_stats *stats);
+
+/* The kinds of events. For a table of names: #define X(name, number) [number] = #name, */
+#define DLOCK_EVENTS(X) \
+    X(CONNECTED, 1)      /* a connection was established                                */ \
+    X(DISCONNECTED, 2)   /* a connection ended or could not be established              */ \
+    X(WAITING, 3)        /* the lock is busy, and an acquire starts to wait             */ \
+    X(ACQUIRED, 4)       /* after elapsed_ms                                            */ \
+    X(NOT_ACQUIRED, 5)   /* after elapsed_ms; `code` says why                           */ \
+    X(RENEWED, 6)        /* by auto_renew or dlock_extend                               */ \
+    X(RELEASED, 7)       /* held for elapsed_ms; the release failed if `code` is not OK */ \
+    X(LOST, 8)           /* held for elapsed_ms                                         */ \
+    X(MUTE, 9)           /* the server did not let a release notify the next waiter     */
+
+#define DLOCK_EVENT(name, number) DLOCK_EVENT_##name = number,
+enum dlock_event_kind { DLOCK_EVENTS(DLOCK_EVENT) };
+#undef DLOCK_EVENT
+
+/* One event. Its pointers are valid until on_event returns. THREADS says where on_event runs. */
+struct dlock_event {
+    int kind;                  /* enum dlock_event_kind                                        */
+    int code;                  /* enum dlock_code                                              */
+    int node;                  /* index of the server; -1 = not about one server               */
+    bool inbox;                /* (DIS)CONNECTED: the event is about the inbox connection      */
+    const char *key;           /* key_length bytes, no NUL; NULL for connections and some MUTE */
+    size_t key_length;
+    uint64_t fence;
+    int64_t elapsed_ms;
+    const char *text;          /* a message as in dlock_error; "" if code is OK                */
+    uint64_t missed;           /* the number of events dropped before this one                 */
+};
+
+/* ------------------------------------------------------------------------ public: linking check */
+
+/* Private. dlock_open passes the caller's handle size and version, to detect mismatched builds. */
+DLOCK_DEF dlock_factory *dlocki_open(const char *url, const dlock_config *config,
+                                     dlock_error *error, size_t lock_size, int version);
+DLOCK_DEF void dlocki_scope_end(dlock_lock *lock);
+
+DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *config,
+                                        dlock_error *error)
+{
+    return dlocki_open(url, config, error, sizeof(dlock_lock) + DLOCK_KEY_MAX, DLOCK_VERSION);
+}
+#undef DLOCKI_INLINE
+
+/* ------------------------------------------------------------------------- public: scope macro */
+
+/* DLOCK_SCOPED(lock); declares a handle that is released when its block exits. */
+#define DLOCK_SCOPED(name) __attribute__((cleanup(dlocki_scope_end))) dlock_lock name = DLOCK_INIT
+
+#ifdef __cplusplus
+}
+
+/* --------------------------------------------------------------------------- public: C++ guard */
+
+#ifndef DLOCKI_TOO_OLD
+#include <system_error>
+
+namespace dlock {
+
+struct defer_t {};
+#if __cplusplus >= 201703L
+inline constexpr defer_t defer = defer_t();
+#else
+static const defer_t defer = defer_t();
+#endif
+
+/* Tries to acquire a lock in its constructor, and releases it in its destructor, which never
+ * throws. A guard cannot be copied or moved.
+ * With `defer` the constructor does not acquire; use that form with std::unique_lock and
+ * std::shared_lock. After dlock_close a guard must not acquire again. The key is copied. */
+class guard {
+public:
+#if __cplusplus >= 201703L
+    [[nodiscard]]   /* an unnamed temporary would release the lock at once */
+#endif
+    guard(dlock_factory *factory, const char *key, const dlock_options &options = dlock_options())
+        : guard(factory, key, options, defer)
+    {
+        try_lock();
+    }
+    guard(dlock_factory *factory, const char *key, const dlock_options &options, defer_t)
+        : lock_(), factory_(factory), key_(key != nullptr ? bytes_ : nullptr), bytes_(),
+          options_(options)
+    {
+        for (size_t i = 0; key != nullptr && i < sizeof bytes_; i++) {
+            if (options.key_length != 0 ? i == options.key_length : key[i] == '\0') {
+                break;
+            }
+            bytes_[i] = key[i];
+        }
+    }
+    ~guard()
+    {
+        dlocki_scope_end(&lock_);
+    }
+    guard(const guard &) = delete;
+    guard &operator=(const guard &) = delete;
+
+    explicit operator bool() const
+    {
+        return dlock_is_acquired(&lock_);
+    }
+
+    /* Calls dlock_acquire with the guard's options. */
+    bool try_lock()
+    {
+        return dlock_acquire(factory_, &lock_, key_, &options_);
+    }
+
+    /* The functions named *_shared use DLOCK_SHARED instead of the options' `holders`. */
+    bool try_lock_shared()
+    {
+        const dlock_options options = shared();
+        return dlock_acquire(factory_, &lock_, key_, &options);
+    }
+
+#if defined(__cpp_exceptions)
+    /* Waits forever for the lock, even if the server is down. Throws std::system_error, with the
+     * dlock code, for errors that retrying cannot fix. */
+    void lock()
+    {
+        wait(options_);
+    }
+    void lock_shared()
+    {
+        wait(shared());
+    }
+#endif
+
+    bool unlock()
+    {
+        return dlock_release(&lock_);
+    }
+    bool unlock_shared()
+    {
+        return unlock();
+    }
+    dlock_lock *get()
+    {
+        return &lock_;
+    }
+
+    /* The error category of lock()'s exceptions. Its values are those of enum dlock_code. */
+    static const std::error_category &category()
+    {
+        static const codes instance;
+        return instance;
+    }
+
+private:
+    class codes : public std::error_category {
+    public:
+        const char *name() const noexcept override { return "dlock"; }
+        std::string message(int code) const override { return dlock_code_text(code); }
+    };
+
+    dlock_options shared() const
+    {
+        dlock_options options = options_;
+        options.holders = DLOCK_SHARED;
+        return options;
+    }
+
+#if defined(__cpp_exceptions)
+    void wait(dlock_options options)
+    {
+        options.wait_ms = DLOCK_FOREVER;
+        options.retry_count = 0;
+        if (!dlock_acquire(factory_, &lock_, key_, &options)) {
+            throw std::system_error(std::error_code(dlock_why(&lock_)->code, category()),
+                                    dlock_why(&lock_)->text);
+        }
+    }
+#endif
+
+    dlock_lock lock_;
+    dlock_factory *factory_;
+    const char *key_;
+    char bytes_[DLOCK_KEY_MAX + 1];   /* an overlong key has no NUL here, so it is rejected */
+    dlock_options options_;
+};
+
+}  // namespace dlock
+#endif /* DLOCKI_TOO_OLD */
+#endif /* __cplusplus */
+
+#endif /* DLOCK_H */

@@ -1,0 +1,151 @@
+/* Runs the callbacks that are due: `done`, on_lost and on_event. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/lists.h"
+#include "factory/events.h"
+#include "factory/calls.h"
+#include "factory/binding.h"
+#include "net/send.h"
+#include "run/waits.h"
+
+/* Wakes a sleeper to lead if there is no leader. If its call is over by then, it wakes the next. */
+static void dlocki_lead_pass(dlock_factory *factory)
+{
+    const dlocki_sleeper *other = (dlocki_sleeper *)(void *)factory->crew.asleep.first;
+    if (other != NULL && !factory->waits.lead.active && factory->crew.next_leader == NULL) {
+        factory->crew.next_leader = other->lock;
+        dlocki_rouse(factory, other->lock);
+    }
+}
+
+/* Runs one callback without the mutex; false: none is due. on_lost is urgent, so it goes first. */
+static bool dlocki_callback_run(dlock_factory *factory)
+{
+    dlocki_callbacks *callbacks = &factory->callbacks;
+    dlocki_news *news = (dlocki_news *)(void *)callbacks->news.first;
+    dlocki_record *lock = dlocki_lost_first(factory);
+    if (lock != NULL) {
+        const dlock_options options = lock->_options;   /* the record may be reused meanwhile */
+        dlock_lock *handle = lock->_address;
+        dlocki_list_remove(&lock->_in_phase);
+        callbacks->told = handle;
+        dlocki_factory_unlock(factory);
+        options.on_lost(handle, options.user);
+        dlocki_factory_lock(factory);
+        callbacks->told = NULL;
+        dlocki_condition_wake_all(&factory->waits.told);
+    } else if (news != NULL) {
+        dlocki_list_remove(&news->item);
+        dlocki_factory_unlock(factory);
+        factory->on_event(&news->event, factory->user);
+        dlocki_factory_lock(factory);
+        dlocki_list_append(&callbacks->news_spare, &news->item);
+    }
+    callbacks->nested = false;
+    return lock != NULL || news != NULL;
+}
+
+/* Drives once without blocking. */
+static void dlocki_look(dlock_factory *factory)
+{
+    dlocki_plan plan;
+    plan.active = false;
+    dlocki_wait(factory, &plan, factory->waker, true, false);
+    dlocki_pump(factory);
+}
+
+/* Drives between two callbacks, so that slow callbacks do not hold up renewals. */
+static void dlocki_look_around(dlock_factory *factory)
+{
+    factory->now = factory->kernel->now(factory->context);
+    if (!factory->closing && factory->now - factory->waits.looked_at >= DLOCKI_QUIET_MS) {
+        dlocki_look(factory);
+    }
+}
+
+/* Runs on_lost and on_event, in one thread at a time to keep their order. So that no call is stuck
+ * with the whole backlog, it runs as many as became due since `seen`, and a few more. */
+static void dlocki_callbacks_run(dlock_factory *factory, uint64_t *seen)
+{
+    dlocki_callbacks *callbacks = &factory->callbacks;
+    uint64_t count = callbacks->risen - *seen + DLOCKI_CALLBACKS_MAX;
+    if (dlocki_callbacks_due(factory)) {
+        callbacks->telling = true;
+        callbacks->teller = dlocki_thread_self();
+        dlocki_lead_pass(factory);
+        while (count > 0 && dlocki_callback_run(factory)) {
+            dlocki_look_around(factory);
+            count--;
+        }
+        DLOCK_ASSERT(callbacks->telling);
+        callbacks->telling = false;
+    }
+    *seen = callbacks->risen;
+}
+
+/* Returns the result of a call, just before it is delivered. Callbacks or other threads may have
+ * delayed a success until its lease expired. The lock is then lost, and the call fails. */
+static inline bool dlocki_answer_collect(dlock_factory *factory, dlocki_record *lock)
+{
+    bool acquires = lock->_call == DLOCKI_EVENT_ACQUIRE;
+    if (lock->_answer && DLOCKI_HOLDS(lock->_phase) && factory->now >= lock->_valid_until) {
+        dlocki_feed_kind(factory, lock, DLOCKI_EVENT_TIME, NULL);
+    }
+    if (lock->_phase == DLOCKI_PHASE_LOST) {
+        dlocki_phase_enter(factory, lock, acquires ? DLOCKI_PHASE_UNUSED : DLOCKI_PHASE_RELEASED);
+        dlocki_say(&lock->_why, acquires ? DLOCK_TIMEOUT : DLOCK_LOST, 0,
+                   "The lock was granted, but expired before the result could be delivered.");
+        lock->_answer = false;
+        dlocki_pump(factory);   /* send the undo now: no other call may follow */
+    }
+    lock->_call = DLOCKI_EVENT_NONE;
+    return lock->_answer;
+}
+
+/* Is this thread in a callback of the factory? */
+static bool dlocki_is_called_back(const dlock_factory *factory)
+{
+    const dlocki_callbacks *callbacks = &factory->callbacks;
+    return (callbacks->telling && dlocki_thread_is_self(callbacks->teller)) ||
+           (callbacks->processing && dlocki_thread_is_self(callbacks->processor));
+}
+
+/* Must this thread now finish a dlock_close that it deferred in a callback? */
+static bool dlocki_must_close(const dlock_factory *factory)
+{
+    return factory->close_called && !factory->closing &&
+           dlocki_thread_is_self(factory->crew.closer) && !dlocki_is_called_back(factory);
+}
+
+/* Runs the `done` callbacks that are due, for a limited time because renewals and on_lost wait
+ * meanwhile. Those that become due now are left, or a `done` that starts a call could loop here. */
+static void dlocki_done_call(dlock_factory *factory)
+{
+    dlocki_callbacks *callbacks = &factory->callbacks;
+    const dlocki_item *last = callbacks->done.last;
+    int64_t until = dlocki_plus(factory->now, DLOCKI_QUIET_MS);
+    bool more = last != NULL;
+    while (more) {
+        dlocki_record *lock = DLOCKI_LOCK(callbacks->done.first, _in_done);
+        dlock_lock *handle = lock->_caller;
+        dlock_done *done = lock->_done;
+        void *user = lock->_done_user;
+        bool answer = dlocki_answer_collect(factory, lock);
+        DLOCK_ASSERT(done != NULL);
+        more = &lock->_in_done != last;
+        dlocki_list_remove(&lock->_in_done);
+        lock->_done = NULL;
+        dlocki_settle(factory, lock);
+        dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
+        dlocki_factory_unlock(factory);
+        done(handle, answer, user);
+        dlocki_factory_lock(factory);
+        factory->now = factory->kernel->now(factory->context);
+        more = more && factory->now < until;
+    }
+}

@@ -1,0 +1,150 @@
+/* Begins a call, and blocks until it is over, while one waiting thread drives for all. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "base/numbers.h"
+#include "base/system.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/lists.h"
+#include "factory/events.h"
+#include "factory/calls.h"
+#include "net/send.h"
+#include "servers/cluster.h"
+#include "run/waits.h"
+#include "run/callbacks.h"
+
+/* Has fail_open applied to another key of this batch that has the same master? */
+static bool dlocki_batch_has_outage(const dlocki_record *lock)
+{
+    const int64_t *outage = dlocki_outage_of(lock);
+    const dlocki_batch *batch = lock->_batch;
+    size_t i;
+    for (i = 0; batch != NULL && i < batch->count; i++) {
+        const dlocki_record *other = batch->locks[i]._record;
+        if (other->_phase == DLOCKI_PHASE_DEGRADED && dlocki_outage_of(other) == outage) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* May this acquire skip the server? Yes for a single attempt with fail_open, if another call has
+ * just found the server silent or is trying it now. Replies that have arrived are read first. */
+static bool dlocki_is_outage(dlock_factory *factory, const dlocki_record *lock)
+{
+    int64_t *until = factory->cluster != NULL ? dlocki_outage_of(lock) : &factory->outage_until;
+    if (factory->cluster != NULL && lock->_options.wait_ms > 0) {
+        return dlocki_batch_has_outage(lock);
+    }
+    if (*until == 0 || dlocki_may_retry(lock)) {
+        return false;
+    }
+    dlocki_look(factory);
+    if (*until != 0 && factory->now >= *until) {
+        *until = dlocki_plus(factory->now, DLOCKI_OUTAGE_MS);
+        return false;
+    }
+    return *until != 0;
+}
+
+/* Starts a call. The reply to a renewal that is in flight will be ignored. */
+static void dlocki_begin(dlock_factory *factory, dlocki_record *lock, int call, int64_t lease_ms)
+{
+    dlocki_event in = DLOCK_INIT;
+    in.kind = call;
+    in.lease_ms = lease_ms;
+    in.outage =
+        lock->_options.fail_open && call == DLOCKI_EVENT_ACQUIRE && dlocki_is_outage(factory, lock);
+    lock->_call = call;
+    lock->_arrival = ++factory->handles.arrivals;
+    dlocki_feed(factory, lock, &in);
+    if (lock->_in_phase.list == &factory->handles.pending && dlocki_is_cancelled(factory, lock)) {
+        dlocki_feed_kind(factory, lock, DLOCKI_EVENT_CANCEL, NULL);   /* cancelled during set-up */
+    }
+}
+
+/* Sleeps until the call is over, or until this thread must lead. */
+static void dlocki_sleep(dlock_factory *factory, dlocki_record *lock)
+{
+    dlocki_sleeper self;
+    dlocki_semaphore_open(&self.semaphore);
+    dlocki_list_insert(&factory->crew.asleep, factory->crew.asleep.last, &self.item);
+    self.lock = lock;
+    lock->_sleeper = &self;
+    dlocki_factory_unlock(factory);
+    dlocki_semaphore_wait(&self.semaphore);
+    dlocki_factory_lock(factory);
+    dlocki_semaphore_close(&self.semaphore);
+    factory->now = factory->kernel->now(factory->context);
+    DLOCK_ASSERT(lock->_sleeper == NULL);
+    if (factory->crew.next_leader == lock) {
+        factory->crew.next_leader = NULL;
+    }
+}
+
+/* Blocks until the call is over. One waiting thread drives for all, and the rest sleep. */
+static void dlocki_drive(dlock_factory *factory, dlocki_record *lock, uint64_t seen)
+{
+    while (lock->_in_phase.list == &factory->handles.pending) {
+        if (factory->waits.lead.active) {
+            dlocki_sleep(factory, lock);
+        } else {
+            factory->waits.lead.call = lock;
+            dlocki_wait(factory, &factory->waits.lead, factory->waker, true,
+                        !dlocki_callbacks_due(factory));
+        }
+        dlocki_pump(factory);
+        if (lock->_in_phase.list == &factory->handles.pending) {
+            dlocki_callbacks_run(factory, &seen);
+        }
+    }
+    dlocki_callbacks_run(factory, &seen);
+    dlocki_lead_pass(factory);
+    if (factory->waits.lead.active && dlocki_callbacks_due(factory)) {
+        dlocki_wake(factory->waker.write_fd);   /* the leader runs the remaining callbacks */
+    }
+}
+
+static void dlocki_enter(dlock_factory *factory)
+{
+    factory->waits.inside++;
+    factory->now = factory->kernel->now(factory->context);
+}
+
+static void dlocki_leave(dlock_factory *factory)
+{
+    DLOCK_ASSERT(factory->waits.inside > 0);
+    factory->waits.inside--;
+    if (factory->closing && factory->waits.inside == 0) {
+        dlocki_condition_signal(&factory->waits.left);
+    }
+}
+
+#ifndef DLOCK_NO_THREADS
+/* Unlocks the mutex while it joins the threads, because they need it to exit. */
+static void dlocki_threads_end(dlock_factory *factory)
+{
+    dlocki_crew *crew = &factory->crew;
+    crew->ends_threads = true;
+    if (crew->has_renewer) {
+        dlocki_wake(crew->renewer_waker.write_fd);
+        dlocki_condition_signal(&factory->waits.tellable);
+        dlocki_factory_unlock(factory);
+        (void)pthread_join(crew->renewer, NULL);
+        if (factory->waits.has_callback_thread && dlocki_thread_is_self(crew->callback_thread)) {
+            (void)pthread_detach(crew->callback_thread);
+        } else if (factory->waits.has_callback_thread) {
+            (void)pthread_join(crew->callback_thread, NULL);
+        }
+        dlocki_factory_lock(factory);
+    }
+    factory->waits.has_callback_thread = false;
+}
+#else
+static void dlocki_threads_end(dlock_factory *factory)
+{
+    (void)factory;
+}
+#endif

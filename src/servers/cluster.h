@@ -1,0 +1,717 @@
+/* Redis Cluster. The machine still knows one server: this file chooses a handle's home before each
+ * command, and bounces a command that a node has redirected.
+ *
+ * Each new connection reads the map of slots, and MOVED corrects it. A member that fails or says
+ * CLUSTERDOWN is in doubt. Its commands then go to another member, the guide, which redirects them:
+ * to the new master after a failover, or else back to the same one. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/scan.h"
+#include "protocol/url.h"
+#include "protocol/keys.h"
+#include "protocol/commands.h"
+#include "protocol/replies.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/lists.h"
+#include "factory/debts.h"
+#include "factory/calls.h"
+#include "net/link.h"
+#include "net/flights.h"
+#include "net/failure.h"
+#include "net/receive.h"
+#include "net/send.h"
+
+/* An address in a cluster. */
+typedef struct dlocki_member {
+    dlocki_place place;
+    char id[DLOCKI_ID_LENGTH + 1];   /* "" = unknown                                       */
+    bool listed;               /* in the last map or in the URL, or named since            */
+    int64_t named_until;       /* after a redirection to it, it is trusted until then      */
+    uint64_t doubt;            /* the number of its last failure; 0 = it is not in doubt   */
+    int64_t doubted_at;
+    struct dlocki_node *node;  /* NULL = none                                              */
+} dlocki_member;
+
+typedef struct dlocki_cluster {
+    int count;
+    int seeds;                 /* the first members are those of the URL                   */
+    bool changed;              /* commands may be waiting at the wrong node                */
+    bool seed_is_next;         /* the last member that failed is not one of the URL's      */
+    uint64_t doubts;           /* the number of failures,                                  */
+    uint64_t doubts_mapped;    /* and that number when the last map was accepted           */
+    int64_t sweep_at;
+    int64_t resend_at;         /* the earliest end of a pause in `paused`                  */
+    dlocki_list paused;        /* commands, by _in_unsent                                  */
+    uint16_t slots[DLOCKI_SLOTS];   /* the index of the master, plus 1; 0 = unknown        */
+    int64_t outages[DLOCKI_MEMBERS_MAX + 1];   /* outage_until, indexed by `slots`         */
+    dlocki_member members[DLOCKI_MEMBERS_MAX];
+} dlocki_cluster;
+
+/* --- members and their nodes */
+
+/* Finds a member, or adds it in place of one that has left. NULL: there is no room. */
+static dlocki_member *dlocki_member_find_or_add(dlocki_cluster *cluster, const dlocki_place *place)
+{
+    dlocki_member *member;
+    dlocki_member *spare = NULL;
+    for (member = cluster->members; member < cluster->members + cluster->count; member++) {
+        if (dlocki_is_place(&member->place, place)) {
+            member->listed = true;
+            return member;
+        }
+        spare = !member->listed && member->node == NULL ? member : spare;
+    }
+    member = cluster->count < DLOCKI_MEMBERS_MAX ? &cluster->members[cluster->count++] : spare;
+    if (member != NULL) {
+        memset(member, 0, sizeof *member);
+        member->place = *place;
+        member->listed = true;
+    }
+    return member;
+}
+
+static void dlocki_cluster_stir(dlock_factory *factory)
+{
+    factory->cluster->changed = true;
+    factory->stirred = true;
+}
+
+static void dlocki_member_doubt(dlock_factory *factory, dlocki_member *member)
+{
+    dlocki_cluster *cluster = factory->cluster;
+    member->doubt = ++cluster->doubts;
+    member->doubted_at = factory->now;
+    cluster->seed_is_next = member >= cluster->members + cluster->seeds;
+    dlocki_cluster_stir(factory);
+}
+
+/* Which member is asked for the way? One that has just replied, or else the one that has failed
+ * least recently. All addresses may have changed, so every second try goes to a host of the URL. */
+static dlocki_member *dlocki_guide(const dlock_factory *factory)
+{
+    dlocki_cluster *cluster = factory->cluster;
+    dlocki_member *best = cluster->members;
+    dlocki_member *seed = best;
+    int i;
+    for (i = 0; i < cluster->count; i++) {
+        dlocki_member *member = &cluster->members[i];
+        if (member->listed && member->doubt == 0 && member->node != NULL &&
+            member->node->link.proven &&
+            factory->now - member->node->link.used_at < DLOCKI_MEMBER_MS) {
+            return member;
+        }
+        best = member->listed && member->doubt < best->doubt ? member : best;
+        seed = i < cluster->seeds ? best : seed;
+    }
+    return cluster->seed_is_next && factory->now - seed->doubted_at >= DLOCKI_MEMBER_MS ? seed
+                                                                                        : best;
+}
+
+/* Closes the connections of an idle node, and forgets how they have fared. */
+static void dlocki_node_clear(dlocki_node *node)
+{
+    int i;
+    for (i = 0; i < node->link_count; i++) {
+        dlocki_link_close(node->links[i]);
+        dlocki_link_back_off(node->links[i], true);
+    }
+    memset(node->dials, 0, sizeof node->dials);
+}
+
+/* Returns the member's node. It reuses that of a member that has left, or at the limit any idle
+ * one. NULL: there is none. */
+static dlocki_node *dlocki_member_node(dlock_factory *factory, dlocki_member *member)
+{
+    bool full = factory->node_count == DLOCKI_NODES_MAX;
+    dlocki_node *node = NULL;
+    int i;
+    if (member->node != NULL) {
+        return member->node;
+    }
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_node *other = factory->nodes[i];
+        bool left = other->member == NULL || !other->member->listed;
+        node = !other->is_active && (left || (full && node == NULL)) ? other : node;
+    }
+    node = node != NULL || full ? node : dlocki_node_add(factory, factory->node.topology);
+    if (node == NULL || !dlocki_greeting_reserve(node)) {
+        return NULL;
+    }
+    if (node->member != NULL) {
+        dlocki_node_clear(node);
+        node->member->node = NULL;
+    }
+    node->member = member;
+    node->place = member->place;
+    member->node = node;
+    return node;
+}
+
+/* --- where a command goes */
+
+/* The master of a key. NULL: it is unknown, or in doubt. */
+static dlocki_member *dlocki_master_of(dlocki_cluster *cluster, const char *key, size_t length)
+{
+    int number = cluster->slots[dlocki_key_slot(key, length)];
+    return number > 0 && cluster->members[number - 1].doubt == 0 ? &cluster->members[number - 1]
+                                                                 : NULL;
+}
+
+/* Returns the node of `member`, or the guide's node if `member` is NULL. Returns `from` if no node
+ * is available. */
+static dlocki_node *dlocki_route(dlocki_node *from, dlocki_member *member)
+{
+    dlock_factory *factory = from->factory;
+    dlocki_node *node =
+        dlocki_member_node(factory, member != NULL ? member : dlocki_guide(factory));
+    return node != NULL ? node : from;
+}
+
+static dlocki_node *dlocki_lock_route(const dlocki_record *lock)
+{
+    dlocki_node *home = lock->_home;
+    if (lock->_detour.named && home->member->doubt == 0) {
+        return home;
+    }
+    if (lock->_call == DLOCKI_EVENT_QUERY &&
+        strcmp(((dlocki_query *)lock->_done_user)->command, "DEL") != 0) {
+        return dlocki_route(home,
+                            home->member->doubt == 0 && home->member->listed ? home->member : NULL);
+    }
+    return dlocki_route(home,
+                        dlocki_master_of(home->factory->cluster, lock->_key, lock->_key_length));
+}
+
+/* Moves a handle to another node. It uses that node's inbox from now on, because a script sees only
+ * the subscribers of its own node. */
+static void dlocki_lock_move(dlocki_record *lock, dlocki_node *home)
+{
+    if (home != lock->_home) {
+        lock->_home->listeners -= lock->_listens;
+        home->listeners += lock->_listens;
+        lock->_home = home;
+        lock->_detour.named = lock->_detour.asking = false;
+        home->factory->stirred = true;
+    }
+    dlocki_node_activate(home);
+}
+
+/* Moves a debt to another node, and returns its new address. If memory runs out, the debt stays
+ * where it is, and is retried later. */
+static dlocki_debt *dlocki_debt_move(dlocki_node *from, dlocki_debt *debt, dlocki_node *to)
+{
+    dlocki_debt *moved = to != from ? dlocki_debt_new(to) : NULL;
+    dlocki_item item;
+    if (moved == NULL) {
+        return debt;
+    }
+    item = moved->item;
+    *moved = *debt;
+    moved->item = item;
+    moved->detoured = true;
+    moved->detour.named = moved->detour.asking = false;
+    dlocki_debt_remove(&from->debts, debt);
+    to->factory->stirred = true;
+    return moved;
+}
+
+/* An outage concerns one master. It begins when fail_open applies to one of its keys. */
+static int64_t *dlocki_outage_of(const dlocki_record *lock)
+{
+    dlocki_cluster *cluster = lock->_factory->cluster;
+    return &cluster->outages[cluster->slots[dlocki_key_slot(lock->_key, lock->_key_length)]];
+}
+
+static void dlocki_cluster_enter(dlocki_record *lock, int event, int phase)
+{
+    if (phase == DLOCKI_PHASE_DEGRADED && !dlocki_may_retry(lock) &&
+        DLOCKI_ACQUIRES(lock->_phase) && !lock->_detour.split) {
+        *dlocki_outage_of(lock) = dlocki_plus(lock->_factory->now, DLOCKI_OUTAGE_MS);
+    }
+    if (event != DLOCKI_EVENT_BOUNCED) {
+        memset(&lock->_detour, 0, sizeof lock->_detour);
+    }
+    if (dlocki_phases[phase].command != DLOCKI_NO_COMMAND) {
+        dlocki_lock_move(lock, dlocki_lock_route(lock));
+    }
+}
+
+/* Moves the commands that wait at the wrong node. If that node has just `failed`, a command moves
+ * only if another node may help; the others are left to report the failure. */
+static void dlocki_unsent_reroute(dlocki_node *node, bool failed)
+{
+    dlock_factory *factory = node->factory;
+    dlock_error why;
+    int i;
+    if (failed) {
+        dlocki_say_server(node, &why, DLOCK_UNREACHABLE, 0, "cannot be reached");
+    }
+    for (i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
+        dlocki_item *item = node->unsent[i].first;
+        while (item != NULL) {
+            dlocki_record *lock = DLOCKI_LOCK(item, _in_unsent);
+            const dlocki_member *next = dlocki_lock_route(lock)->member;
+            bool promising =
+                next->doubt == 0 || (failed && factory->now - next->doubted_at >= DLOCKI_DIAL_MS);
+            item = item->next;
+            if (next != node->member && promising &&
+                (!failed || (!lock->_detour.named && ++lock->_detour.hops < DLOCKI_HOPS_MAX))) {
+                dlocki_feed_kind(factory, lock, DLOCKI_EVENT_BOUNCED, failed ? &why : NULL);
+            }
+        }
+    }
+}
+
+static void dlocki_debts_reroute(dlocki_node *node)
+{
+    dlocki_item *item = node->debts.owed.first;
+    while (item != NULL) {
+        dlocki_debt *debt = (dlocki_debt *)(void *)item;
+        item = item->next;
+        if (!debt->sent && (!debt->detour.named || node->member->doubt != 0)) {
+            dlocki_member *master =
+                dlocki_master_of(node->factory->cluster, debt->key, debt->key_length);
+            (void)dlocki_debt_move(node, debt, dlocki_route(node, master));
+        }
+    }
+}
+
+/* Moves the handles in this phase whose slots have a new master. A waiter asks there at once. A
+ * lock with a timer is renewed at once, as after any failover. */
+static void dlocki_locks_reroute(dlock_factory *factory, dlocki_item *item, int phase, int event)
+{
+    while (item != NULL) {
+        dlocki_record *lock = DLOCKI_LOCK(item, _in_phase);
+        dlocki_member *master = dlocki_master_of(factory->cluster, lock->_key, lock->_key_length);
+        item = item->next;
+        if (lock->_phase == phase && master != NULL && master != lock->_home->member) {
+            dlocki_lock_move(lock, dlocki_route(lock->_home, master));
+            if (phase == DLOCKI_PHASE_REST ? lock->_place > 0 : lock->_due_at < DLOCKI_NEVER) {
+                dlocki_feed_kind(factory, lock, event, NULL);
+            }
+        }
+    }
+}
+
+/* The command connection has ended. If it had worked and did not time out, dlock reconnects to the
+ * same node. Otherwise the member is in doubt. */
+static void dlocki_cluster_doubt(dlocki_node *node, bool served)
+{
+    if (served && node->factory->now < dlocki_link_deadline(&node->link)) {
+        node->link.barrier = false;
+        return;
+    }
+    dlocki_member_doubt(node->factory, node->member);
+    dlocki_unsent_reroute(node, true);
+}
+
+static void dlocki_cluster_answered(dlocki_node *node, const dlocki_flight *flight,
+                                    const dlocki_verdict *verdict)
+{
+    dlocki_cluster *cluster = node->factory->cluster;
+    (void)flight;
+    if (verdict->kind <= DLOCKI_VERDICT_FLAGS) {
+        node->member->doubt = 0;
+        cluster->outages[0] = cluster->outages[node->member - cluster->members + 1] = 0;
+        if (node->factory->now < node->trusted_until) {
+            node->trusted_until = dlocki_plus(node->factory->now, DLOCKI_MEMBER_MS);
+        }
+    }
+}
+
+/* --- the map */
+
+/* Finds or adds the member for an address in this node's reply. An empty host means the node's own
+ * host. NULL: the address is invalid or unknown ("?"), or there is no room. */
+static dlocki_member *dlocki_member_parse(const dlocki_node *node, dlocki_part host,
+                                          dlocki_part port)
+{
+    dlocki_place place = node->place;
+    (void)dlocki_strip(&host, "[", "]");
+    if (dlocki_skip(host, ":._-%") != host.to || dlocki_length(host) > DLOCKI_HOST_MAX ||
+        !dlocki_number(port, 65535, &place.port) || place.port == 0) {
+        return NULL;
+    }
+    if (host.from < host.to) {
+        memcpy(place.host, host.from, dlocki_length(host));
+        place.host[dlocki_length(host)] = 0;
+    }
+    return dlocki_member_find_or_add(node->factory->cluster, &place);
+}
+
+/* Does the node's map describe another cluster? A node that was removed keeps its id and its
+ * clients, and may get slots elsewhere. So its map must name at least one other known node. There
+ * are two exceptions: the cluster has just redirected to this node, or other known nodes have
+ * failed, so that the whole cluster may have been replaced. */
+static bool dlocki_map_is_foreign(const dlocki_node *node)
+{
+    const dlocki_cluster *cluster = node->factory->cluster;
+    const dlocki_member *member;
+    int others = 0;
+    int failed = 0;
+    int shared = node->member->id[0] != 0;   /* without its id, one match may be the node itself */
+    for (member = cluster->members; member < cluster->members + cluster->count && shared < 2;
+         member++) {
+        if (member->listed && member->id[0] != 0 && member != node->member) {
+            bool found = strstr(node->greeting.bytes, member->id) != NULL;
+            shared += found;
+            others += !found;
+            failed += !found && member->doubt > cluster->doubts_mapped;
+        }
+    }
+    return shared < 2 && failed < dlocki_least(others, DLOCKI_WITNESSES) &&
+           node->factory->now >= node->member->named_until;
+}
+
+/* Lists the members in the lines of dlocki_reply_map. The first of each range is its master. */
+static void dlocki_map_read(const dlocki_node *node)
+{
+    dlocki_cluster *cluster = node->factory->cluster;
+    dlocki_part rest = {node->greeting.bytes, node->greeting.bytes + node->greeting.length};
+    dlocki_part host = {rest.from, rest.from};
+    dlocki_member *member = NULL;
+    int64_t slot = 0;
+    int64_t last = -1;
+    while (dlocki_length(rest) > 1) {
+        char letter = *rest.from++;
+        dlocki_part value = {rest.from, dlocki_find(rest, '\n', false)};
+        rest.from = value.to + (value.to < rest.to);
+        if (letter == 'f' || letter == 'l') {
+            last = -1;   /* an invalid number leaves the range empty */
+            slot = letter == 'f' ? DLOCKI_SLOTS : slot;
+            (void)dlocki_number(value, DLOCKI_SLOTS - 1, letter == 'f' ? &slot : &last);
+        } else if (letter == 'h') {
+            host = value;
+        } else if (letter == 'p') {
+            member = dlocki_member_parse(node, host, value);
+            for (; slot <= last; slot++) {
+                cluster->slots[slot] =
+                    (uint16_t)(member != NULL ? member - cluster->members + 1 : 0);
+            }
+        } else if (member != NULL && dlocki_length(value) == DLOCKI_ID_LENGTH) {
+            memcpy(member->id, value.from, DLOCKI_ID_LENGTH);
+        }
+    }
+}
+
+/* Handles the reply to CLUSTER SLOTS. If this user may not run it, dlock learns the masters from
+ * redirections. Any other error is checked like an empty map: the server may not be part of a
+ * cluster, and would then accept every key. */
+static void dlocki_cluster_greeted(dlocki_node *node)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_cluster *cluster = factory->cluster;
+    const dlocki_reply *reply = &node->link.reply;
+    int i;
+    node->trusted_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+    if (reply->type == REDIS_REPLY_ERROR && strncmp(reply->text, "NOPERM", 6) == 0) {
+        return;
+    }
+    if (dlocki_map_is_foreign(node)) {
+        dlock_error why;
+        dlocki_say_server(node, &why, DLOCK_UNREACHABLE, 0, "no longer belongs to this cluster");
+        node->link.proven = false;
+        dlocki_link_fail(&node->link, DLOCKI_EVENT_UNCONNECTED, &why);
+        return;
+    }
+    if (reply->type != REDIS_REPLY_ARRAY || node->greeting.length == 0) {
+        return;
+    }
+    memset(cluster->slots, 0, sizeof cluster->slots);
+    for (i = 0; i < cluster->count; i++) {
+        dlocki_member *member = &cluster->members[i];
+        member->listed = i < cluster->seeds || factory->now < member->named_until;
+        member->id[0] = 0;
+    }
+    dlocki_map_read(node);
+    cluster->doubts_mapped = cluster->doubts;
+    dlocki_cluster_stir(factory);
+}
+
+static void dlocki_cluster_greet(dlocki_link *link)
+{
+    if (!link->is_inbox) {
+        dlocki_put_greeting(link, DLOCKI_COMMAND_MAP, "CLUSTER", "SLOTS");
+    }
+}
+
+/* A node that has served no lock for a while may have left the cluster: ask before an acquire. */
+static void dlocki_cluster_watch(dlocki_node *node)
+{
+    dlocki_link *link = &node->link;
+    if (link->state == DLOCKI_LINK_CONNECTING && node->factory->now >= link->connect_ends) {
+        dlocki_link_hang_up(link);   /* calls may keep timing out before the connection does */
+        dlocki_cluster_doubt(node, false);
+    }
+    if (node->factory->now >= node->trusted_until && link->state == DLOCKI_LINK_UP &&
+        !link->barrier && link->flight_count + 2 <= DLOCKI_FLIGHT_MAX &&
+        dlocki_out_reserve(&link->out) &&
+        (node->unsent[DLOCKI_POLLING].first != NULL ||
+         node->unsent[DLOCKI_QUEUEING].first != NULL)) {
+        dlocki_cluster_greet(link);
+        dlocki_put_ping(link);
+    }
+}
+
+/* --- redirections */
+
+/* Reads "MOVED slot host:port" or "ASK slot host:port". NULL: that address cannot be used. */
+static dlocki_member *dlocki_redirection_read(dlocki_node *node, bool moved)
+{
+    dlock_factory *factory = node->factory;
+    const char *text = node->link.reply.text;
+    dlocki_part all = {text, text + strlen(text)};
+    dlocki_part digits = {dlocki_find(all, ' ', false) + 1, dlocki_find(all, ' ', true)};
+    dlocki_part host = {digits.to + 1, dlocki_find(all, ':', true)};
+    dlocki_part port = {host.to + 1, all.to};
+    dlocki_member *member;
+    int64_t slot;
+    if (!dlocki_number(digits, DLOCKI_SLOTS - 1, &slot) || host.from > host.to ||
+        (member = dlocki_member_parse(node, host, port)) == NULL) {
+        return NULL;
+    }
+    member->doubt = 0;
+    member->named_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+    if (moved && factory->cluster->slots[slot] != member - factory->cluster->members + 1) {
+        factory->cluster->slots[slot] = (uint16_t)(member - factory->cluster->members + 1);
+        dlocki_cluster_stir(factory);
+    }
+    return member;
+}
+
+/* Records a redirection, and returns the pause before the command is sent again. The first TRYAGAIN
+ * needs no pause, because the command may be resent in a form with only one key. */
+static int64_t dlocki_detour_note(struct dlocki_detour *detour, const char *says, bool has_target)
+{
+    bool splits = says == dlocki_says_split && !detour->split;
+    bool at_once = (has_target || splits) && ++detour->hops < DLOCKI_HOPS_MAX;
+    detour->named = has_target && at_once;
+    detour->asking = detour->named && says == dlocki_says_ask;
+    detour->split = says != dlocki_says_moved && (splits || detour->split);
+    if (at_once) {
+        return 0;
+    }
+    detour->hops = 0;
+    detour->pauses += detour->pauses < INT_MAX;
+    return dlocki_backoff_ms(DLOCKI_DETOUR_MS, DLOCK_DEFAULT_RETRY_MAX_MS, detour->pauses);
+}
+
+/* Queues the handle's command again, at `target` unless that is NULL. False: it was repeated too
+ * often, so the attempt fails with the server's error. */
+static bool dlocki_lock_redirect(dlocki_record *lock, dlocki_node *target, const char *says)
+{
+    dlock_factory *factory = lock->_factory;
+    dlock_error why;
+    int64_t pause;
+    if (lock->_deadline == DLOCKI_NEVER && lock->_detour.pauses >= DLOCKI_PAUSES_MAX) {
+        return false;
+    }
+    dlocki_say_server(lock->_home, &why, DLOCK_UNREACHABLE, 0, says);
+    if (target != NULL) {
+        dlocki_lock_move(lock, target);
+    }
+    pause = dlocki_detour_note(&lock->_detour, says, target != NULL);
+    dlocki_feed_kind(factory, lock, DLOCKI_EVENT_BOUNCED, pause > 0 ? &why : NULL);
+    if (pause > 0 && lock->_in_unsent.list != NULL) {
+        lock->_resend_at = dlocki_plus(factory->now, pause);
+        factory->cluster->resend_at = dlocki_least(factory->cluster->resend_at, lock->_resend_at);
+        dlocki_list_append(&factory->cluster->paused, &lock->_in_unsent);
+    }
+    return true;
+}
+
+static void dlocki_debt_redirect(dlocki_node *node, dlocki_debt *debt, dlocki_node *target,
+                                 const char *says)
+{
+    dlocki_member *master = dlocki_master_of(node->factory->cluster, debt->key, debt->key_length);
+    dlocki_debt_mark(&node->debts, debt, false);
+    debt->detoured = true;
+    debt = dlocki_debt_move(node, debt, target != NULL ? target : dlocki_route(node, master));
+    debt->due_at =
+        dlocki_plus(node->factory->now, dlocki_detour_note(&debt->detour, says, target != NULL));
+}
+
+static bool dlocki_is_redirection(const dlocki_verdict *verdict)
+{
+    return verdict->says == dlocki_says_moved || verdict->says == dlocki_says_ask;
+}
+
+static bool dlocki_cluster_redirect(dlocki_node *node, const dlocki_flight *flight,
+                                    dlocki_verdict *verdict)
+{
+    dlocki_node *target = NULL;
+    if (dlocki_is_redirection(verdict)) {
+        dlocki_member *member = dlocki_redirection_read(node, verdict->says == dlocki_says_moved);
+        node->member->doubt = 0;
+        node->link.proven = true;
+        verdict->kind = DLOCKI_VERDICT_LATER;
+        if (member == NULL) {
+            verdict->says = "belongs to a cluster, and redirects to an address that cannot be used";
+        } else if ((target = dlocki_member_node(node->factory, member)) == NULL) {
+            verdict->says = node->factory->node_count < DLOCKI_NODES_MAX
+                                ? dlocki_says_no_memory
+                                : "redirects to another master, but 128 are in use already";
+        }
+    } else if (verdict->says == dlocki_says_down) {
+        dlocki_member_doubt(node->factory, node->member);
+    } else if (verdict->says != dlocki_says_split) {
+        return false;
+    }
+    if (flight->debt != NULL) {
+        dlocki_debt_redirect(node, flight->debt, target, verdict->says);
+    }
+    return flight->lock == NULL || dlocki_lock_redirect(flight->lock, target, verdict->says);
+}
+
+/* --- what is due */
+
+static void dlocki_paused_resend(dlock_factory *factory)
+{
+    dlocki_cluster *cluster = factory->cluster;
+    dlocki_item *item = cluster->paused.first;
+    cluster->resend_at = DLOCKI_NEVER;
+    while (item != NULL) {
+        dlocki_record *lock = DLOCKI_LOCK(item, _in_unsent);
+        item = item->next;
+        if (factory->now >= lock->_resend_at) {
+            dlocki_feed_kind(factory, lock, DLOCKI_EVENT_BOUNCED, NULL);
+        } else {
+            cluster->resend_at = dlocki_least(cluster->resend_at, lock->_resend_at);
+        }
+    }
+}
+
+/* Closes the idle nodes that have left the cluster, and reads the inboxes of the other idle nodes.
+ * Those inboxes are not polled, but get a copy of every message. */
+static void dlocki_nodes_sweep(dlock_factory *factory)
+{
+    int i;
+    factory->cluster->sweep_at = dlocki_plus(factory->now, DLOCKI_PAUSE_MAX_MS);
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_node *node = factory->nodes[i];
+        if (!node->is_active && node->member != NULL && !node->member->listed) {
+            dlocki_node_clear(node);
+        } else if (!node->is_active && node->inbox.state == DLOCKI_LINK_UP) {
+            dlocki_link_read(&node->inbox);
+        }
+    }
+}
+
+static bool dlocki_node_has_work(const dlocki_node *node)
+{
+    return node->listeners > 0 || node->debts.count > 0 || !dlocki_is_idle(node) ||
+           (node->acks != NULL && node->acks->needed) ||
+           dlocki_link_deadline(&node->link) < DLOCKI_NEVER ||
+           dlocki_link_deadline(&node->inbox) < DLOCKI_NEVER;
+}
+
+/* Stops polling the nodes that have no work. */
+static void dlocki_nodes_deactivate(dlock_factory *factory)
+{
+    dlocki_active *active = &factory->active;
+    int count = active->node_count;
+    int i;
+    active->node_count = 0;
+    active->link_count = 0;
+    for (i = 0; i < count; i++) {
+        dlocki_node *node = active->nodes[i];
+        node->is_active = false;
+        if (dlocki_node_has_work(node)) {
+            dlocki_node_activate(node);
+        } else {
+            dlocki_link_unwatch(&node->link, node->link.fd);
+            dlocki_link_unwatch(&node->inbox, node->inbox.fd);
+        }
+    }
+}
+
+static void dlocki_cluster_step(dlock_factory *factory)
+{
+    dlocki_cluster *cluster = factory->cluster;
+    const dlocki_handles *handles = &factory->handles;
+    int i;
+    if (factory->now >= cluster->sweep_at) {
+        dlocki_nodes_sweep(factory);
+    }
+    if (factory->now >= cluster->resend_at) {
+        dlocki_paused_resend(factory);
+    }
+    if (cluster->changed) {
+        cluster->changed = false;
+        dlocki_locks_reroute(factory, handles->pending.first, DLOCKI_PHASE_REST,
+                             DLOCKI_EVENT_HINTED);
+        dlocki_locks_reroute(factory, handles->held.first, DLOCKI_PHASE_HELD,
+                             DLOCKI_EVENT_FAILED_OVER);
+        for (i = 0; i < factory->active.node_count; i++) {
+            dlocki_debts_reroute(factory->active.nodes[i]);
+            dlocki_unsent_reroute(factory->active.nodes[i], false);
+        }
+    }
+    if (factory->active.node_count > 1) {   /* a single one is likely to be used again */
+        dlocki_nodes_deactivate(factory);
+    }
+}
+
+static int64_t dlocki_cluster_wake(const dlock_factory *factory)
+{
+    return factory->cluster->resend_at;
+}
+
+/* Makes the factory a client of the cluster that its URL leads into. False: out of memory. */
+static bool dlocki_cluster_start(dlock_factory *factory)
+{
+    static const dlocki_layout layout = {dlocki_cluster_step, dlocki_cluster_wake,
+                                         dlocki_cluster_enter};
+    static const dlocki_topology topology = {dlocki_cluster_watch,
+                                             NULL,
+                                             dlocki_cluster_doubt,
+                                             dlocki_cluster_greet,
+                                             dlocki_cluster_answered,
+                                             NULL,
+                                             NULL,
+                                             dlocki_cluster_greeted,
+                                             dlocki_cluster_redirect};
+    dlocki_node *first = &factory->node;
+    dlocki_cluster *cluster;
+    int i;
+    if (!dlocki_greeting_reserve(first) ||
+        (cluster = (dlocki_cluster *)dlocki_allocate(factory, sizeof *cluster)) == NULL) {
+        return false;
+    }
+    for (i = 0; i < factory->url.place_count; i++) {
+        (void)dlocki_member_find_or_add(cluster, &factory->url.places[i]);
+    }
+    cluster->seeds = cluster->count;
+    cluster->resend_at = DLOCKI_NEVER;
+    cluster->members->node = first;
+    first->member = cluster->members;
+    first->topology = &topology;
+    factory->cluster = cluster;
+    factory->layout = &layout;
+    return true;
+}
+
+/* A plain URL may turn out to lead into a cluster. The password for a unix socket must not be sent
+ * over the network, so no redirection is followed from there. */
+static bool dlocki_cluster_discover(dlocki_node *node, const dlocki_flight *flight,
+                                    dlocki_verdict *verdict)
+{
+    if (node->place.is_unix ||
+        (!dlocki_is_redirection(verdict) && verdict->says != dlocki_says_split)) {
+        return false;
+    }
+    if (!dlocki_cluster_start(node->factory)) {
+        verdict->kind = DLOCKI_VERDICT_LATER;
+        verdict->says = dlocki_says_no_memory;
+        return false;
+    }
+    return dlocki_cluster_redirect(node, flight, verdict);
+}
+
+static const dlocki_topology dlocki_one_server = {
+    NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, dlocki_cluster_discover};

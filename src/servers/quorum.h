@@ -1,0 +1,314 @@
+/* Sets up a quorum, checks which servers may vote, and does the work that is due. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "base/scan.h"
+#include "protocol/url.h"
+#include "protocol/commands.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/lists.h"
+#include "factory/calls.h"
+#include "net/link.h"
+#include "net/flights.h"
+#include "net/failure.h"
+#include "net/send.h"
+#include "servers/quorum_parts.h"
+#include "servers/quorum_acquire.h"
+#include "servers/quorum_hold.h"
+
+/* --- what is due */
+
+static size_t dlocki_quorum_size(const dlocki_quorums *quorums)
+{
+    return sizeof(dlocki_quorum) + (size_t)quorums->count * sizeof(dlocki_record);
+}
+
+/* Adds spare parts for `count` locks. False: out of memory. */
+static bool dlocki_parts_reserve(dlock_factory *factory, int32_t count)
+{
+    for (; count > 0; count--) {
+        void *quorum = dlocki_allocate(factory, dlocki_quorum_size(factory->quorums));
+        if (quorum == NULL) {
+            return false;
+        }
+        dlocki_list_append(&factory->quorums->spare, (dlocki_item *)quorum);
+    }
+    return true;
+}
+
+/* Gives a parent its parts, which are all unused. */
+static bool dlocki_quorum_open(dlock_factory *factory, dlocki_record *parent, dlock_error *why)
+{
+    dlocki_quorum *quorum;
+    if (factory->quorums->twins.code != DLOCK_OK && parent->_phase != DLOCKI_PHASE_RELEASE) {
+        *why = factory->quorums->twins;
+        return false;
+    }
+    if (factory->quorums->spare.last == NULL && !dlocki_parts_reserve(factory, 1)) {
+        return dlocki_say_memory(why);
+    }
+    quorum = (dlocki_quorum *)(void *)factory->quorums->spare.last;
+    dlocki_list_remove(&quorum->item);
+    memset(quorum, 0, offsetof(dlocki_quorum, seen));
+    quorum->parent = parent;
+    quorum->parts = (dlocki_record *)(void *)(quorum + 1);
+    quorum->listens = parent->_options.auto_renew;
+    parent->_quorum = quorum;
+    return true;
+}
+
+/* The parent has gone. A release that a majority has confirmed goes on at the other servers. */
+static void dlocki_quorum_close(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    bool open = false;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        int phase = quorum->parts[i]._phase;
+        if (!quorum->undoes && (phase == DLOCKI_PHASE_RELEASE || phase == DLOCKI_PHASE_LEAVE)) {
+            open = true;
+        } else {
+            dlocki_part_end(&quorum->parts[i], quorum->undoes);
+        }
+    }
+    dlocki_list_append(open ? &factory->quorums->quiet : &factory->quorums->spare, &quorum->item);
+}
+
+/* Takes a parent's command, as dlocki_pump_lock does for a real server. */
+static void dlocki_quorum_send(dlock_factory *factory, dlocki_record *parent)
+{
+    const dlocki_command command = dlocki_lock_command(parent, false);
+    bool first = parent->_quorum == NULL;
+    dlocki_quorum *quorum;
+    dlock_error why;
+    if (first && !dlocki_quorum_open(factory, parent, &why)) {
+        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_UNCONNECTED, &why);
+        return;
+    }
+    quorum = parent->_quorum;
+    quorum->asked = 0;
+    quorum->healed = 0;
+    quorum->replies_until = 0;
+    quorum->flight.lock = parent;
+    parent->_flight = &quorum->flight;
+    dlocki_list_remove(&parent->_in_unsent);
+    dlocki_note_sent(parent, &command, factory->now,
+                     factory->connect_timeout_ms + factory->reply_timeout_ms);
+    dlocki_quorum_stir(factory, quorum);
+    if (parent->_phase == DLOCKI_PHASE_ASK) {
+        dlocki_quorum_ask(factory, quorum, first);
+    } else if (parent->_phase == DLOCKI_PHASE_RELEASE) {
+        (first ? dlocki_quorum_release_again : dlocki_quorum_release)(factory, quorum);
+    } else if (command.kind != DLOCKI_COMMAND_EXTEND) {
+        dlocki_inquiry_send(factory, quorum);
+    }
+}
+
+static void dlocki_quorum_decide(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    dlocki_quorums *quorums = factory->quorums;
+    int phase = quorum->parent->_phase;
+    quorum->wake_at = DLOCKI_NEVER;
+    dlocki_list_append(&quorums->quiet, &quorum->item);
+    if (phase == DLOCKI_PHASE_ASK || phase == DLOCKI_PHASE_REST) {
+        if (quorums->twins.code != DLOCK_OK) {
+            dlocki_feed_kind(factory, quorum->parent, DLOCKI_EVENT_UNCONNECTED, &quorums->twins);
+        } else {
+            dlocki_quorum_acquire(factory, quorum);
+        }
+    } else if (phase == DLOCKI_PHASE_RELEASE) {
+        dlocki_quorum_conclude(factory, quorum);
+    } else if (phase == DLOCKI_PHASE_INSPECT || phase == DLOCKI_PHASE_BREAK) {
+        dlocki_inquiry_conclude(factory, quorum);
+    } else {
+        dlocki_quorum_hold(factory, quorum);
+    }
+    if (quorum->item.list == &quorums->quiet && quorum->wake_at < DLOCKI_NEVER) {
+        dlocki_list_append(&quorums->timed, &quorum->item);
+        quorums->wake_at = dlocki_least(quorums->wake_at, quorum->wake_at);
+    }
+}
+
+static void dlocki_quorums_step(dlock_factory *factory)
+{
+    dlocki_quorums *quorums = factory->quorums;
+    if (factory->now >= quorums->wake_at) {
+        dlocki_item *item = quorums->timed.first;
+        quorums->wake_at = DLOCKI_NEVER;
+        while (item != NULL) {
+            dlocki_quorum *quorum = (dlocki_quorum *)(void *)item;
+            item = item->next;
+            if (factory->now >= quorum->wake_at) {
+                dlocki_quorum_stir(factory, quorum);
+            } else {
+                quorums->wake_at = dlocki_least(quorums->wake_at, quorum->wake_at);
+            }
+        }
+    }
+    for (;;) {
+        dlocki_quorum *quorum = (dlocki_quorum *)(void *)quorums->due.first;
+        dlocki_record *parent = dlocki_unsent_next(&quorums->hub);
+        if (quorum != NULL && quorum->parent == NULL) {
+            dlocki_quorum_close(factory, quorum);
+        } else if (parent != NULL) {
+            dlocki_quorum_send(factory, parent);
+        } else if (quorum != NULL) {
+            dlocki_quorum_decide(factory, quorum);
+        } else {
+            return;
+        }
+    }
+}
+
+static int64_t dlocki_quorums_wake(const dlock_factory *factory)
+{
+    return factory->quorums->timed.first != NULL ? factory->quorums->wake_at : DLOCKI_NEVER;
+}
+
+static void dlocki_quorums_enter(dlocki_record *lock, int event, int phase)
+{
+    (void)phase;
+    if (event < DLOCKI_EVENT_QUERY && !lock->_is_part) {
+        lock->_home = &lock->_factory->quorums->hub;
+    }
+}
+
+/* --- which servers count */
+
+static void dlocki_quorum_greet(dlocki_link *link)
+{
+    if (!link->is_inbox) {
+        dlocki_put_greeting(link, DLOCKI_COMMAND_AGE, "INFO", "server");
+    }
+}
+
+/* Finds a value in the reply to INFO. It is empty if the name is missing. */
+static dlocki_part dlocki_info_value(const char *info, const char *name)
+{
+    const char *at = strstr(info, name);
+    dlocki_part value;
+    value.from = at != NULL ? at + strlen(name) : "";
+    value.to = value.from + strcspn(value.from, "\r\n");
+    return value;
+}
+
+/* May this server count towards a majority? Not if another URL leads to it too, and not while a
+ * lock that it lost in a restart may still be held. A duplicate at a URL's first handshake is a
+ * mistake in the URLs, and fails all later acquires. A later duplicate may be a temporary DNS
+ * fault, and fails only this connection. The reported uptime may be a second too long. */
+static bool dlocki_server_may_vote(dlocki_node *node, dlock_error *why)
+{
+    dlocki_quorums *quorums = node->factory->quorums;
+    dlocki_part id = dlocki_info_value(node->greeting.bytes, "run_id:");
+    int64_t uptime = 0;
+    int i;
+    if (dlocki_length(id) < DLOCKI_ID_LENGTH ||
+        !dlocki_number(dlocki_info_value(node->greeting.bytes, "uptime_in_seconds:"), INT32_MAX,
+                       &uptime)) {
+        dlocki_say_server(node, why, DLOCK_REFUSED, 0,
+                          "does not give its run_id and uptime: a quorum needs the command INFO");
+        return false;
+    }
+    for (i = 0; i < quorums->count; i++) {
+        if (i != node->index &&
+            memcmp(node->factory->nodes[i]->id, id.from, DLOCKI_ID_LENGTH) == 0) {
+            dlocki_say_server(
+                node, why, DLOCK_REFUSED, 0,
+                "is the same server as that of another URL, and must not count twice");
+            quorums->twins = node->id[0] == 0 ? *why : quorums->twins;
+            return false;
+        }
+    }
+    memcpy(node->id, id.from, DLOCKI_ID_LENGTH);
+    if (quorums->abstain_ms > 0 && (uptime - 1) * 1000 < quorums->abstain_ms) {
+        dlocki_say_server(node, why, DLOCK_UNREACHABLE, 0,
+                          "has just started, and may have forgotten locks");
+        dlocki_append(why, " It abstains for %d s more (abstain_ms).",
+                      (int)((quorums->abstain_ms + 1999) / 1000 - uptime));
+        return false;
+    }
+    return true;
+}
+
+static void dlocki_quorum_greeted(dlocki_node *node)
+{
+    dlock_error why;
+    if (!dlocki_server_may_vote(node, &why)) {
+        dlocki_link_fail(&node->link, DLOCKI_EVENT_UNCONNECTED, &why);
+    }
+}
+
+/* Adds a node for each URL. False: out of memory. */
+static bool dlocki_quorums_start(dlock_factory *factory)
+{
+    static const dlocki_layout layout = {dlocki_quorums_step, dlocki_quorums_wake,
+                                         dlocki_quorums_enter};
+    static const dlocki_topology topology = {
+        NULL, NULL, NULL, dlocki_quorum_greet, NULL, NULL, NULL, dlocki_quorum_greeted, NULL};
+    dlocki_quorums *quorums = factory->quorums;
+    while (factory->node_count < quorums->count) {
+        dlocki_node *node = dlocki_node_add(factory, &topology);
+        if (node == NULL || !dlocki_greeting_reserve(node)) {
+            return false;
+        }
+        node->url = &quorums->urls[node->index];
+        node->place = node->url->places[0];
+        dlocki_node_activate(node);
+    }
+    quorums->need = quorums->count / 2 + 1;
+    quorums->hub.factory = factory;
+    quorums->hub.index = DLOCKI_HUB;
+    quorums->hub.subscription = 1;
+    factory->layout = &layout;
+    return true;
+}
+
+/* Checks the last URL of a quorum against the earlier ones. What the URLs share is collected in the
+ * factory's own. Returns what is wrong, or NULL. */
+static const char *dlocki_url_join(dlock_factory *factory, const dlocki_url *url)
+{
+    dlocki_url *common = &factory->url;
+    const dlocki_url *earlier;
+    int i;
+    if (url->is_sentinel || url->is_cluster) {
+        return "Each URL of a quorum must name one server, and not sentinels or a cluster.";
+    }
+    for (earlier = factory->quorums->urls; earlier < url; earlier++) {
+        if (dlocki_is_place(earlier->places, url->places)) {
+            return "The same server is named twice, but a quorum needs independent servers.";
+        }
+    }
+    for (i = 0; i < DLOCKI_TLS_SERVER_NAME; i++) {
+        if (common->tls[i][0] == 0) {
+            memcpy(common->tls[i], url->tls[i], sizeof url->tls[i]);
+        } else if (url->tls[i][0] != 0 && strcmp(common->tls[i], url->tls[i]) != 0) {
+            return "The URLs of a quorum must use the same TLS files.";
+        }
+    }
+    common->is_tls = common->is_tls || url->is_tls;
+    common->abstain_ms = common->abstain_ms != 0 ? common->abstain_ms : url->abstain_ms;
+    return url->abstain_ms == 0 || url->abstain_ms == common->abstain_ms
+               ? NULL
+               : "The URLs have different values for abstain_ms.";
+}
+
+/* Can a quorum carry out this call? Counting does not survive majorities: 5 clients can each hold 3
+ * of 5 servers, while no server has more than 3 of them. */
+static const char *dlocki_quorum_fault(const dlocki_quorums *quorums, int call, int32_t holders,
+                                       int64_t lease_ms)
+{
+    if (call == DLOCKI_EVENT_ADOPT) {
+        return "A lock of a quorum cannot be adopted, because each server may have its own owner.";
+    }
+    if (holders != 0 && holders != 1) {
+        return "A quorum of servers cannot count several holders: use one server or a cluster.";
+    }
+    if (call <= DLOCKI_EVENT_LEAVE && quorums->abstain_ms > 0 && lease_ms > quorums->abstain_ms) {
+        return "The lease is longer than abstain_ms, so a restarted server could grant the lock "
+               "again. Shorten the lease, or raise abstain_ms in all programs.";
+    }
+    return NULL;
+}

@@ -1,0 +1,297 @@
+/* Wins a majority of a quorum's servers, and chooses the fence. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "protocol/keys.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/events.h"
+#include "factory/calls.h"
+#include "servers/quorum_parts.h"
+
+/* May this part be granted in a moment? Not if its server is slower than usual. */
+static bool dlocki_part_is_near(const dlocki_record *part, int64_t span_ms)
+{
+    const dlocki_link *link = &part->_home->link;
+    int64_t since =
+        link->flight_count > 0 ? link->flights[link->flight_first].sent_at : link->opened_at;
+    return DLOCKI_ACQUIRES(part->_phase) && link->failures == 0 &&
+           ((link->proven && link->flight_count == 0) ||
+            link->node->factory->now - since <= 2 * span_ms);
+}
+
+/* Chooses the lock's fence: the median of the parts' fences. A majority stores the last holder's
+ * fence, so every majority has a server that issued a larger one to us. For the next holder, a
+ * majority must now store at least our fence. That is already so if the number of servers is odd
+ * and all have granted the lock. Otherwise an extend raises the smaller fences. Returns false until
+ * a majority stores the fence. */
+static bool dlocki_quorum_fence(dlock_factory *factory, dlocki_quorum *quorum, uint64_t *fence)
+{
+    int64_t fences[DLOCKI_QUORUM_MAX] = {0};
+    int64_t span_ms = 2 + dlocki_quorum_trip(factory);   /* as long as that extend would take */
+    bool near = false;
+    int known = 0;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        const dlocki_record *part = &quorum->parts[i];
+        fences[i] = DLOCKI_HOLDS(part->_phase) ? (int64_t)part->_fence : INT64_MAX;
+        near = near || dlocki_part_is_near(part, span_ms);
+    }
+    *fence = (uint64_t)dlocki_middle(factory, fences);
+    for (i = 0; i < factory->node_count; i++) {
+        known += fences[i] >= (int64_t)*fence && fences[i] < INT64_MAX;
+    }
+    if (known >= factory->quorums->need ||
+        (near && dlocki_quorum_waits(factory, quorum, &quorum->fence_until, span_ms))) {
+        return known >= factory->quorums->need;
+    }
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_record *part = &quorum->parts[i];
+        if (part->_phase == DLOCKI_PHASE_HELD && part->_fence < *fence) {
+            part->_lift = *fence;
+            dlocki_part_call(part, DLOCKI_EVENT_EXTEND, 0);
+        }
+    }
+    return false;
+}
+
+/* A majority is held. The parent's lease is dated so that it ends with that majority. */
+static void dlocki_quorum_grant(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    dlocki_record *parent = quorum->parent;
+    dlocki_verdict verdict = DLOCK_INIT;
+    int i;
+    if (!dlocki_quorum_fence(factory, quorum, &verdict.fence)) {
+        return;
+    }
+    if (parent->_phase == DLOCKI_PHASE_REST) {
+        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_HINTED, NULL);   /* so that it asks */
+        return;
+    }
+    for (i = 0; i < factory->node_count; i++) {
+        verdict.now_us = dlocki_most(verdict.now_us, quorum->parts[i]._given_us);
+    }
+    (void)dlocki_parts_count(factory, quorum);
+    verdict.kind = DLOCKI_VERDICT_GRANTED;
+    verdict.lease_ms = parent->_lease_ms;
+    verdict.seat = -1;
+    parent->_given_us = verdict.now_us;
+    parent->_sent_at = quorum->until - (parent->_lease_ms - dlocki_drift_ms(parent->_lease_ms));
+    dlocki_parent_reply(parent, &verdict, NULL);
+}
+
+/* A waiter holds only a minority of the parts. The other servers may be about to grant the lock, or
+ * be free without a notification, so their parts first ask again. If that does not help, the waiter
+ * releases its parts and queues again at its old place. Otherwise waiters with 2, 2 and 1 of 5
+ * parts would block each other until their leases end. */
+static void dlocki_quorum_yield(dlock_factory *factory, dlocki_quorum *quorum, int held)
+{
+    int64_t trip = dlocki_quorum_trip(factory);
+    int64_t span_ms = DLOCKI_PARTIAL_MS + trip;
+    uint32_t random[2] = {0, 0};
+    int64_t until;
+    int i;
+    if (!quorum->hinted) {
+        if (dlocki_quorum_waits(factory, quorum, &quorum->minority_until, span_ms)) {
+            return;
+        }
+        dlocki_parts_hint(factory, quorum);
+        (void)dlocki_random_draw(factory, (unsigned char *)random);
+        span_ms += random[0] % (trip + dlocki_backoff_ms(4 * DLOCKI_PARTIAL_MS, DLOCKI_PAUSE_MAX_MS,
+                                                         quorum->yields + 1));
+        quorum->minority_until = dlocki_plus(factory->now, span_ms);
+        quorum->hinted = true;
+    }
+    for (i = 0; i < factory->node_count; i++) {
+        held += quorum->parts[i]._phase != DLOCKI_PHASE_REST &&
+                dlocki_part_is_near(&quorum->parts[i], DLOCKI_MINORITY_MS + trip);
+    }
+    until = dlocki_plus(quorum->minority_until,
+                        held >= factory->quorums->need ? DLOCKI_MINORITY_MS + 2 * trip : 0);
+    if (dlocki_quorum_waits(factory, quorum, &until, 0)) {
+        return;
+    }
+    quorum->yields += quorum->yields < 16;
+    for (i = 0; i < factory->node_count; i++) {
+        if (DLOCKI_HOLDS(quorum->parts[i]._phase)) {
+            dlocki_part_acquire(factory, quorum, i, true);
+        }
+    }
+}
+
+/* Returns a score that differs from this factory's recent ones. A server orders equal scores by
+ * owner, and a call's owner can differ between servers. With equal scores, possibly no call would
+ * ever be first on a majority. */
+static int64_t dlocki_score_draw(dlocki_quorums *quorums, int64_t clock_us)
+{
+    bool taken = clock_us <= quorums->score && quorums->score - clock_us < DLOCKI_TICK_US;
+    quorums->score = dlocki_least(taken ? quorums->score + 1 : clock_us, DLOCKI_NUMBER_MAX - 1);
+    return quorums->score;
+}
+
+/* The lock is busy on some server. The first asks had no tickets, and the latest clock in their
+ * replies becomes the score of all parts. Returns the parent's place in line. */
+static int64_t dlocki_quorum_queue(dlock_factory *factory, dlocki_quorum *quorum,
+                                   const dlocki_tally *tally)
+{
+    dlocki_record *parent = quorum->parent;
+    int64_t latest = 0;
+    int64_t place = 1;
+    int placed = tally->yes;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        latest = dlocki_most(latest, quorum->parts[i]._refused_us);
+        place = dlocki_most(place, quorum->parts[i]._place);
+        placed += quorum->parts[i]._ticket == DLOCKI_TICKET_PLACED;
+    }
+    if (parent->_score == 0 && tally->yes + tally->no >= factory->quorums->need) {
+        parent->_score = dlocki_score_draw(factory->quorums, latest);
+    }
+    dlocki_parts_enqueue(factory, quorum);
+    if (placed >= factory->quorums->need) {
+        dlocki_note_waiting(factory, parent, true);
+    }
+    if (tally->yes > 0 && parent->_score != 0) {
+        dlocki_quorum_yield(factory, quorum, tally->yes);
+    } else {
+        quorum->hinted = false;
+        quorum->minority_until = 0;
+    }
+    return place;
+}
+
+/* Counts the parts of an acquire. A part that has expired or was removed starts again, if it can
+ * queue. A part whose fence could not be raised counts as failed. */
+static dlocki_tally dlocki_ask_tally(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    dlocki_tally tally = DLOCK_INIT;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_record *part = &quorum->parts[i];
+        bool gone = DLOCKI_HOLDS(part->_phase) ? factory->now >= part->_valid_until
+                                               : part->_phase == DLOCKI_PHASE_LOST ||
+                                                     part->_phase == DLOCKI_PHASE_RELEASED;
+        if (gone && quorum->parent->_score != 0) {
+            dlocki_part_acquire(factory, quorum, i, true);
+        } else if (gone || (part->_phase == DLOCKI_PHASE_HELD && !part->_answer)) {
+            if (gone) {
+                dlocki_say_server(part->_home, &part->_why, DLOCK_UNREACHABLE, 0,
+                                  "granted a lease that ended before a majority had replied");
+            }
+            dlocki_part_end(part, true);
+        }
+        if (!dlocki_part_awaits_reply(part) || DLOCKI_HOLDS(part->_phase)) {
+            quorum->settled |= 1u << i;
+        }
+        dlocki_tally_add(&tally, part, (quorum->settled >> i & 1) == 0, DLOCKI_HOLDS(part->_phase));
+    }
+    return tally;
+}
+
+/* Counts up to the first server that has replied to the ask or, if `or_soon`, may do so soon. */
+static dlocki_tally dlocki_first_vote(const dlock_factory *factory, const dlocki_quorum *quorum,
+                                      bool or_soon)
+{
+    dlocki_tally vote = DLOCK_INIT;
+    int i;
+    for (i = 0; i < factory->node_count && vote.yes + vote.no + or_soon * vote.prompt == 0; i++) {
+        const dlocki_record *part = &quorum->parts[i];
+        dlocki_tally_add(&vote, part, (quorum->settled >> i & 1) == 0, DLOCKI_HOLDS(part->_phase));
+    }
+    return vote;
+}
+
+/* Single attempts can split the servers, and would then all report a free lock as busy. So the one
+ * that has the first working server keeps its parts and asks the busy servers again, while its
+ * rivals give up. Each of the two steps takes one span at most: the wait for the first server's
+ * reply, and the rivals' releases. Returns true while the attempt goes on. */
+static bool dlocki_tie_break(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    const dlocki_record *parent = quorum->parent;
+    int64_t trip_ms = dlocki_quorum_trip(factory);
+    int64_t left_ms = dlocki_least(parent->_deadline - factory->now, parent->_lease_ms);
+    int64_t span_ms = dlocki_least(DLOCKI_MINORITY_MS + 4 * trip_ms, left_ms / 4);
+    bool is_early = dlocki_quorum_waits(factory, quorum, &quorum->replies_until, span_ms);
+    const dlocki_tally first = dlocki_first_vote(factory, quorum, is_early);
+    int64_t until = dlocki_plus(quorum->replies_until, span_ms);
+    int i;
+    if (first.yes == 0 || !dlocki_quorum_waits(factory, quorum, &until, 0)) {
+        return first.yes + first.no == 0;
+    }
+    if (!dlocki_quorum_waits(factory, quorum, &quorum->minority_until,
+                             4 * DLOCKI_PARTIAL_MS + trip_ms)) {
+        quorum->minority_until = 0;
+        for (i = 0; i < factory->node_count; i++) {
+            if (dlocki_part_is_idle(&quorum->parts[i]) &&
+                quorum->parts[i]._why.code == DLOCK_BUSY) {
+                dlocki_part_acquire(factory, quorum, i, false);
+            }
+        }
+    }
+    return true;
+}
+
+/* The parent is in ASK or REST. After a failed attempt only parts that queue are kept. */
+static void dlocki_quorum_acquire(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    dlocki_record *parent = quorum->parent;
+    const dlocki_tally tally = dlocki_ask_tally(factory, quorum);
+    int need = factory->quorums->need;
+    bool heard = dlocki_is_heard(factory, &tally);
+    bool matter = tally.yes + tally.prompt >= need ||
+                  (parent->_options.fail_open && !heard && tally.prompt > 0);
+    dlocki_verdict busy = DLOCK_INIT;
+    /* The call's time may end before this attempt does. */
+    parent->_heard = parent->_heard || heard;
+    if (tally.no > 0 && tally.yes + tally.no >= need && parent->_options.wait_ms > 0) {
+        dlocki_say(&parent->_why, DLOCK_BUSY, 0, "%s", dlock_code_text(DLOCK_BUSY));
+    }
+    if (tally.yes >= need) {
+        dlocki_quorum_grant(factory, quorum);
+        return;
+    }
+    if (dlocki_queues(parent)) {
+        busy.place = dlocki_quorum_queue(factory, quorum, &tally);
+    }
+    if (!dlocki_is_refused(factory, &tally) &&
+        (parent->_phase == DLOCKI_PHASE_REST ||
+         dlocki_quorum_awaits(factory, quorum, &tally, matter))) {
+        return;
+    }
+    if (tally.yes + tally.no < need) {
+        dlocki_parent_fail(factory, parent, &tally);
+    } else if (dlocki_may_retry(parent) || !dlocki_tie_break(factory, quorum)) {
+        busy.kind = DLOCKI_VERDICT_HELD;
+        busy.lease_ms = -1;
+        busy.score = parent->_score;
+        dlocki_note_waiting(factory, parent, false);
+        dlocki_parent_reply(parent, &busy, NULL);
+    }
+    if (parent->_phase == DLOCKI_PHASE_REST && busy.score == 0) {
+        dlocki_quorum_detach(parent, true);
+        dlocki_owner_retire(parent);
+    }
+}
+
+/* The parent's first ask gives its owner to all parts. A later one makes them ask again. */
+static void dlocki_quorum_ask(dlock_factory *factory, dlocki_quorum *quorum, bool first)
+{
+    bool waits = dlocki_queues(quorum->parent);
+    int i;
+    if (!first && dlocki_parts_count(factory, quorum)) {
+        return;
+    }
+    quorum->settled = 0;
+    dlocki_parts_hint(factory, quorum);
+    for (i = 0; i < factory->node_count; i++) {
+        if (dlocki_part_is_idle(&quorum->parts[i])) {
+            dlocki_record *part = dlocki_part_start(factory, quorum, i, waits);
+            memcpy(part->_owner, quorum->parent->_owner, first ? DLOCKI_OWNER_LENGTH : 0);
+            dlocki_part_call(part, DLOCKI_EVENT_ACQUIRE, 0);
+        }
+    }
+}

@@ -1,0 +1,247 @@
+/* Extends, releases, inspects and breaks a lock on a quorum. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "base/numbers.h"
+#include "protocol/commands.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/debts.h"
+#include "factory/calls.h"
+#include "servers/quorum_parts.h"
+
+/* --- holding and releasing */
+
+/* Counts the results of the parent's extend, release, inspect or break. */
+static dlocki_tally dlocki_command_tally(const dlock_factory *factory, const dlocki_quorum *quorum)
+{
+    dlocki_tally tally = DLOCK_INIT;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        const dlocki_record *part = &quorum->parts[i];
+        if ((quorum->asked >> i & 1) != 0 || dlocki_part_awaits_reply(part)) {
+            dlocki_tally_add(&tally, part, dlocki_part_awaits_reply(part),
+                             part->_answer && part->_phase != DLOCKI_PHASE_LOST);
+        } else {
+            tally.no++;
+        }
+    }
+    return tally;
+}
+
+/* Replies to an extend or a release, once the missing replies cannot change the result. A repeated
+ * release gets "not held", because it cannot tell whether the lock was released or has expired. */
+static void dlocki_quorum_conclude(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    dlocki_record *parent = quorum->parent;
+    const dlocki_tally tally = dlocki_command_tally(factory, quorum);
+    int need = factory->quorums->need;
+    if (tally.yes >= need) {
+        dlocki_parent_flags(parent, parent->_phase != DLOCKI_PHASE_RELEASE || !parent->_unsure);
+    } else if (tally.no > factory->node_count - need) {
+        quorum->undoes = true;
+        dlocki_parent_flags(parent, false);
+    } else if (tally.yes + tally.open < need && tally.yes + tally.failed >= need) {
+        dlocki_parent_fail(factory, parent, &tally);
+    }
+}
+
+/* Each extend also asks for the missing parts, because other servers may fail next. The holder
+ * queues ahead of all waiters, which would otherwise pass those parts around for ever. A part that
+ * was removed waits for a successful extend, or a broken lock could be rebuilt part by part. */
+static void dlocki_quorum_heal(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    const dlocki_record *parent = quorum->parent;
+    bool waits =
+        dlocki_queues(parent) || (parent->_options.auto_renew && !parent->_options.no_queue);
+    bool extended = dlocki_command_tally(factory, quorum).yes >= factory->quorums->need;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {   /* without scripts there is no queue */
+        waits = waits && quorum->parts[i]._plain == DLOCKI_PLAIN_NO;
+    }
+    for (i = 0; i < factory->node_count && factory->now < quorum->until; i++) {
+        const dlocki_record *part = &quorum->parts[i];
+        if ((quorum->healed >> i & 1) == 0 &&
+            (extended ? dlocki_part_is_idle(part) : part->_phase == DLOCKI_PHASE_UNUSED)) {
+            quorum->healed |= 1u << i;
+            dlocki_part_acquire(factory, quorum, i, waits);
+        }
+    }
+}
+
+/* Gives the parent's extend to each part that is held and has not had it. */
+static void dlocki_quorum_extend(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    const dlocki_record *parent = quorum->parent;
+    int call = parent->_phase == DLOCKI_PHASE_LEAVE ? DLOCKI_EVENT_LEAVE : DLOCKI_EVENT_EXTEND;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_record *part = &quorum->parts[i];
+        if (DLOCKI_HOLDS(part->_phase) && (quorum->asked >> i & 1) == 0) {
+            quorum->asked |= 1u << i;
+            part->_lift = parent->_fence;
+            memcpy(part->_label, parent->_label, sizeof part->_label);
+            dlocki_part_call(part, call, parent->_lease_ms);
+        }
+    }
+    dlocki_quorum_heal(factory, quorum);
+    dlocki_quorum_conclude(factory, quorum);
+}
+
+/* The parent holds the lock, and for no longer than a majority of its parts. A part that is granted
+ * after that time must not count: another client may have had the lock in between. */
+static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    static const dlock_error few = {
+        DLOCK_LOST, -1, 0, "The lock was removed, or released by force, on too many servers."};
+    dlocki_record *parent = quorum->parent;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_record *part = &quorum->parts[i];
+        bool late = (quorum->counted >> i & 1) == 0 && factory->now >= quorum->until;
+        parent->_cap_ms = dlocki_capped(part->_cap_ms, parent->_cap_ms);   /* to renew in time */
+        if (late || (part->_phase == DLOCKI_PHASE_REST && part->_why.code != DLOCK_BUSY)) {
+            dlocki_part_end(part, true);
+        }
+    }
+    if (!dlocki_parts_count(factory, quorum)) {
+        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_BROKEN, &few);
+        return;
+    }
+    if (parent->_phase != DLOCKI_PHASE_CONFIRM) {
+        parent->_score = 1;   /* see dlocki_quorum_heal */
+        dlocki_parts_enqueue(factory, quorum);
+        if (quorum->until - parent->_options.margin_ms < parent->_valid_until) {
+            dlocki_store_instant(&parent->_valid_until, quorum->until - parent->_options.margin_ms);
+            if (parent->_phase == DLOCKI_PHASE_HELD || parent->_phase == DLOCKI_PHASE_RENEW) {
+                dlocki_renewal_plan(parent);
+                dlocki_phase_enter(factory, parent, DLOCKI_PHASE_HELD);
+            }
+        }
+    }
+    if (parent->_flight != NULL) {
+        dlocki_quorum_extend(factory, quorum);
+    }
+}
+
+/* Releases every part for which its server may have something, also if the reply is still open. */
+static void dlocki_quorum_release(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_record *part = &quorum->parts[i];
+        if (DLOCKI_HOLDS(part->_phase) ||
+            (DLOCKI_ACQUIRES(part->_phase) &&
+             (part->_unsure || part->_ticket != DLOCKI_TICKET_NONE))) {
+            quorum->asked |= 1u << i;
+            part->_expired_by = dlocki_most(part->_expired_by, quorum->parent->_expired_by);
+            dlocki_part_call(part, DLOCKI_EVENT_RELEASE, 0);
+        } else {
+            dlocki_part_end(part, true);
+        }
+    }
+}
+
+/* Repeats a release that has failed. Its unconfirmed parts have become debts, which are sent again.
+ * A server without a debt for this key counts as released. */
+static void dlocki_quorum_release_again(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_record *part = dlocki_part_start(factory, quorum, i, false);
+        const dlocki_debt *debt;
+        quorum->asked |= 1u << i;
+        part->_answer = true;
+        DLOCKI_EACH_DEBT (debt, part->_home->debts.owed.first) {
+            if (debt->key_length == part->_key_length &&
+                memcmp(debt->key, part->_key, debt->key_length) == 0) {
+                memcpy(part->_owner, debt->owner, sizeof part->_owner);
+                part->_plain = debt->plain;
+            }
+        }
+        if (part->_owner[0] != 0) {
+            part->_valid_before_release = DLOCKI_NEVER;
+            dlocki_debts_hurry(&part->_home->debts, factory->now);
+            dlocki_phase_enter(factory, part, DLOCKI_PHASE_OWED);
+            dlocki_part_call(part, DLOCKI_EVENT_RELEASE, 0);
+        }
+    }
+}
+
+/* --- inspect and break */
+
+static void dlocki_inquiry_send(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    int i;
+    memset(quorum->seen, 0, sizeof quorum->seen);
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_record *part = dlocki_part_start(factory, quorum, i, false);
+        quorum->asked |= 1u << i;
+        part->_seat = quorum->parent->_seat;
+        part->_done_user = &quorum->seen[i];
+        dlocki_part_call(part, quorum->parent->_call, 0);
+    }
+}
+
+/* Merges the replies to an inspect. The lock counts as held until it is free on a majority. The
+ * reported holder is the factory that holds the key on the most servers. */
+static void dlocki_infos_merge(const dlock_factory *factory, const dlocki_quorum *quorum,
+                               dlock_info *info)
+{
+    int64_t free_in[DLOCKI_QUORUM_MAX] = {0};
+    int64_t fences[DLOCKI_QUORUM_MAX] = {0};
+    int64_t waiters = 0;
+    int best = -1;
+    int i;
+    int j;
+    for (i = 0; i < factory->node_count; i++) {
+        const dlock_info *seen = &quorum->seen[i];
+        bool replied =
+            !dlocki_part_awaits_reply(&quorum->parts[i]) && quorum->parts[i]._why.code == DLOCK_OK;
+        int weight = seen->label[0] != 0;
+        for (j = 0; j < factory->node_count && seen->held; j++) {
+            weight +=
+                2 * (strncmp(seen->owner, quorum->seen[j].owner, DLOCKI_OWNER_LENGTH - 16) == 0);
+        }
+        if (weight > best) {
+            best = weight;
+            *info = *seen;
+        }
+        free_in[i] = !replied || seen->remaining_ms < 0 ? INT64_MAX
+                     : seen->held                       ? seen->remaining_ms
+                                                        : -1;
+        fences[i] = replied ? (int64_t)seen->fence : INT64_MAX;
+        waiters = dlocki_most(waiters, seen->waiters);
+    }
+    info->remaining_ms = dlocki_middle(factory, free_in);
+    if (info->remaining_ms < 0) {
+        memset(info, 0, sizeof *info);
+        info->seat = -1;
+    }
+    info->remaining_ms = info->remaining_ms < INT64_MAX ? info->remaining_ms : -1;
+    info->fence = (uint64_t)dlocki_middle(factory, fences);
+    info->waiters = waiters;
+}
+
+static void dlocki_inquiry_conclude(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    dlocki_record *parent = quorum->parent;
+    const dlocki_tally tally = dlocki_command_tally(factory, quorum);
+    if (dlocki_quorum_awaits(factory, quorum, &tally, tally.prompt > 0)) {
+        return;
+    }
+    if (tally.yes + tally.no < factory->quorums->need) {
+        dlocki_parent_fail(factory, parent, &tally);
+    } else if (parent->_phase == DLOCKI_PHASE_BREAK) {
+        dlocki_parent_flags(parent, tally.yes > 0);
+    } else {
+        dlock_info *info = (dlock_info *)parent->_done_user;
+        dlocki_verdict verdict = DLOCK_INIT;
+        dlocki_infos_merge(factory, quorum, info);
+        verdict.kind = DLOCKI_VERDICT_SEEN;
+        verdict.lease_ms = info->held ? info->remaining_ms : -2;
+        dlocki_parent_reply(parent, &verdict, NULL);
+    }
+}

@@ -1,0 +1,264 @@
+/* A lock on several independent servers. To the caller's handle, the parent, the quorum plays one
+ * server: it takes the parent's commands and replies to them. So attempts, deadlines, renewals and
+ * callbacks need no second implementation. A command is carried out by the parts: one ordinary
+ * handle for each server, which connects, queues and undoes by itself.
+ *
+ * All parts of a waiter queue with the same score, so a release hands the lock to the same waiter
+ * on all servers. Where that fails, each waiter with a minority releases it after a random time. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/calls.h"
+
+/* --- parts */
+
+static void dlocki_part_call(dlocki_record *part, int call, int64_t lease_ms)
+{
+    dlock_factory *factory = part->_home->factory;
+    dlocki_event in = DLOCK_INIT;
+    in.kind = call;
+    in.lease_ms = lease_ms;
+    part->_arrival = ++factory->handles.arrivals;
+    dlocki_feed(factory, part, &in);
+}
+
+static void dlocki_part_end(dlocki_record *part, bool undoes)
+{
+    if (DLOCKI_ACQUIRES(part->_phase)) {
+        dlocki_feed_kind(part->_home->factory, part, DLOCKI_EVENT_CANCEL, NULL);
+    } else if (part->_phase != DLOCKI_PHASE_UNUSED && part->_phase != DLOCKI_PHASE_RELEASED) {
+        if (undoes && DLOCKI_HOLDS(part->_phase)) {
+            (void)dlocki_undo(part, false);
+        }
+        dlocki_phase_enter(part->_home->factory, part, DLOCKI_PHASE_UNUSED);
+    }
+}
+
+/* Releases what a part has, and sets it up again: for one attempt, or to wait without a limit. */
+static dlocki_record *dlocki_part_start(dlock_factory *factory, dlocki_quorum *quorum, int i,
+                                        bool waits)
+{
+    const dlocki_record *parent = quorum->parent;
+    dlocki_record *part = &quorum->parts[i];
+    dlock_options options = DLOCK_INIT;
+    options.expiry_ms = parent->_options.expiry_ms;
+    options.no_fence = parent->_options.no_fence;
+    options.wait_ms = waits ? DLOCK_FOREVER : 0;
+    dlocki_part_end(part, true);
+    dlocki_handle_clear(part);
+    dlocki_handle_start(factory, part, &options);
+    part->_home = factory->nodes[i];
+    part->_quorum = quorum;
+    part->_is_part = true;
+    part->_score = parent->_score;
+    part->_key_length = parent->_key_length;
+    memcpy(part->_key, parent->_key, parent->_key_length);
+    quorum->asked &= ~(1u << i);
+    quorum->settled &= ~(1u << i);
+    quorum->counted &= ~(1u << i);
+    return part;
+}
+
+static void dlocki_part_acquire(dlock_factory *factory, dlocki_quorum *quorum, int i, bool waits)
+{
+    dlocki_part_call(dlocki_part_start(factory, quorum, i, waits), DLOCKI_EVENT_ACQUIRE, 0);
+}
+
+static bool dlocki_part_is_idle(const dlocki_record *part)
+{
+    return !DLOCKI_ACQUIRES(part->_phase) && !DLOCKI_HOLDS(part->_phase);
+}
+
+/* Does the part have a command that has no reply yet? */
+static bool dlocki_part_awaits_reply(const dlocki_record *part)
+{
+    return dlocki_phases[part->_phase].command != DLOCKI_NO_COMMAND;
+}
+
+/* Makes the parts that wait ask again. */
+static void dlocki_parts_hint(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        if (quorum->parts[i]._phase == DLOCKI_PHASE_REST) {
+            dlocki_feed_kind(factory, &quorum->parts[i], DLOCKI_EVENT_HINTED, NULL);
+        }
+    }
+}
+
+/* Gives the parent's score to the parts that have none, so that they queue. */
+static void dlocki_parts_enqueue(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    dlocki_record *part;
+    for (part = quorum->parts; part < quorum->parts + factory->node_count; part++) {
+        if (DLOCKI_ACQUIRES(part->_phase) && part->_score == 0 && quorum->parent->_score != 0) {
+            part->_score = quorum->parent->_score;
+            if (part->_phase == DLOCKI_PHASE_REST) {
+                dlocki_feed_kind(factory, part, DLOCKI_EVENT_HINTED, NULL);
+            }
+        }
+    }
+}
+
+/* --- counting */
+
+/* What the parts have to say about the parent's command. */
+typedef struct dlocki_tally {
+    int yes;
+    int no;                    /* the lock is busy, or no longer held                     */
+    int open;                  /* no result yet;                                          */
+    int prompt;                /* of these, the server has not failed, or may be back     */
+    int failed;
+    int refused;               /* of the failed ones                                      */
+    int unusable;              /* of the failed ones, those whose server did reply        */
+    const dlock_error *why;    /* of one that failed                                      */
+} dlocki_tally;
+
+static void dlocki_tally_add(dlocki_tally *tally, const dlocki_record *part, bool open, bool yes)
+{
+    const dlocki_link *link = &part->_home->link;
+    int64_t quiet_ms = link->node->factory->now - dlocki_most(link->opened_at, link->used_at);
+    int code = part->_why.code;
+    if (open) {
+        tally->open++;
+        tally->prompt += link->failures == 0 ||
+                         (link->state != DLOCKI_LINK_DOWN && quiet_ms < DLOCKI_MINORITY_MS);
+    } else if (yes || code == DLOCK_OK || code == DLOCK_BUSY || code == DLOCK_LOST) {
+        *(yes ? &tally->yes : &tally->no) += 1;
+    } else {
+        tally->failed++;
+        tally->refused += code == DLOCK_REFUSED;
+        tally->unusable += code != DLOCK_UNREACHABLE || part->_heard;
+        tally->why = tally->why == NULL || code == DLOCK_REFUSED ? &part->_why : tally->why;
+    }
+}
+
+/* `values` has one value for each server. Returns the smallest value that a majority of them does
+ * not exceed: the median, for an odd number of servers. */
+static int64_t dlocki_middle(const dlock_factory *factory, const int64_t *values)
+{
+    int64_t middle = INT64_MAX;
+    int i;
+    int j;
+    for (i = 0; i < factory->node_count; i++) {
+        int below = 0;
+        for (j = 0; j < factory->node_count; j++) {
+            below += values[j] <= values[i];
+        }
+        middle = below >= factory->quorums->need ? dlocki_least(middle, values[i]) : middle;
+    }
+    return middle;
+}
+
+/* Counts the parts that are held, and notes until when a majority is valid. False: too few. */
+static bool dlocki_parts_count(const dlock_factory *factory, dlocki_quorum *quorum)
+{
+    int64_t negated[DLOCKI_QUORUM_MAX] = {0};
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        bool holds = DLOCKI_HOLDS(quorum->parts[i]._phase);
+        negated[i] = holds ? -quorum->parts[i]._valid_until : INT64_MAX;
+        quorum->counted |= (unsigned)holds << i;
+    }
+    quorum->until = -dlocki_middle(factory, negated);
+    return quorum->until > -INT64_MAX;
+}
+
+/* The time in which a majority replies. Every wait of a quorum grows with it. */
+static int64_t dlocki_quorum_trip(const dlock_factory *factory)
+{
+    int64_t trips[DLOCKI_QUORUM_MAX] = {0};
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        const dlocki_link *link = &factory->nodes[i]->link;
+        trips[i] = link->proven ? link->trip_ms : INT64_MAX;
+    }
+    return dlocki_least(dlocki_middle(factory, trips), factory->command_timeout_ms / 4);
+}
+
+/* Waits until `*until`, which is first set to `span_ms` from now if it is 0. Returns true and plans
+ * a wake-up while that time has not come. */
+static bool dlocki_quorum_waits(const dlock_factory *factory, dlocki_quorum *quorum, int64_t *until,
+                                int64_t span_ms)
+{
+    *until = *until != 0 ? *until : dlocki_plus(factory->now, span_ms);
+    if (factory->now < *until) {
+        quorum->wake_at = dlocki_least(quorum->wake_at, *until);
+    }
+    return factory->now < *until;
+}
+
+/* Should the parent's command wait for more replies? It always waits until a majority has replied,
+ * if that is still possible. `matter`: further replies could change the result. Those get a limited
+ * time, so that one silent server does not delay all calls. */
+static bool dlocki_quorum_awaits(const dlock_factory *factory, dlocki_quorum *quorum,
+                                 const dlocki_tally *tally, bool matter)
+{
+    int missing = factory->quorums->need - tally->yes - tally->no;
+    int64_t span_ms = DLOCKI_MINORITY_MS;
+    if (missing > 0 && tally->open >= missing) {
+        return true;
+    }
+    span_ms += missing > 0 ? 0 : 4 * dlocki_quorum_trip(factory);
+    span_ms = dlocki_least(span_ms, quorum->parent->_lease_ms / 4);   /* or held parts expire */
+    return matter && dlocki_quorum_waits(factory, quorum, &quorum->replies_until, span_ms);
+}
+
+/* --- replies to the parent */
+
+static void dlocki_parent_reply(dlocki_record *parent, const dlocki_verdict *verdict,
+                                const dlock_error *why)
+{
+    dlocki_event in = DLOCK_INIT;
+    in.kind = DLOCKI_EVENT_REPLIED;
+    in.verdict = verdict;
+    in.why = why;
+    in.sent_under = parent->_home->subscription;
+    dlocki_feed(parent->_factory, parent, &in);
+}
+
+static void dlocki_parent_flags(dlocki_record *parent, bool held)
+{
+    dlocki_verdict verdict = DLOCK_INIT;
+    verdict.kind = DLOCKI_VERDICT_FLAGS;
+    verdict.flags = held;
+    dlocki_parent_reply(parent, &verdict, NULL);
+}
+
+static bool dlocki_is_refused(const dlock_factory *factory, const dlocki_tally *tally)
+{
+    return tally->refused > factory->node_count - factory->quorums->need;
+}
+
+/* fail_open does not apply if a majority has replied, or if any server says that the lock is
+ * busy. */
+static bool dlocki_is_heard(const dlock_factory *factory, const dlocki_tally *tally)
+{
+    return tally->no > 0 || tally->yes + tally->unusable >= factory->quorums->need;
+}
+
+/* Too many servers have failed. Only LATER lets fail_open apply. */
+static void dlocki_parent_fail(dlock_factory *factory, dlocki_record *parent,
+                               const dlocki_tally *tally)
+{
+    int need = factory->quorums->need;
+    bool heard = dlocki_is_heard(factory, tally);
+    dlocki_verdict verdict = DLOCK_INIT;
+    dlock_error why;
+    verdict.kind = dlocki_is_refused(factory, tally) ? DLOCKI_VERDICT_REFUSED
+                   : heard                           ? DLOCKI_VERDICT_DOUBT
+                                                     : DLOCKI_VERDICT_LATER;
+    dlocki_say(&why, DLOCK_UNREACHABLE, tally->why->os_errno,
+               "%d of %d servers failed, and %d must agree. %s", tally->failed, factory->node_count,
+               need, tally->why->text);
+    why.node = tally->why->node;
+    if (parent->_phase == DLOCKI_PHASE_REST) {
+        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_INBOX_REFUSED, &why);
+    } else {
+        dlocki_parent_reply(parent, &verdict, &why);
+    }
+}

@@ -1,0 +1,49 @@
+#!/bin/sh
+# Each file of src/ uses only those before it. The generator sees to that for includes, and C for
+# functions, as long as none is declared ahead; this sees to the rest.
+
+cd "$(dirname "$0")/../.." || exit 1
+. tests/support/checks.sh
+
+# none WHAT LINES: there are no such lines.
+none() {
+    [ -z "$2" ]
+    verdict $? "$1" "$2"
+}
+
+sed -n '/ IMPLEMENTATION \*\//,/supported configuration \*\//p' dlock.h >"$work/code"
+none 'every file of src/ is in dlock.h' "$(
+    for file in src/*/*.h; do grep -qF -- "- $file */" dlock.h || echo "$file"; done
+)"
+none 'every file begins with a sentence' "$(
+    awk 'FNR == 1 && !/^\/\* [A-Za-z]/ { print FILENAME }' src/*/*.h
+)"
+none 'no public function is called before its definition' "$(
+    awk '{ sub(/^ *\* .*|\/\*.*|".*"/, "") }
+        match($0, /dlock_[a-z_]+\(/) {
+            name = substr($0, RSTART, RLENGTH)
+            if (/^DLOCK_DEF/) defined[name] = 1
+            else if (!(name in defined)) print
+        }' "$work/code"
+)"
+none 'no function is declared ahead' "$(
+    awk '/^static .*\(/ { open = 1; text = "" }
+        !open { next }
+        /^\{/ { open = 0; next }
+        { text = text $0 }
+        /;$/ { open = 0; if (text !~ /=|__attribute__/) print text }' "$work/code"
+)"
+
+# uses FILE MEMBER: this member of a factory is used from that file on.
+uses() {
+    none "$2 is left alone before $1" "$(
+        sed -n "\\|- src/factory/state.h |,\\|- src/$1 |p" "$work/code" |
+            grep -E "factory->$2[.;,)]"
+    )"
+}
+uses factory/debts.h node
+uses run/waits.h waits
+uses run/callbacks.h crew
+
+echo "$passed passed, $failed failed"
+[ $failed -eq 0 ]
