@@ -1,27 +1,27 @@
 #!/bin/sh
-# Checks that the tests catch bugs. Plants one small bug (a mutant) at a time in a copy of dlock.h,
-# and runs suites against the copy until a test fails.
+# Checks that the tests catch bugs. Plants one small bug (a mutant) at a time in a copy of src/,
+# generates dlock.h from the copy, and runs suites against that header until a test fails.
 #
 #     mutants.sh [option...]
-#         --room LIST     only the mutants in these rooms (sections) of dlock.h
+#         --in LIST       only the mutants in these folders or files of src/: net,run/waits.h
+#         --room LIST     the same by topic: configuration, platform, text, scripts, wire, machine,
+#                         transport, books, debts, calls, tls, links, talk, sentinels, cluster,
+#                         quorum, waits, crew, drivers, scope
 #         --only LIST     only these mutants
 #         --suites LIST   only these suites; all lists are comma-separated
 #         --all           run every suite on every mutant, even after one has caught it
 #         --jobs N        number of mutants at a time (default: processors + 1)
 #         --keep          keep the work directory, and print its name
-#         --list          list the mutants, by room
-#         --check         only check the list: its texts, names and suites
+#         --list          list the mutants, by file
+#         --check         only check the lists: their texts, names and suites
 #         --help          show this text
 #
-# tests/mutants/all.txt lists the mutants and explains their format.
-# A mutant is caught if a suite that passes
-# on the unchanged header fails or hangs. It is an error if a mutant's text is not in the header
-# exactly once, or if the mutant does not compile. The last line is "N passed, N failed", where a
-# caught mutant has passed.
+# tests/mutants/ lists the mutants, and docs/testing.md explains their format. A mutant is caught if
+# a suite that passes on the unchanged sources fails or hangs. It is an error if a mutant's text is
+# not in src/ exactly once, or if the mutant does not compile. The last line is
+# "N passed, N failed", where a caught mutant has passed.
 
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
-list=$here/tests/mutants/all.txt
-header=$here/dlock.h
 . "$here/tests/support/load.sh"
 # Compiling is most of the work, and without optimization clang needs half the time of gcc.
 cc=${CC:-cc}
@@ -31,7 +31,7 @@ hiredis_libs=${HIREDIS_LIBS:-$(pkg-config --libs hiredis 2>/dev/null || echo -lh
 lua_cflags=$(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
 lua_libs=$(pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)
 tls_libs=$(pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
-rooms=
+paths=
 names=
 suites=
 jobs=$((processors + 1))
@@ -43,6 +43,50 @@ check=
 die() {
     echo "mutants.sh: $*" >&2
     exit 2
+}
+
+# files_of ROOM: patterns for its files in src/.
+files_of() {
+    case $1 in
+    configuration) echo 'dlock.h base/config.h' ;;
+    platform) echo 'base/kernel.h base/threads.h base/numbers.h base/system.h' ;;
+    text) echo 'base/errors.h base/scan.h protocol/url* protocol/keys.h' ;;
+    scripts) echo 'protocol/scripts.h' ;;
+    wire) echo 'protocol/commands.h protocol/replies.h protocol/verdicts.h protocol/messages.h' ;;
+    machine) echo 'machine' ;;
+    transport) echo 'base/sockets.h' ;;
+    books) echo 'factory/state.h factory/resources.h factory/lives.h factory/lists.h
+        factory/records.h factory/events.h' ;;
+    debts) echo 'factory/debts.h' ;;
+    calls) echo 'factory/calls.h factory/binding.h' ;;
+    tls) echo 'net/tls*' ;;
+    links) echo 'net/link.h net/flights.h net/failure.h net/connect.h' ;;
+    talk) echo 'net/receive.h net/send.h' ;;
+    sentinels) echo 'servers/sentinel*' ;;
+    cluster | quorum) echo "servers/$1*" ;;
+    waits) echo 'run/waits.h' ;;
+    crew) echo 'run/callbacks.h run/driving.h api/threads.h' ;;
+    drivers) echo 'api' ;;
+    scope) echo 'public.h api/questions.h' ;;
+    *) return 1 ;;
+    esac
+}
+
+# select_paths LIST: adds these folders, files or patterns to `paths`.
+select_paths() {
+    # shellcheck disable=SC2046 # words and patterns
+    for path in $(cd "$here/src" && printf '%s\n' $(echo "$1" | tr , ' ')); do
+        path=${path#src/}
+        [ -e "$here/src/$path" ] || die "there is no src/$path"
+        paths="$paths ${path%/}"
+    done
+}
+
+select_rooms() {
+    for room in $(echo "$1" | tr , ' '); do
+        files=$(files_of "$room") || die "there is no room $room; see --help"
+        select_paths "$files"
+    done
 }
 
 while [ $# -gt 0 ]; do
@@ -62,10 +106,11 @@ while [ $# -gt 0 ]; do
         sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
         exit 0
         ;;
-    --room | --only | --suites | --jobs)
+    --in | --room | --only | --suites | --jobs)
         [ $# -gt 1 ] || die "$1 needs a value"
         case $1 in
-        --room) rooms=$2 ;;
+        --in) select_paths "$2" ;;
+        --room) select_rooms "$2" ;;
         --only) names=$2 ;;
         --suites) suites=$(echo "$2" | tr , ' ') ;;
         --jobs) jobs=$2 ;;
@@ -78,87 +123,16 @@ while [ $# -gt 0 ]; do
 done
 case $jobs in '' | *[!0-9]* | 0) die '--jobs needs a number' ;; esac
 
-# Reads the list. `check`: prints "name room suites..." for each mutant that is asked for, and
-# complains of those whose text is not there once. `apply`: prints the header, changed. Blanks in a
-# text stand for any blanks in the header, so that formatting it anew does no harm.
-# shellcheck disable=SC2016 # it is awk's
-reader='
-function complain(text) { print name ": " text | "cat >&2"; bad = 1 }
-function as_pattern(text,   i, c, pattern) {
-    gsub(/^[ \t\n]+/, "", text)
-    gsub(/[ \t\n]+$/, "", text)
-    gsub(/[ \t\n]+/, " ", text)
-    for (i = 1; i <= length(text); i++) {
-        c = substr(text, i, 1)
-        if (c == " ") c = "[ \t\n]+"
-        else if (c == "\\" || c == "^") c = "\\" c
-        else if (c !~ /[A-Za-z0-9_]/) c = "[" c "]"
-        pattern = pattern c (c == "[(]" ? "[ \t\n]*" : "")
-    }
-    return pattern
-}
-function change(   pattern, from, after) {
-    pattern = as_pattern(old)
-    if (pattern == "" || !match(changed, pattern)) {
-        complain("not found in dlock.h: " old)
-        return
-    }
-    from = RSTART
-    after = RSTART + RLENGTH
-    if (match(substr(changed, from + 1), pattern)) {
-        complain("found more than once in dlock.h: " old)
-        return
-    }
-    changed = substr(changed, 1, from - 1) new substr(changed, after)
-}
-function finish() {
-    if (sign != "") change()
-    if (name == "") return
-    if (name in seen) complain("there are two of this name")
-    seen[name] = 1
-    if (rule == "") complain("it does not say which rule it breaks")
-    if (changed == header && !bad) complain("it changes nothing")
-    if (mode == "apply" && !bad) printf "%s", changed
-    if (mode == "check") print name, room, hints
-    name = ""
-}
-function is_in(word, words) { return words == "" || index("," words ",", "," word ",") }
-BEGIN { RS = "\001"; getline header <file; RS = "\n" }
-/^#/ || /^[ \t]*$/ { next }
-/^[^ \t+-]/ {
-    finish()
-    name = $1
-    room = $2
-    skips = !is_in(name, only) || !is_in(room, rooms)
-    $1 = $2 = ""
-    hints = $0
-    changed = header
-    old = new = rule = sign = ""
-    if (skips) name = ""
-    next
-}
-skips { next }
-/^[ \t]/ { sub(/^[ \t]+/, ""); rule = rule (rule == "" ? "" : " ") $0; next }
-/^-/ && sign == "+" { change(); old = new = "" }
-{
-    sign = substr($0, 1, 1)
-    text = substr($0, 2)
-    if (sign == "-") old = old (old == "" ? "" : "\n") text
-    else new = new (new == "" ? "" : "\n") text
-}
-END { finish(); exit bad }'
-
-# read_list MODE NAMES ROOMS
-read_list() {
-    awk -v mode="$1" -v only="$2" -v rooms="$3" -v file="$header" "$reader" "$list"
-}
+# read_lists DIRECTORY MODE NAMES: see mutants.awk.
+read_lists() (
+    cd "$1" || exit 1
+    # shellcheck disable=SC2046 # the names have no blanks
+    LC_ALL=C awk -v mode="$2" -v only="$3" -v paths="$paths" -f tools/mutants.awk \
+        $(find src -name '*.h' -o -name '*.lua') tests/mutants/*.txt
+)
 
 if [ "$show" ]; then
-    awk -v wanted="$(read_list check "$names" "$rooms" | cut -d ' ' -f 1 | tr '\n' ' ')" '
-        /^#/ || /^[ \t]*$/ || /^[+-]/ { next }
-        /^[^ \t]/ { name = $1; room = $2; next }
-        index(" " wanted, " " name " ") { printf "%-14s %-34s %s\n", room, name, $0 }' "$list" |
-        sed 's/  *$//' | sort -s -k1,1
+    read_lists "$here" list "$names" | sort -s -k1,1
     exit 0
 fi
 
@@ -207,12 +181,15 @@ source_of() (
     esac
 )
 
-# place DIRECTORY: a directory that looks like the project, but for its header, which comes in.
+# place DIRECTORY [MUTANT]: a directory that looks like the project, with its own src/ and header.
+# tools/ is a copy too, so that the generator cannot follow a link back into the project.
 place() {
     mkdir -p "$1/out"
     ln -s "$here"/* "$1/" 2>/dev/null
-    rm -f "$1/dlock.h" "$1/build"
-    cat >"$1/dlock.h"
+    rm -f "$1/dlock.h" "$1/build" "$1/src" "$1/tools"
+    cp -RL "$here/src" "$here/tools" "$1/" || return
+    [ -z "$2" ] || read_lists "$1" apply "$2" || return
+    sh "$1/tools/header.sh"
 }
 
 compile() {
@@ -372,10 +349,10 @@ caught() {
     done
 }
 
-# mutate NAME ROOM HINT...: a line for it, and one in the results.
+# mutate NAME FILE HINT...: a line for it, and one in the results.
 mutate() {
     name=$1
-    room=$2
+    path=$2
     shift 2
     began=$(date +%s)
     tried=
@@ -386,23 +363,22 @@ mutate() {
         esac
     done
     by=error
-    words='the scripts cannot be digested'
-    read_list apply "$name" '' | place "$work/of/$name"
-    # shellcheck disable=SC2086 # words
-    case $room in
-    scripts) if digest "$work/of/$name"; then caught "$work/of/$name" $tried; fi ;;
-    *) caught "$work/of/$name" $tried ;;
-    esac
+    words='the header cannot be generated'
+    if place "$work/of/$name" "$name"; then
+        [ "$path" != protocol/scripts.h ] || digest "$work/of/$name"
+        # shellcheck disable=SC2086 # words
+        caught "$work/of/$name" $tried
+    fi
     [ "$keep" ] || rm -rf "${work:?}/of/$name"
     seconds=$(($(date +%s) - began))
-    echo "$name $room ${by:-none} $seconds" >>"$work/results"
+    echo "$name ${path%%/*} ${by:-none} $seconds" >>"$work/results"
     nth=$(grep -c . "$work/results")
     case $by in
     '') verdict='NOT CAUGHT' ;;
     error) verdict="FAULT: $words" ;;
     *) verdict="$(echo "$by" | sed 's/,/, /g') ($words)" ;;
     esac
-    printf '%3d/%d %-13s %-32s %3d s  %s\n' "$nth" "$count" "$room" "$name" "$seconds" "$verdict"
+    printf '%3d/%d %-24s %-32s %3d s  %s\n' "$nth" "$count" "$path" "$name" "$seconds" "$verdict"
 }
 
 # Takes one mutant after the other that nobody has taken yet.
@@ -410,10 +386,10 @@ labour() {
     workers=
     trap 'end; exit 1' INT TERM HUP
     trap - EXIT
-    while read -r name room hints; do
+    while read -r name path hints; do
         if mkdir "$work/taken/$name" 2>/dev/null; then
             # shellcheck disable=SC2086 # words
-            mutate "$name" "$room" $hints </dev/null
+            mutate "$name" "$path" $hints </dev/null
         fi
     done <"$work/mutants"
 }
@@ -425,10 +401,10 @@ for suite in ${suites:-$known}; do
     case " $known " in *" $suite "*) ;; *) die "there is no suite $suite; there are: $known" ;; esac
 done
 suites=${suites:-$known}
-read_list check "$names" "$rooms" >"$work/mutants" || die 'the list is wrong, see above'
+read_lists "$here" check "$names" >"$work/mutants" || die 'the list is wrong, see above'
 count=$(grep -c . "$work/mutants")
 [ "$count" -gt 0 ] || die 'there is no such mutant; --list shows those that there are'
-while read -r name room hints; do
+while read -r name path hints; do
     for suite in $hints; do
         case " $known " in *" $suite "*) ;; *) die "$name: there is no suite $suite" ;; esac
     done
@@ -437,7 +413,7 @@ done <"$work/mutants"
 
 mkdir "$work/claims" "$work/of" "$work/taken"
 : >"$work/results"
-place "$work/base" <"$header"
+place "$work/base" || exit 1
 (
     cd "$work/base" || exit 1
     for part in tests/support/*.c tests/servers/*.c tests/model/model.c; do
@@ -446,7 +422,8 @@ place "$work/base" <"$header"
 ) || exit 1
 
 # Is it the copy that is compiled? Else everything would be green, or nothing.
-{ echo '#error "the mutant is compiled"' && cat "$header"; } | place "$work/error"
+place "$work/error" || exit 1
+echo '#error "the mutant is compiled"' >>"$work/error/dlock.h"
 first=${suites%% *}
 case $(source_of "$first") in
 *.c)
@@ -464,7 +441,7 @@ while [ $i -lt "$jobs" ]; do
 done
 wait
 
-awk '{ rooms[$2]++
+awk '{ folders[$2]++
        if ($3 == "none" || $3 == "error") missed[$2]++
        n = split($3, by, ",")
        for (i = 1; i <= n; i++) { times[by[i]]++ } }
@@ -472,15 +449,16 @@ awk '{ rooms[$2]++
          for (suite in times) if (suite !~ /^(none|error)$/)
              printf "suite %-20s caught %3d\n", suite, times[suite] | "sort"
          close("sort")
-         for (room in rooms)
-             printf "room  %-20s caught %3d of %3d\n", room, rooms[room] - missed[room], \
-                 rooms[room] | "sort"
+         for (folder in folders)
+             printf "src/%-22s caught %3d of %3d\n", folder, folders[folder] - missed[folder], \
+                 folders[folder] | "sort"
      }' "$work/results"
 failed=$(awk '$3 == "none" || $3 == "error"' "$work/results" | grep -c .)
 awk '$3 == "none" || $3 == "error" {
          print ($3 == "none" ? "not caught: " : "a fault of the list: ") $1 }' "$work/results"
 passed=$(($(grep -c . "$work/results") - failed))
-for suite in $(grep -lx red "$work"/claims/*/limit); do
+for suite in "$work"/claims/*/limit; do
+    grep -qsx red "$suite" || continue
     echo "red without any mutant, so that it was left out: $(basename "${suite%/limit}")"
     failed=$((failed + 1))
 done

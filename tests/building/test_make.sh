@@ -77,14 +77,30 @@ installs_only_the_header 'libhiredis-dev libssl-dev' CC=finds-nothing
 installs_only_the_header no-such-compiler CC=no-such-compiler
 installs_only_the_header no-such-option LDFLAGS=--no-such-option
 
-# mutants_check SED TEXT: after this change of the header, the check of the list says the text.
+# Each released value of --room selects mutants, also after files have moved.
+for room in configuration platform text scripts wire machine transport books debts calls tls \
+    links talk sentinels cluster quorum waits crew drivers scope; do
+    check "mutants.sh --room=$room" sh tools/mutants.sh --check --room="$room"
+done
+run 60 sh tools/mutants.sh --list --in src/machine/,base/config.h
+check 'mutants.sh --in selects folders and files' \
+    is "$(sed 's/ .*//; s|^machine/.*|machine|' "$out" | uniq | xargs)" 'base/config.h machine'
+run 60 sh tools/mutants.sh --check --in machine,nothing
+check 'mutants.sh --in refuses an unknown path' eval "is $status 2 && says 'no src/nothing'"
+mv src/base/config.h src/net/moved.h
+check 'a mutant follows its code' sh tools/mutants.sh --check --in net/moved.h
+mv src/net/moved.h src/base/config.h
+
+# mutants_check SED TEXT: after this change of a source, the check of the list says the text.
 mutants_check() {
-    sed "$1" "$work/prefix/include/dlock.h" >dlock.h
+    mv src/public.h "$work/public.h"
+    sed "$1" "$work/public.h" >src/public.h
     run 60 sh tools/mutants.sh --check
+    mv "$work/public.h" src/public.h
     check "mutants.sh --check: $2" eval "is $status 2 && says '$2'"
 }
-mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/d' 'not found in dlock.h'
-mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/p' 'found more than once in dlock.h'
+mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/d' 'not found in src/'
+mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/p' 'found more than once in src/public.h'
 
 run 60 make -n deps DEPS_FOR=matrix PORTS=arm64
 check 'PORTS selects the cross compilers' is "$(grep -o '=gcc-[^ ]*' "$out")" =gcc-aarch64-linux-gnu
