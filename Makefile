@@ -33,9 +33,9 @@ PREFIX ?= /usr/local
 Q := $(if $(V),,@)
 
 VERSION := $(shell sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
-SOURCES := $(sort $(shell find src cli tests fuzz stress examples bench \
-    -name '*.[ch]' -o -name '*.cc'))
-SCRIPTS := $(wildcard tools/*.sh tests/*/*.sh stress/any/workers/*.sh fuzz/*.sh .ci/run)
+FOLDERS := $(wildcard src cli tests fuzz stress examples bench tools cmake docs .ci)
+SOURCES := $(sort $(shell find $(FOLDERS) -name '*.[ch]' -o -name '*.cc'))
+SCRIPTS := $(sort $(shell find $(FOLDERS) -name '*.sh') .ci/run)
 # $(call TESTS_IN,folders): the programs with tests that stand there. Each is built as build/*/NAME.
 TESTS_IN = $(basename $(notdir $(wildcard $(1:%=tests/%/test_*.c))))
 # $(call TESTS_WITH,text): those whose source contains the text.
@@ -237,6 +237,7 @@ NEEDS_cxx := $(firstword $(CXX))=$(if $(findstring clang,$(CXX)),clang,g++)
 NEEDS_command := $(NEEDS_cc) openssl/ssl.h=libssl-dev
 NEEDS_loops := uv.h=libuv1-dev event2/event.h=libevent-dev
 NEEDS_compilers := gcc=gcc g++=g++ clang=clang
+NEEDS_linters := clang=clang clang-tidy=clang-tidy shellcheck=shellcheck
 NEEDS_neighbours := redis.py=python3-redis node=nodejs npm=npm
 # gcc brings its sanitizers along; clang does not.
 NEEDS_clang_rt := clang=clang clang_rt=libclang-rt-dev
@@ -257,11 +258,12 @@ NEEDS_dist := git=git
 NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
 NEEDS_test-all := $(NEEDS_mutants) $(NEEDS_loops) $(NEEDS_neighbours) $(NEEDS_dist) $(NEEDS_deb) \
+    $(NEEDS_linters) \
     pkg-config=pkg-config cmake=cmake meson=meson $(NEEDS_clang_rt) ev.h=libev-dev \
     asio.hpp=libasio-dev glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
 NEEDS_test-rest := $(NEEDS_test-all)
 NEEDS_lint := $(NEEDS_fuzz-replay) $(NEEDS_loops) $(NEEDS_compilers) clang-format=clang-format \
-    benchmark/benchmark.h=libbenchmark-dev
+    benchmark/benchmark.h=libbenchmark-dev $(NEEDS_linters)
 NEEDS_stress-any := $(NEEDS_demo)
 NEEDS_stress-peers := $(NEEDS_demo) $(NEEDS_neighbours)
 NEEDS_stress-network := $(NEEDS_command) $(NEEDS_demo)
@@ -275,7 +277,8 @@ NEEDS_bench-quick := $(NEEDS_demo) $(NEEDS_cxx) valgrind=valgrind
 NEEDS_bench-peers := $(NEEDS_demo) $(NEEDS_cxx) $(NEEDS_neighbours) gnuplot=gnuplot-nox
 DEPS_FOR := $(filter-out deps,$(COMMANDS))
 NEEDS_deps := $(foreach target,$(DEPS_FOR),$(NEEDS_$(target)))
-NEEDS := $(sort $(foreach goal,$(patsubst build/fuzz/%,fuzz,$(MAKECMDGOALS)),$(NEEDS_$(goal))))
+GOALS := $(patsubst lint/%,linters,$(patsubst build/fuzz/%,fuzz,$(MAKECMDGOALS)))
+NEEDS := $(sort $(foreach goal,$(GOALS),$(NEEDS_$(goal))))
 
 deps:  ## install the packages for all targets, or those in DEPS_FOR
 	@sh tools/deps.sh install $(NEEDS)
@@ -415,7 +418,26 @@ build/lint/clang-%.o: tests/building/compile/calls.c
 build/lint/clang++-%.o: tests/building/compile/calls.cc
 	$(Q)clang++ $(CLANGXX_WARNINGS) $(STRICT)
 
-lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings, formatting and shell syntax
+# `make lint/FILE` checks one file. A header is checked alone, so it must include what it uses.
+EXEMPT := $(shell grep -s '^[.a-z]' tools/lint-exempt.txt)
+GONE = $(filter-out $(SOURCES) $(SCRIPTS),$(EXEMPT))
+LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
+# A header is C++ if its folder has only C++ sources.
+IS_CXX = $(filter %.cc,$*)$(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc))
+ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
+    -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) $(if $(filter src/net/tls_%,$*),-DDLOCK_TLS) \
+    -Werror=implicit-function-declaration -Wno-pragma-once-outside-header
+.PHONY: $(LINT_FILES)
+$(SOURCES:%=lint/%): lint/%: | deps
+	$(Q)$(if $(filter src/%,$*),clang -fsyntax-only $(ALONE) $*)
+	$(Q)$(if $(filter $*,$(EXEMPT)),,sh tools/tidy.sh $* $(ALONE))
+$(SCRIPTS:%=lint/%): lint/%: | deps
+	$(Q)$(if $(filter $*,$(EXEMPT)),,shellcheck --external-sources $*)
+lint/tools/lint-exempt.txt:
+	@$(if $(GONE),echo 'tools/lint-exempt.txt lists files that do not exist: $(GONE)' >&2; exit 1)
+
+lint: $(LINT_FILES)
+lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run the linters
 	@sh tools/format.sh check $(SOURCES) || bad=1; \
 	sh tools/mutants.sh --check || bad=1; \
 	! LC_ALL=C.UTF-8 grep -nE '.{101}' $(SOURCES) $(SCRIPTS) Makefile || bad=1; \

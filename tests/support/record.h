@@ -2,6 +2,11 @@
 #ifndef RECORD_H
 #define RECORD_H
 
+#ifndef DLOCK_IMPLEMENTATION   /* a linter or an editor reads this file alone */
+#define DLOCK_IMPLEMENTATION
+#include "dlock.h"
+#endif
+
 /* A handle that names none gets an empty record with its last phase and result. */
 static inline dlocki_record *record_of(const dlock_lock *lock)
 {

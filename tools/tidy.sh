@@ -1,0 +1,25 @@
+#!/bin/sh
+# Runs clang-tidy on one file, for `make lint`.
+#
+#     tidy.sh FILE COMPILER-FLAG...
+#
+# The analyzer follows calls into headers, and no option of clang-tidy hides what it finds there.
+# So this script drops the findings in exempt files. Compiler errors always count.
+
+file=$1
+shift
+# With the default of 225,000 nodes, each test that calls the library takes seconds.
+report=$(clang-tidy --quiet "$file" -- "$@" -Xclang -analyzer-config -Xclang max-nodes=20000 2>&1)
+status=$?
+
+printf '%s\n' "$report" | ROOT=$PWD/ awk -v status="$status" '
+    NR == FNR { exempt[$0] = 1; next }
+    /^[0-9]+ warnings? (generated|treated)/ || /^$/ { next }
+    /(^|:[0-9]+: )error: / {
+        path = index($0, ENVIRON["ROOT"]) == 1 ? substr($0, length(ENVIRON["ROOT"]) + 1) : $0
+        gsub(/^\.\/|:.*/, "", path)
+        drops = path in exempt && /-warnings-as-errors\]$/
+        if (drops) dropped++
+    }
+    !drops { print; printed++ }
+    END { exit printed || status > 1 || (status && !dropped) }' tools/lint-exempt.txt -
