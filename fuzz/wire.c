@@ -66,9 +66,10 @@ static void verdict_check(const struct mode *mode, const dlocki_verdict *verdict
     FUZZ_CHECK(verdict->seat >= -1 && verdict->seat < DLOCKI_SEATS && verdict->holders >= 0);
     bool is_data =
         verdict->kind == DLOCKI_VERDICT_HELD && verdict->foreign && verdict->lease_ms < 0;
-    FUZZ_CHECK((verdict->says != NULL) == (is_data || (errors >> verdict->kind & 1u) != 0));
-    if (verdict->says != NULL) {
-        FUZZ_CHECK(strstr(verdict->says, FUZZ_SERVER_WORD) == NULL);
+    FUZZ_CHECK((verdict->cause != DLOCKI_CAUSE_NONE) ==
+               (is_data || (errors >> verdict->kind & 1u) != 0));
+    if (verdict->cause != DLOCKI_CAUSE_NONE) {
+        FUZZ_CHECK(strstr(dlocki_cause_says(verdict->cause), FUZZ_SERVER_WORD) == NULL);
     }
     if (verdict->kind == DLOCKI_VERDICT_GRANTED) {
         bool fenced = mode->kind != DLOCKI_COMMAND_SET && mode->fenced;

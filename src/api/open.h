@@ -19,22 +19,6 @@
 #include "servers/quorum.h"
 #include "api/settings.h"
 
-static void dlocki_node_free(dlock_factory *factory, dlocki_node *node)
-{
-    int i;
-    for (i = 0; i < DLOCK_DEBT_MAX; i++) {
-        dlocki_list_remove(&node->debts.own[i].item);
-    }
-    dlocki_list_free(factory, &node->debts.owed, sizeof(dlocki_debt));
-    dlocki_list_free(factory, &node->debts.spare, sizeof(dlocki_debt));
-    dlocki_deallocate(factory, node->sentinels, dlocki_sentinels_size(node->url));
-    dlocki_deallocate(factory, node->greeting.bytes, node->greeting.size);
-    dlocki_deallocate(factory, node->acks, sizeof *node->acks);
-    if (node != &factory->node) {
-        dlocki_deallocate(factory, node, sizeof *node);
-    }
-}
-
 static void dlocki_factory_free(dlock_factory *factory)
 {
     void (*release)(void *, void *) = factory->free;
@@ -42,18 +26,12 @@ static void dlocki_factory_free(dlock_factory *factory)
     dlocki_records_free(factory);
     dlocki_list_free(factory, &factory->callbacks.news, sizeof(dlocki_news));
     dlocki_list_free(factory, &factory->callbacks.news_spare, sizeof(dlocki_news));
+    dlocki_sentinels_free(factory);
+    dlocki_cluster_free(factory);
+    dlocki_quorums_free(factory);
     while (factory->node_count > 0) {
         dlocki_node_free(factory, factory->nodes[--factory->node_count]);
     }
-    if (factory->quorums != NULL) {
-        dlocki_quorums *quorums = factory->quorums;
-        dlocki_list_free(factory, &quorums->due, dlocki_quorum_size(quorums));
-        dlocki_list_free(factory, &quorums->timed, dlocki_quorum_size(quorums));
-        dlocki_list_free(factory, &quorums->quiet, dlocki_quorum_size(quorums));
-        dlocki_list_free(factory, &quorums->spare, dlocki_quorum_size(quorums));
-        dlocki_deallocate(factory, quorums, sizeof *quorums);
-    }
-    dlocki_deallocate(factory, factory->cluster, sizeof *factory->cluster);
     dlocki_tls_close(factory);
     DLOCKI_UNPOISON(factory, sizeof *factory);
     dlocki_wipe(factory, sizeof *factory);

@@ -90,19 +90,21 @@ static void dlocki_say_place(const dlocki_place *place, const char *what, dlock_
     }
 }
 
-static const char dlocki_says_no_memory[] = "redirects to a server for which no memory is left";
-
 static void dlocki_say_server(const dlocki_node *node, dlock_error *error, int code, int os_errno,
                               const char *says)
 {
-    code = says == dlocki_says_no_memory ? DLOCK_MEMORY : code;
     dlocki_say_place(&node->place, "server", error, code, os_errno, says);
     error->node = node->index;
 }
 
+static void dlocki_say_cause(const dlocki_node *node, dlock_error *error, int cause)
+{
+    int code = cause == DLOCKI_CAUSE_NO_MEMORY ? DLOCK_MEMORY : DLOCK_UNREACHABLE;
+    dlocki_say_server(node, error, code, 0, dlocki_cause_says(cause));
+}
+
 static const char dlocki_says_garbage[] = "sent an invalid or unexpected reply";
 static const char dlocki_says_closed[] = "closed the connection";
-static const char dlocki_says_unacked[] = "has too few replicas that confirm the lock";
 static const char dlocki_says_wordless[] =
     "closes connections without replying; if it requires TLS, write rediss://";
 static const char dlocki_says_unproven[] =

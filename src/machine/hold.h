@@ -92,11 +92,9 @@ static unsigned dlocki_extend_replied(dlocki_record *lock, const dlocki_event *i
     if (in->verdict->flags == 0 || (renewal && in->now >= lock->_valid_until)) {
         return dlocki_lose(lock, in);
     }
-    if (lock->_lift > lock->_fence) {
-        lock->_fence = lock->_lift;
-    }
-    if (lock->_phase == DLOCKI_PHASE_LEAVE) {   /* a part is still needed if other parts fail */
-        return (lock->_is_part ? DLOCKI_GO(HELD) : DLOCKI_GO(RELEASED)) | dlocki_finish(lock, true);
+    if (lock->_phase == DLOCKI_PHASE_LEAVE) {
+        bool holds = (in->traits & DLOCKI_TRAIT_LEAVE_HOLDS) != 0;
+        return (holds ? DLOCKI_GO(HELD) : DLOCKI_GO(RELEASED)) | dlocki_finish(lock, true);
     }
     dlocki_lengthen(lock, lock->_sent_at);
     if (in->now >= lock->_valid_until) {

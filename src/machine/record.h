@@ -35,8 +35,10 @@ struct dlocki_record {
     dlocki_record *_heap_next;
     dlocki_record *_heap_previous;
     int64_t _due_at;                  /* its timer; never = not in the heap                       */
-    struct dlocki_quorum *_quorum;    /* NULL unless several servers keep the lock                */
-    bool _is_part;                    /* it is the hidden handle for one of those servers         */
+    struct dlocki_quorum *_quorum;    /* the layout's own state for this lock; NULL = none        */
+    const dlocki_record *_whole;      /* the program's lock: itself, a part's parent, or NULL     */
+    bool _is_part;                    /* it works for another record, hidden from the program     */
+    bool _hears_breaks;               /* it needs the inbox while it is held                      */
     uint64_t _arrival;                /* orders the asks                                          */
     bool _listens;                    /* it is counted among the handles that need the inbox      */
     /* The call. */

@@ -59,11 +59,9 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
     } else {
         command.seated = lock->_seat >= 0;
         command.seat = lock->_seat;
-        command.lift = lock->_lift > lock->_fence ? lock->_lift : 0;
     }
     command.holders = lock->_options.holders;
     command.plain = lock->_plain;
-    command.detour = lock->_detour;
     command.label = lock->_label;
     command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
     command.owner = lock->_owner;

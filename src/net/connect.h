@@ -137,14 +137,10 @@ static bool dlocki_replica_note(dlocki_node *node)
 static void dlocki_link_open(dlocki_link *link)
 {
     dlock_factory *factory = link->node->factory;
-    const dlocki_place *place = dlocki_link_place(link);
+    const dlocki_place *place = link->place;
     int found = 1;
     link->stale = false;
     link->opened_at = factory->now;
-    if (link->sentinel == NULL) {
-        link->node->dials[link->node->dial_next] = dlocki_plus(factory->now, 1000);
-        link->node->dial_next = (link->node->dial_next + 1) % DLOCKI_DIALS_MAX;
-    }
     if (place->is_unix) {
         struct sockaddr_un address;
         memset(&address, 0, sizeof address);
@@ -181,7 +177,7 @@ static void dlocki_link_up(dlocki_link *link)
     link->used_at = factory->now;
     link->heard_at = factory->now;
     dlocki_note_link(link, true, NULL);
-    dlocki_put_handshake(link);
+    link->purpose->greet(link);
     if (dlocki_is_command_link(link)) {
         dlocki_feed_pending(link->node, DLOCKI_EVENT_CONNECTED, false, NULL);
     }
@@ -194,8 +190,7 @@ static void dlocki_link_connected(dlocki_link *link)
     int failed = link->tls != NULL ? 0 : factory->kernel->connected(factory->context, link->fd);
     if (failed != 0) {
         dlocki_connect_next(link, failed);
-    } else if (!link->node->url->is_tls ||
-               (link->sentinel != NULL && factory->url.sentinel_plain)) {
+    } else if (!link->node->url->is_tls || link->skips_tls) {
         dlocki_link_up(link);
     } else {
         int shaken = dlocki_tls_shake(link);

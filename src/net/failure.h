@@ -132,12 +132,13 @@ static void dlocki_link_send_last(dlocki_node *node)
 
 /* An inbox that ends right after subscribing gets a backoff, because each new subscription makes
  * all waiters ask again. An inbox that we replace ourselves gets none. */
-static void dlocki_inbox_fail(dlocki_node *node, const dlock_error *why)
+static void dlocki_inbox_fail(dlocki_link *inbox, int cause, const dlock_error *why)
 {
+    dlocki_node *node = inbox->node;
     dlock_factory *factory = node->factory;
-    dlocki_link *inbox = &node->inbox;
     bool subscribed = node->subscription != 0;
     bool stood = subscribed && factory->now - inbox->subscribed_at >= DLOCKI_PAUSE_MAX_MS;
+    (void)cause;
     dlocki_link_back_off(inbox, stood || inbox->stale);
     inbox->turned_away = inbox->refused;
     if (inbox->turned_away) {   /* a new waiter ends this pause early */
@@ -151,20 +152,10 @@ static void dlocki_inbox_fail(dlocki_node *node, const dlock_error *why)
     }
 }
 
-/* Closes a failed connection, and reports that to the calls. */
-static void dlocki_link_fail(dlocki_link *link, int cause, const dlock_error *why)
+static void dlocki_commands_fail(dlocki_link *link, int cause, const dlock_error *why)
 {
     dlocki_node *node = link->node;
     bool silent;
-    dlocki_note_link(link, false, why);
-    if (link->sentinel != NULL) {
-        node->topology->lose(link, why);
-        return;
-    }
-    if (link->is_inbox) {
-        dlocki_inbox_fail(node, why);
-        return;
-    }
     if (node->topology->doubt != NULL) {
         node->topology->doubt(node, link->proven);
     }
@@ -178,6 +169,13 @@ static void dlocki_link_fail(dlocki_link *link, int cause, const dlock_error *wh
     }
     dlocki_debts_recall(node, !link->proven);
     dlocki_link_close(link);
+}
+
+/* Closes a failed connection, and reports that to the calls. */
+static void dlocki_link_fail(dlocki_link *link, int cause, const dlock_error *why)
+{
+    dlocki_note_link(link, false, why);
+    link->purpose->lose(link, cause, why);
 }
 
 /* The server has closed the connection. */

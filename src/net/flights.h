@@ -92,10 +92,6 @@ static void dlocki_put_handshake(dlocki_link *link)
 {
     dlock_factory *factory = link->node->factory;
     dlocki_url *url = link->node->url;
-    if (link->sentinel != NULL) {
-        link->node->topology->greet(link);
-        return;
-    }
     if (factory->login != NULL) {
         dlocki_ask_login(factory, url);
     }
@@ -116,16 +112,25 @@ static void dlocki_put_handshake(dlocki_link *link)
         dlocki_put_text(&link->out, factory->client_name);
         dlocki_flight_add(link, DLOCKI_COMMAND_SETNAME);
     }
+}
+
+static void dlocki_commands_greet(dlocki_link *link)
+{
+    dlocki_put_handshake(link);
     if (link->node->topology->greet != NULL) {
         link->node->topology->greet(link);
-    } else if (!link->is_inbox && link->address_count > 1 && !link->info_unsafe) {
+    } else if (link->address_count > 1 && !link->info_unsafe) {
         dlocki_put_role(link);   /* a replica answers reads without an error, from old data */
     }
-    if (link->is_inbox) {
-        dlocki_put_subscribe(link);
-    } else if (link->barrier) {
+    if (link->barrier) {
         dlocki_put_ping(link);
     }
+}
+
+static void dlocki_inbox_greet(dlocki_link *inbox)
+{
+    dlocki_put_handshake(inbox);
+    dlocki_put_subscribe(inbox);
 }
 
 /* Shortens the timeout of a flight whose reply is useless after `useful_ms`. It still gets two

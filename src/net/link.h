@@ -1,4 +1,4 @@
-/* Sets up nodes and their links, and closes links. */
+/* Closes links, and reports when they come and go. */
 #pragma once
 #include "base/config.h"
 #include "base/threads.h"
@@ -12,56 +12,6 @@
 #include "factory/debts.h"
 #include "factory/calls.h"
 #include "net/tls.h"
-
-static void dlocki_link_start(dlocki_node *node, dlocki_link *link)
-{
-    link->node = node;
-    link->index = 2 * node->index + node->link_count;   /* only a single node has more than two */
-    node->links[node->link_count++] = link;
-    link->fd = -1;
-    link->generation = 1;
-}
-
-/* Adds a node, which has no place yet. NULL: out of memory. */
-static dlocki_node *dlocki_node_add(dlock_factory *factory, const dlocki_topology *topology)
-{
-    dlocki_acks *acks = NULL;
-    dlocki_node *node = &factory->node;
-    int i;
-    if (factory->replicas > 0 &&
-        (acks = (dlocki_acks *)dlocki_allocate(factory, sizeof *acks)) == NULL) {
-        return NULL;
-    }
-    if (factory->node_count > 0 &&
-        (node = (dlocki_node *)dlocki_allocate(factory, sizeof *node)) == NULL) {
-        dlocki_deallocate(factory, acks, sizeof *acks);
-        return NULL;
-    }
-    node->acks = acks;
-    node->factory = factory;
-    node->index = factory->node_count;
-    node->topology = topology;
-    node->url = &factory->url;
-    node->is_found = true;
-    dlocki_link_start(node, &node->link);
-    dlocki_link_start(node, &node->inbox);
-    node->inbox.is_inbox = true;
-    for (i = 0; i < DLOCK_DEBT_MAX; i++) {
-        dlocki_list_append(&node->debts.spare, &node->debts.own[i].item);
-    }
-    factory->nodes[node->index] = node;
-    dlocki_store(&factory->node_count, node->index + 1);   /* last, because of fork() */
-    return node;
-}
-
-static bool dlocki_greeting_reserve(dlocki_node *node)
-{
-    if (node->greeting.bytes == NULL) {
-        node->greeting.size = DLOCKI_GREETING_MAX;
-        node->greeting.bytes = (char *)dlocki_allocate(node->factory, DLOCKI_GREETING_MAX);
-    }
-    return node->greeting.bytes != NULL;
-}
 
 static void dlocki_note_link(dlocki_link *link, bool up, const dlock_error *why)
 {
@@ -79,8 +29,7 @@ static void dlocki_note_link(dlocki_link *link, bool up, const dlock_error *why)
 static void dlocki_say_link(const dlocki_link *link, dlock_error *error, int code, int os_errno,
                             const char *says)
 {
-    dlocki_say_place(dlocki_link_place(link), link->sentinel != NULL ? "sentinel" : "server", error,
-                     code, os_errno, says);
+    dlocki_say_place(link->place, link->purpose->noun, error, code, os_errno, says);
     error->node = link->node->index;
 }
 
@@ -151,7 +100,7 @@ static void dlocki_link_close(dlocki_link *link)
     }
     if (link->is_inbox) {
         node->subscription = 0;
-    } else if (link->sentinel == NULL) {
+    } else if (dlocki_is_command_link(link)) {
         node->before_inbox = 0;
         if (node->acks != NULL) {
             node->acks->count = 0;

@@ -37,7 +37,6 @@ static const char *const dlocki_tls_settings[DLOCKI_TLS_FILES] = {"tls_ca_file",
                                                                   "tls_cert_file", "tls_key_file"};
 static const char dlocki_says_shut_down[] =
     "cannot be reached: OpenSSL was shut down by exit() or OPENSSL_cleanup()";
-static const char dlocki_says_invalid[] = "has a certificate that fails verification: ";
 
 static int dlocki_bio_write(BIO *bio, const char *bytes, int count)
 {

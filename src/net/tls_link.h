@@ -7,8 +7,9 @@
 #include "net/tls_base.h"
 #include "net/tls_context.h"
 
-/* Why the server's certificate is refused, or the server refuses ours; NULL = neither happened. */
-static const char *dlocki_tls_says(long verified, int reason)
+/* Why the server's certificate is refused, or the server refuses ours; NULL = neither happened.
+ * For a rare fault it sets `detail` to OpenSSL's words. */
+static const char *dlocki_tls_says(long verified, int reason, const char **detail)
 {
     switch (verified) {
     case X509_V_OK:
@@ -30,7 +31,8 @@ static const char *dlocki_tls_says(long verified, int reason)
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
         return "has a certificate of an unknown authority: name the authority in tls_ca_file";
     default:
-        return dlocki_says_invalid;
+        *detail = X509_verify_cert_error_string(verified);
+        return "has a certificate that fails verification: ";
     }
     switch (reason) {
     case SSL_R_WRONG_VERSION_NUMBER:
@@ -61,8 +63,8 @@ static const char *dlocki_tls_says(long verified, int reason)
  * text says so: the old certificates may be why the connection is refused. */
 static const char *dlocki_tls_explain(dlocki_tls *tls, long verified, int reason)
 {
-    const char *says = dlocki_tls_says(verified, reason);
-    const char *detail = says == dlocki_says_invalid ? X509_verify_cert_error_string(verified) : "";
+    const char *detail = "";
+    const char *says = dlocki_tls_says(verified, reason, &detail);
     int faulty = dlocki_tls_faulty(tls);
     if (says == NULL) {
         return NULL;
@@ -141,7 +143,7 @@ static bool dlocki_tls_begin(dlocki_link *link)
     tls = SSL_new(shared->context);
     link->tls = tls;
     if (bio == NULL || tls == NULL || !dlocki_identity_use(&shared->identity, tls) ||
-        !dlocki_tls_expect(tls, name[0] != 0 ? name : dlocki_link_place(link)->host)) {
+        !dlocki_tls_expect(tls, name[0] != 0 ? name : link->place->host)) {
         BIO_free(bio);
         ERR_clear_error();
         return false;

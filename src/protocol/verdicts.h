@@ -4,6 +4,7 @@
 #include "base/scan.h"
 #include "protocol/commands.h"
 #include "protocol/replies.h"
+#include "protocol/causes.h"
 
 /* The kinds up to FLAGS report the state of a lock. */
 enum dlocki_verdict_kind {
@@ -39,77 +40,58 @@ typedef struct dlocki_verdict {
     size_t owner_length;
     const char *label;   /* the same                                                       */
     size_t label_length;
-    const char *says;    /* our own text for an error message; NULL = none                 */
+    int cause;           /* enum dlocki_cause                                              */
 } dlocki_verdict;
 
 typedef struct dlocki_error_class {
     const char *begins;
     int kind;
     bool elsewhere;
-    const char *says;
+    int cause;
 } dlocki_error_class;
-
-static const char dlocki_says_replica[] = "is a replica and rejects writes";
-static const char dlocki_says_unknown[] =
-    "does not know a command that a lock needs; for a sentinel write redis+sentinel://";
-static const char dlocki_says_denied[] =
-    "denies this user a command, key or channel that a lock needs";
-static const char dlocki_says_forbidden[] = "does not allow this command";
-static const char dlocki_says_other_type[] =
-    "holds other data in this lock's key, fence key or queue key";
-static const char dlocki_says_scriptless[] =
-    "denies Lua scripts, or is a sentinel (redis+sentinel://)";
-static const char dlocki_says_moved[] = "belongs to a cluster and does not have this key";
-static const char dlocki_says_ask[] =
-    "belongs to a cluster and has moved this key to another server";
-static const char dlocki_says_split[] = "is moving this key to another server";
-static const char dlocki_says_down[] = "belongs to a cluster that is down";
 
 /* The first word of an error gives its kind (redis.io, "RESP errors"). ERR is generic, so a longer
  * prefix is matched. The server's text is never passed on, because it may quote what we sent. */
 static const dlocki_error_class dlocki_error_classes[] = {
-    {"NOSCRIPT", DLOCKI_VERDICT_NOSCRIPT, false, "lost a script"},
-    {"OOM", DLOCKI_VERDICT_LATER, false, "is out of memory"},
-    {"LOADING", DLOCKI_VERDICT_LATER, false, "is still loading its data"},
-    {"BUSY", DLOCKI_VERDICT_LATER, false, "is busy running a script"},
-    {"READONLY", DLOCKI_VERDICT_LATER, true, dlocki_says_replica},
-    {"MASTERDOWN", DLOCKI_VERDICT_LATER, true, "is a replica that has lost its master"},
-    {"MISCONF", DLOCKI_VERDICT_LATER, false, "cannot save its data and rejects writes"},
-    {"NOREPLICAS", DLOCKI_VERDICT_LATER, false, "has too few replicas and rejects writes"},
-    {"MOVED", DLOCKI_VERDICT_REFUSED, false, dlocki_says_moved},   /* unless it can be followed */
-    {"ASK", DLOCKI_VERDICT_REFUSED, false, dlocki_says_ask},
-    {"TRYAGAIN", DLOCKI_VERDICT_LATER, false, dlocki_says_split},
-    {"CLUSTERDOWN", DLOCKI_VERDICT_LATER, false, dlocki_says_down},
-    {"ERR max number of clients", DLOCKI_VERDICT_LATER, false, "has reached its client limit"},
-    {"NOAUTH", DLOCKI_VERDICT_REFUSED, false, "requires a password"},
-    {"ERR Protocol error: unauth", DLOCKI_VERDICT_REFUSED, false, "requires a password"},
-    {"WRONGPASS", DLOCKI_VERDICT_REFUSED, false, "rejects this user and password"},
-    {"ERR invalid password", DLOCKI_VERDICT_REFUSED, false, "rejects this password"},
-    {"ERR AUTH", DLOCKI_VERDICT_REFUSED, false, "has no password, but one was given"},
-    {"ERR Client sent AUTH", DLOCKI_VERDICT_REFUSED, false, "has no password, but one was given"},
-    {"NOPERM", DLOCKI_VERDICT_REFUSED, false, dlocki_says_denied},
-    {"ERR The user executing", DLOCKI_VERDICT_REFUSED, false, dlocki_says_denied},
-    {"ERR ACL failure", DLOCKI_VERDICT_REFUSED, false, dlocki_says_denied},
-    {"DENIED", DLOCKI_VERDICT_REFUSED, false,
-     "is in protected mode: it accepts local clients only"},
-    {"NOPROTO", DLOCKI_VERDICT_REFUSED, false, "does not speak this protocol"},
-    {"WRONGTYPE", DLOCKI_VERDICT_REFUSED, false, dlocki_says_other_type},
-    {"ERR Key should be of string type", DLOCKI_VERDICT_REFUSED, false, dlocki_says_other_type},
-    {"CROSSSLOT", DLOCKI_VERDICT_REFUSED, false,
-     "cannot keep this lock's keys together: in a cluster a key with a '}' needs a hash tag"},
-    {"ERR unknown", DLOCKI_VERDICT_REFUSED, false, dlocki_says_unknown},
-    {"ERR Unknown", DLOCKI_VERDICT_REFUSED, false, dlocki_says_unknown},
-    {"ERR This instance has Lua", DLOCKI_VERDICT_REFUSED, false, dlocki_says_scriptless},
+    {"NOSCRIPT", DLOCKI_VERDICT_NOSCRIPT, false, DLOCKI_CAUSE_NO_SCRIPT},
+    {"OOM", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_FULL},
+    {"LOADING", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOADING},
+    {"BUSY", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_BUSY},
+    {"READONLY", DLOCKI_VERDICT_LATER, true, DLOCKI_CAUSE_REPLICA},
+    {"MASTERDOWN", DLOCKI_VERDICT_LATER, true, DLOCKI_CAUSE_ORPHAN},
+    {"MISCONF", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_CANNOT_SAVE},
+    {"NOREPLICAS", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_FEW_REPLICAS},
+    {"MOVED", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_MOVED},   /* unless it can be followed */
+    {"ASK", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_ASK},
+    {"TRYAGAIN", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_SPLIT},
+    {"CLUSTERDOWN", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_DOWN},
+    {"ERR max number of clients", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_MANY_CLIENTS},
+    {"NOAUTH", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NO_LOGIN},
+    {"ERR Protocol error: unauth", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NO_LOGIN},
+    {"WRONGPASS", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_LOGIN},
+    {"ERR invalid password", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_PASSWORD},
+    {"ERR AUTH", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NEEDLESS_LOGIN},
+    {"ERR Client sent AUTH", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NEEDLESS_LOGIN},
+    {"NOPERM", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_DENIED},
+    {"ERR The user executing", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_DENIED},
+    {"ERR ACL failure", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_DENIED},
+    {"DENIED", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_PROTECTED},
+    {"NOPROTO", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_PROTOCOL},
+    {"WRONGTYPE", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_OTHER_TYPE},
+    {"ERR Key should be of string type", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_OTHER_TYPE},
+    {"CROSSSLOT", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NO_HASH_TAG},
+    {"ERR unknown", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_UNKNOWN},
+    {"ERR Unknown", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_UNKNOWN},
+    {"ERR This instance has Lua", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_SCRIPTLESS},
     {"ERR This Redis command is not allowed", DLOCKI_VERDICT_REFUSED, false,
-     "does not allow a command that a lock needs"},
-    {"ERR syntax", DLOCKI_VERDICT_REFUSED, false, "does not know an option that a lock needs"},
-    {"ERR invalid expire", DLOCKI_VERDICT_REFUSED, false, "rejects this expiry"},
-    {"ERR wrong number", DLOCKI_VERDICT_REFUSED, false, "expects other arguments, or is too old"},
-    {"ERR DB index", DLOCKI_VERDICT_REFUSED, false, "has no database with this number"},
-    {"ERR SELECT", DLOCKI_VERDICT_REFUSED, false, "does not have more than one database"},
-    {"ERR value is not a valid float", DLOCKI_VERDICT_REFUSED, false,
-     "does not know ZADD GT: it is older than Redis 6.2"},
-    {"ERR value is not", DLOCKI_VERDICT_REFUSED, false, "holds a fence that is not a number"},
+     DLOCKI_CAUSE_NOT_IN_SCRIPTS},
+    {"ERR syntax", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_OPTION},
+    {"ERR invalid expire", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_EXPIRY},
+    {"ERR wrong number", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_ARGUMENTS},
+    {"ERR DB index", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_DATABASE},
+    {"ERR SELECT", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_ONE_DATABASE},
+    {"ERR value is not a valid float", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_TOO_OLD},
+    {"ERR value is not", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_FENCE},
 };
 
 /* Before Redis 7, script errors are wrapped: "ERR Error running script (call to f_...):
@@ -147,7 +129,7 @@ static void dlocki_classify(const char *text, dlocki_verdict *verdict)
     size_t i;
     if (inner == NULL && dlocki_is_about_eval(text)) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
-        verdict->says = dlocki_says_scriptless;
+        verdict->cause = DLOCKI_CAUSE_SCRIPTLESS;
         return;
     }
     for (i = 0; i < sizeof dlocki_error_classes / sizeof *dlocki_error_classes; i++) {
@@ -164,16 +146,13 @@ static void dlocki_classify(const char *text, dlocki_verdict *verdict)
             (!word || said[length] == ' ' || said[length] == 0)) {
             verdict->kind = is->kind;
             verdict->elsewhere = is->elsewhere;
-            verdict->says = is->says;
+            verdict->cause = is->cause;
             return;
         }
     }
     verdict->kind = DLOCKI_VERDICT_DOUBT;
-    verdict->says = "replied with an unknown error";
+    verdict->cause = DLOCKI_CAUSE_OTHER_ERROR;
 }
-
-static const char dlocki_says_data[] =
-    "holds a value that never expires in this lock's key: it may be data";
 
 static bool dlocki_fence_fits(int64_t fence, bool fenced)
 {
@@ -216,7 +195,7 @@ static void dlocki_judge_ask(const dlocki_reply *reply, bool fenced, int64_t exp
             verdict->score = v[3];
             verdict->place = v[4];
             verdict->foreign = (v[5] & 1) != 0;
-            verdict->says = verdict->foreign && v[1] == -1 ? dlocki_says_data : NULL;
+            verdict->cause = verdict->foreign && v[1] == -1 ? DLOCKI_CAUSE_DATA : DLOCKI_CAUSE_NONE;
             verdict->unheard = (v[5] & 2) != 0;
             verdict->requeued = (v[5] & 4) != 0;
         }
@@ -224,7 +203,7 @@ static void dlocki_judge_ask(const dlocki_reply *reply, bool fenced, int64_t exp
         verdict->kind = DLOCKI_VERDICT_AGAIN;
     } else if (count == 1 && v[0] == 3) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
-        verdict->says = "holds a fence that has reached its maximum";
+        verdict->cause = DLOCKI_CAUSE_LAST_FENCE;
     }
 }
 
@@ -296,10 +275,10 @@ static void dlocki_judge_query(const dlocki_reply *reply, dlocki_verdict *verdic
     if (reply->type == REDIS_REPLY_ERROR) {
         dlocki_classify(reply->text, verdict);
     }
-    if (verdict->kind == DLOCKI_VERDICT_DOUBT || verdict->says == dlocki_says_denied ||
-        verdict->says == dlocki_says_unknown) {
+    if (verdict->kind == DLOCKI_VERDICT_DOUBT || verdict->cause == DLOCKI_CAUSE_DENIED ||
+        verdict->cause == DLOCKI_CAUSE_UNKNOWN) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
-        verdict->says = dlocki_says_forbidden;
+        verdict->cause = DLOCKI_CAUSE_FORBIDDEN;
     }
 }
 
@@ -320,7 +299,7 @@ static void dlocki_judge_connection(int kind, const dlocki_reply *reply, dlocki_
         if (reply->type == REDIS_REPLY_STRING) {
             bool follows = strstr(reply->text, "role:slave") != NULL;
             verdict->kind = follows ? DLOCKI_VERDICT_LATER : DLOCKI_VERDICT_FINE;
-            verdict->says = follows ? dlocki_says_replica : NULL;
+            verdict->cause = follows ? DLOCKI_CAUSE_REPLICA : DLOCKI_CAUSE_NONE;
         }
         break;
     case DLOCKI_COMMAND_PING:
@@ -382,8 +361,7 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
         if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
             reply->values[0] == 16) {
             verdict.kind = DLOCKI_VERDICT_REFUSED;
-            verdict.says = "holds a value that never expires and does not look like a lock: it may "
-                           "be data; to remove it, use DEL";
+            verdict.cause = DLOCKI_CAUSE_NO_LOCK;
         } else if (reply->type == REDIS_REPLY_INTEGER &&
                    dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
             verdict.kind = DLOCKI_VERDICT_FLAGS;
@@ -400,10 +378,10 @@ static dlocki_verdict dlocki_judge_plain(int kind, const dlocki_reply *reply)
 {
     dlocki_verdict verdict =
         dlocki_judge(kind == DLOCKI_COMMAND_EXTEND ? DLOCKI_COMMAND_SET : kind, false, 0, reply);
-    if (verdict.kind <= DLOCKI_VERDICT_HELD || verdict.says == dlocki_says_other_type) {
+    if (verdict.kind <= DLOCKI_VERDICT_HELD || verdict.cause == DLOCKI_CAUSE_OTHER_TYPE) {
         verdict.flags = verdict.kind == DLOCKI_VERDICT_GRANTED;
         verdict.kind = DLOCKI_VERDICT_FLAGS;
-        verdict.says = NULL;
+        verdict.cause = DLOCKI_CAUSE_NONE;
     }
     return verdict;
 }

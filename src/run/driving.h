@@ -11,19 +11,19 @@
 #include "factory/events.h"
 #include "factory/calls.h"
 #include "net/send.h"
-#include "servers/cluster.h"
 #include "run/waits.h"
 #include "run/callbacks.h"
 
 /* Has fail_open applied to another key of this batch that has the same master? */
 static bool dlocki_batch_has_outage(const dlocki_record *lock)
 {
-    const int64_t *outage = dlocki_outage_of(lock);
+    const dlocki_layout *layout = lock->_factory->layout;
+    const int64_t *outage = layout->outage(lock);
     const dlocki_batch *batch = lock->_batch;
     size_t i;
     for (i = 0; batch != NULL && i < batch->count; i++) {
         const dlocki_record *other = batch->locks[i]._record;
-        if (other->_phase == DLOCKI_PHASE_DEGRADED && dlocki_outage_of(other) == outage) {
+        if (other->_phase == DLOCKI_PHASE_DEGRADED && layout->outage(other) == outage) {
             return true;
         }
     }
@@ -34,8 +34,9 @@ static bool dlocki_batch_has_outage(const dlocki_record *lock)
  * just found the server silent or is trying it now. Replies that have arrived are read first. */
 static bool dlocki_is_outage(dlock_factory *factory, const dlocki_record *lock)
 {
-    int64_t *until = factory->cluster != NULL ? dlocki_outage_of(lock) : &factory->outage_until;
-    if (factory->cluster != NULL && lock->_options.wait_ms > 0) {
+    bool by_key = factory->layout != NULL && factory->layout->outage != NULL;
+    int64_t *until = by_key ? factory->layout->outage(lock) : &factory->outage_until;
+    if (by_key && lock->_options.wait_ms > 0) {
         return dlocki_batch_has_outage(lock);
     }
     if (*until == 0 || dlocki_may_retry(lock)) {

@@ -25,6 +25,7 @@
 #include "net/failure.h"
 #include "net/receive.h"
 #include "net/send.h"
+#include "net/node.h"
 
 /* An address in a cluster. */
 typedef struct dlocki_member {
@@ -227,13 +228,13 @@ static int64_t *dlocki_outage_of(const dlocki_record *lock)
     return &cluster->outages[cluster->slots[dlocki_key_slot(lock->_key, lock->_key_length)]];
 }
 
-static void dlocki_cluster_enter(dlocki_record *lock, int event, int phase)
+static void dlocki_cluster_enter(dlocki_record *lock, const dlocki_event *in, int phase)
 {
     if (phase == DLOCKI_PHASE_DEGRADED && !dlocki_may_retry(lock) &&
         DLOCKI_ACQUIRES(lock->_phase) && !lock->_detour.split) {
         *dlocki_outage_of(lock) = dlocki_plus(lock->_factory->now, DLOCKI_OUTAGE_MS);
     }
-    if (event != DLOCKI_EVENT_BOUNCED) {
+    if (in->kind != DLOCKI_EVENT_BOUNCED) {
         memset(&lock->_detour, 0, sizeof lock->_detour);
     }
     if (dlocki_phases[phase].command != DLOCKI_NO_COMMAND) {
@@ -435,9 +436,7 @@ static void dlocki_cluster_greeted(dlocki_node *node)
 
 static void dlocki_cluster_greet(dlocki_link *link)
 {
-    if (!link->is_inbox) {
-        dlocki_put_greeting(link, DLOCKI_COMMAND_MAP, "CLUSTER", "SLOTS");
-    }
+    dlocki_put_greeting(link, DLOCKI_COMMAND_MAP, "CLUSTER", "SLOTS");
 }
 
 /* A node that has served no lock for a while may have left the cluster: ask before an acquire. */
@@ -486,13 +485,13 @@ static dlocki_member *dlocki_redirection_read(dlocki_node *node, bool moved)
 
 /* Records a redirection, and returns the pause before the command is sent again. The first TRYAGAIN
  * needs no pause, because the command may be resent in a form with only one key. */
-static int64_t dlocki_detour_note(struct dlocki_detour *detour, const char *says, bool has_target)
+static int64_t dlocki_detour_note(struct dlocki_detour *detour, int cause, bool has_target)
 {
-    bool splits = says == dlocki_says_split && !detour->split;
+    bool splits = cause == DLOCKI_CAUSE_SPLIT && !detour->split;
     bool at_once = (has_target || splits) && ++detour->hops < DLOCKI_HOPS_MAX;
     detour->named = has_target && at_once;
-    detour->asking = detour->named && says == dlocki_says_ask;
-    detour->split = says != dlocki_says_moved && (splits || detour->split);
+    detour->asking = detour->named && cause == DLOCKI_CAUSE_ASK;
+    detour->split = cause != DLOCKI_CAUSE_MOVED && (splits || detour->split);
     if (at_once) {
         return 0;
     }
@@ -503,7 +502,7 @@ static int64_t dlocki_detour_note(struct dlocki_detour *detour, const char *says
 
 /* Queues the handle's command again, at `target` unless that is NULL. False: it was repeated too
  * often, so the attempt fails with the server's error. */
-static bool dlocki_lock_redirect(dlocki_record *lock, dlocki_node *target, const char *says)
+static bool dlocki_lock_redirect(dlocki_record *lock, dlocki_node *target, int cause)
 {
     dlock_factory *factory = lock->_factory;
     dlock_error why;
@@ -511,11 +510,11 @@ static bool dlocki_lock_redirect(dlocki_record *lock, dlocki_node *target, const
     if (lock->_deadline == DLOCKI_NEVER && lock->_detour.pauses >= DLOCKI_PAUSES_MAX) {
         return false;
     }
-    dlocki_say_server(lock->_home, &why, DLOCK_UNREACHABLE, 0, says);
+    dlocki_say_cause(lock->_home, &why, cause);
     if (target != NULL) {
         dlocki_lock_move(lock, target);
     }
-    pause = dlocki_detour_note(&lock->_detour, says, target != NULL);
+    pause = dlocki_detour_note(&lock->_detour, cause, target != NULL);
     dlocki_feed_kind(factory, lock, DLOCKI_EVENT_BOUNCED, pause > 0 ? &why : NULL);
     if (pause > 0 && lock->_in_unsent.list != NULL) {
         lock->_resend_at = dlocki_plus(factory->now, pause);
@@ -526,19 +525,19 @@ static bool dlocki_lock_redirect(dlocki_record *lock, dlocki_node *target, const
 }
 
 static void dlocki_debt_redirect(dlocki_node *node, dlocki_debt *debt, dlocki_node *target,
-                                 const char *says)
+                                 int cause)
 {
     dlocki_member *master = dlocki_master_of(node->factory->cluster, debt->key, debt->key_length);
     dlocki_debt_mark(&node->debts, debt, false);
     debt->detoured = true;
     debt = dlocki_debt_move(node, debt, target != NULL ? target : dlocki_route(node, master));
     debt->due_at =
-        dlocki_plus(node->factory->now, dlocki_detour_note(&debt->detour, says, target != NULL));
+        dlocki_plus(node->factory->now, dlocki_detour_note(&debt->detour, cause, target != NULL));
 }
 
 static bool dlocki_is_redirection(const dlocki_verdict *verdict)
 {
-    return verdict->says == dlocki_says_moved || verdict->says == dlocki_says_ask;
+    return verdict->cause == DLOCKI_CAUSE_MOVED || verdict->cause == DLOCKI_CAUSE_ASK;
 }
 
 static bool dlocki_cluster_redirect(dlocki_node *node, const dlocki_flight *flight,
@@ -546,26 +545,26 @@ static bool dlocki_cluster_redirect(dlocki_node *node, const dlocki_flight *flig
 {
     dlocki_node *target = NULL;
     if (dlocki_is_redirection(verdict)) {
-        dlocki_member *member = dlocki_redirection_read(node, verdict->says == dlocki_says_moved);
+        dlocki_member *member = dlocki_redirection_read(node, verdict->cause == DLOCKI_CAUSE_MOVED);
         node->member->doubt = 0;
         node->link.proven = true;
         verdict->kind = DLOCKI_VERDICT_LATER;
         if (member == NULL) {
-            verdict->says = "belongs to a cluster, and redirects to an address that cannot be used";
+            verdict->cause = DLOCKI_CAUSE_BAD_ADDRESS;
         } else if ((target = dlocki_member_node(node->factory, member)) == NULL) {
-            verdict->says = node->factory->node_count < DLOCKI_NODES_MAX
-                                ? dlocki_says_no_memory
-                                : "redirects to another master, but 128 are in use already";
+            verdict->cause = node->factory->node_count < DLOCKI_NODES_MAX
+                                 ? DLOCKI_CAUSE_NO_MEMORY
+                                 : DLOCKI_CAUSE_MANY_MASTERS;
         }
-    } else if (verdict->says == dlocki_says_down) {
+    } else if (verdict->cause == DLOCKI_CAUSE_DOWN) {
         dlocki_member_doubt(node->factory, node->member);
-    } else if (verdict->says != dlocki_says_split) {
+    } else if (verdict->cause != DLOCKI_CAUSE_SPLIT) {
         return false;
     }
     if (flight->debt != NULL) {
-        dlocki_debt_redirect(node, flight->debt, target, verdict->says);
+        dlocki_debt_redirect(node, flight->debt, target, verdict->cause);
     }
-    return flight->lock == NULL || dlocki_lock_redirect(flight->lock, target, verdict->says);
+    return flight->lock == NULL || dlocki_lock_redirect(flight->lock, target, verdict->cause);
 }
 
 /* --- what is due */
@@ -666,16 +665,17 @@ static int64_t dlocki_cluster_wake(const dlock_factory *factory)
 static bool dlocki_cluster_start(dlock_factory *factory)
 {
     static const dlocki_layout layout = {dlocki_cluster_step, dlocki_cluster_wake,
-                                         dlocki_cluster_enter};
-    static const dlocki_topology topology = {dlocki_cluster_watch,
+                                         dlocki_cluster_enter, NULL, dlocki_outage_of};
+    /* A cluster sends each message to all nodes, and only nodes with work are polled. */
+    static const dlocki_topology topology = {DLOCKI_TRAIT_MANY_CLOCKS | DLOCKI_TRAIT_LAZY_INBOX,
+                                             dlocki_cluster_watch,
                                              NULL,
                                              dlocki_cluster_doubt,
                                              dlocki_cluster_greet,
                                              dlocki_cluster_answered,
-                                             NULL,
-                                             NULL,
                                              dlocki_cluster_greeted,
-                                             dlocki_cluster_redirect};
+                                             dlocki_cluster_redirect,
+                                             NULL};
     dlocki_node *first = &factory->node;
     dlocki_cluster *cluster;
     int i;
@@ -696,22 +696,27 @@ static bool dlocki_cluster_start(dlock_factory *factory)
     return true;
 }
 
+static void dlocki_cluster_free(dlock_factory *factory)
+{
+    dlocki_deallocate(factory, factory->cluster, sizeof *factory->cluster);
+}
+
 /* A plain URL may turn out to lead into a cluster. The password for a unix socket must not be sent
  * over the network, so no redirection is followed from there. */
 static bool dlocki_cluster_discover(dlocki_node *node, const dlocki_flight *flight,
                                     dlocki_verdict *verdict)
 {
     if (node->place.is_unix ||
-        (!dlocki_is_redirection(verdict) && verdict->says != dlocki_says_split)) {
+        (!dlocki_is_redirection(verdict) && verdict->cause != DLOCKI_CAUSE_SPLIT)) {
         return false;
     }
     if (!dlocki_cluster_start(node->factory)) {
         verdict->kind = DLOCKI_VERDICT_LATER;
-        verdict->says = dlocki_says_no_memory;
+        verdict->cause = DLOCKI_CAUSE_NO_MEMORY;
         return false;
     }
     return dlocki_cluster_redirect(node, flight, verdict);
 }
 
 static const dlocki_topology dlocki_one_server = {
-    NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, dlocki_cluster_discover};
+    0, NULL, NULL, NULL, NULL, NULL, NULL, dlocki_cluster_discover, NULL};

@@ -16,6 +16,7 @@
 #include "net/flights.h"
 #include "net/failure.h"
 #include "net/send.h"
+#include "net/node.h"
 #include "servers/quorum_parts.h"
 #include "servers/quorum_acquire.h"
 #include "servers/quorum_hold.h"
@@ -56,7 +57,6 @@ static bool dlocki_quorum_open(dlock_factory *factory, dlocki_record *parent, dl
     memset(quorum, 0, offsetof(dlocki_quorum, seen));
     quorum->parent = parent;
     quorum->parts = (dlocki_record *)(void *)(quorum + 1);
-    quorum->listens = parent->_options.auto_renew;
     parent->_quorum = quorum;
     return true;
 }
@@ -168,21 +168,28 @@ static int64_t dlocki_quorums_wake(const dlock_factory *factory)
     return factory->quorums->timed.first != NULL ? factory->quorums->wake_at : DLOCKI_NEVER;
 }
 
-static void dlocki_quorums_enter(dlocki_record *lock, int event, int phase)
+/* A parent's call goes to the hub. A part's successful extend has raised its server's fence. */
+static void dlocki_quorums_enter(dlocki_record *lock, const dlocki_event *in, int phase)
 {
-    (void)phase;
-    if (event < DLOCKI_EVENT_QUERY && !lock->_is_part) {
+    bool extended = phase == DLOCKI_PHASE_HELD && in->verdict != NULL &&
+                    in->verdict->kind == DLOCKI_VERDICT_FLAGS;
+    if (in->kind < DLOCKI_EVENT_QUERY && !lock->_is_part) {
         lock->_home = &lock->_factory->quorums->hub;
+    } else if (extended && lock->_lift > lock->_fence) {
+        lock->_fence = lock->_lift;
     }
+}
+
+static void dlocki_quorum_undo(dlocki_record *parent)
+{
+    dlocki_quorum_detach(parent, true);
 }
 
 /* --- which servers count */
 
 static void dlocki_quorum_greet(dlocki_link *link)
 {
-    if (!link->is_inbox) {
-        dlocki_put_greeting(link, DLOCKI_COMMAND_AGE, "INFO", "server");
-    }
+    dlocki_put_greeting(link, DLOCKI_COMMAND_AGE, "INFO", "server");
 }
 
 /* Finds a value in the reply to INFO. It is empty if the name is missing. */
@@ -245,9 +252,27 @@ static void dlocki_quorum_greeted(dlocki_node *node)
 static bool dlocki_quorums_start(dlock_factory *factory)
 {
     static const dlocki_layout layout = {dlocki_quorums_step, dlocki_quorums_wake,
-                                         dlocki_quorums_enter};
-    static const dlocki_topology topology = {
-        NULL, NULL, NULL, dlocki_quorum_greet, NULL, NULL, NULL, dlocki_quorum_greeted, NULL};
+                                         dlocki_quorums_enter, dlocki_quorum_notice, NULL};
+    /* All parts queue with one score. A part that has left is still needed if other parts fail. */
+    static const dlocki_topology topology = {DLOCKI_TRAIT_NEEDS_SCORE | DLOCKI_TRAIT_LEAVE_HOLDS,
+                                             NULL,
+                                             NULL,
+                                             NULL,
+                                             dlocki_quorum_greet,
+                                             NULL,
+                                             dlocki_quorum_greeted,
+                                             NULL,
+                                             NULL};
+    /* The first servers may grant a lock long before the last, and only a minority may reply. */
+    static const dlocki_topology hub = {DLOCKI_TRAIT_BACKDATES | DLOCKI_TRAIT_HALF_REPLIES,
+                                        NULL,
+                                        NULL,
+                                        NULL,
+                                        NULL,
+                                        NULL,
+                                        NULL,
+                                        NULL,
+                                        dlocki_quorum_undo};
     dlocki_quorums *quorums = factory->quorums;
     while (factory->node_count < quorums->count) {
         dlocki_node *node = dlocki_node_add(factory, &topology);
@@ -260,10 +285,23 @@ static bool dlocki_quorums_start(dlock_factory *factory)
     }
     quorums->need = quorums->count / 2 + 1;
     quorums->hub.factory = factory;
-    quorums->hub.index = DLOCKI_HUB;
+    quorums->hub.topology = &hub;
+    quorums->hub.index = -1;   /* in errors and events: not about one server */
     quorums->hub.subscription = 1;
     factory->layout = &layout;
     return true;
+}
+
+static void dlocki_quorums_free(dlock_factory *factory)
+{
+    dlocki_quorums *quorums = factory->quorums;
+    if (quorums != NULL) {
+        dlocki_list_free(factory, &quorums->due, dlocki_quorum_size(quorums));
+        dlocki_list_free(factory, &quorums->timed, dlocki_quorum_size(quorums));
+        dlocki_list_free(factory, &quorums->quiet, dlocki_quorum_size(quorums));
+        dlocki_list_free(factory, &quorums->spare, dlocki_quorum_size(quorums));
+        dlocki_deallocate(factory, quorums, sizeof *quorums);
+    }
 }
 
 /* Checks the last URL of a quorum against the earlier ones. What the URLs share is collected in the

@@ -14,7 +14,84 @@
 #include "factory/state.h"
 #include "factory/calls.h"
 
+/* A lock on several servers. Masks have a bit for each part. */
+typedef struct dlocki_quorum {
+    dlocki_item item;          /* due, timed, quiet or spare                             */
+    dlocki_record *parent;     /* the caller's handle; NULL = the parts are to be ended  */
+    dlocki_record *parts;      /* allocated with this struct, right after it             */
+    dlocki_flight flight;      /* the parent's command, while its `lock` is set          */
+    bool undoes;               /* when the parent has gone, held parts are released      */
+    unsigned asked;            /* parts that were given the parent's command             */
+    unsigned settled;          /* parts that have had a result since the parent's ask    */
+    unsigned healed;           /* parts that were asked for during the parent's extend   */
+    unsigned counted;          /* parts that were granted before the validity ended      */
+    int64_t until;             /* a majority of those is valid until then                */
+    int yields;                /* how often it has released a minority                   */
+    bool hinted;               /* the missing parts have asked again before a yield      */
+    int64_t replies_until;     /* the ends of three waits; 0 = that wait has not begun   */
+    int64_t fence_until;
+    int64_t minority_until;
+    int64_t wake_at;
+    dlock_info seen[DLOCKI_QUORUM_MAX];   /* INSPECT                                     */
+} dlocki_quorum;
+
+typedef struct dlocki_quorums {
+    int count;                 /* of servers                                             */
+    int need;                  /* more than half of them                                 */
+    int64_t abstain_ms;        /* 0 = none                                               */
+    int64_t score;             /* the last one that a waiter has got                     */
+    dlock_error twins;         /* OK unless two URLs lead to the same server             */
+    dlocki_list due;           /* something has happened to the parent or to a part      */
+    dlocki_list timed;
+    dlocki_list quiet;
+    dlocki_list spare;
+    int64_t wake_at;           /* none of `timed` is due before                          */
+    dlocki_url urls[DLOCKI_QUORUM_MAX];
+    dlocki_node hub;           /* the home of all parents; it has no connections         */
+} dlocki_quorums;
+
 /* --- parts */
+
+static void dlocki_quorum_stir(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    if (quorum->item.list != &factory->quorums->due) {
+        dlocki_list_append(&factory->quorums->due, &quorum->item);
+    }
+    factory->stirred = true;
+}
+
+/* Separates a parent from its parts, which the next pump ends. */
+static void dlocki_quorum_detach(dlocki_record *parent, bool undoes)
+{
+    dlocki_quorum *quorum = parent->_quorum;
+    int i;
+    if (quorum != NULL) {
+        dlocki_quorum_stir(parent->_home->factory, quorum);
+        quorum->undoes = quorum->undoes || undoes;
+        quorum->parent = NULL;
+        parent->_quorum = NULL;
+        for (i = 0; i < parent->_factory->node_count; i++) {
+            quorum->parts[i]._whole = NULL;
+        }
+    }
+}
+
+/* A parent or a part enters a phase. Parts are only counted later, at the next pump, because the
+ * caller may be going through the factory's lists. */
+static void dlocki_quorum_notice(dlock_factory *factory, dlocki_record *lock, int phase)
+{
+    bool ends = dlocki_phases[phase].listing != DLOCKI_IN_PENDING && phase != DLOCKI_PHASE_HELD &&
+                phase != DLOCKI_PHASE_RENEW;
+    if (lock->_quorum == NULL) {
+        return;
+    }
+    dlocki_quorum_stir(factory, lock->_quorum);
+    if (lock->_is_part && lock->_in_phase.list != &factory->handles.pending) {
+        dlocki_list_remove(&lock->_in_phase);   /* the other lists are for the caller's locks */
+    } else if (!lock->_is_part && ends) {
+        dlocki_quorum_detach(lock, DLOCKI_ACQUIRES(lock->_phase));
+    }
+}
 
 static void dlocki_part_call(dlocki_record *part, int call, int64_t lease_ms)
 {
@@ -53,7 +130,9 @@ static dlocki_record *dlocki_part_start(dlock_factory *factory, dlocki_quorum *q
     dlocki_handle_start(factory, part, &options);
     part->_home = factory->nodes[i];
     part->_quorum = quorum;
+    part->_whole = parent;
     part->_is_part = true;
+    part->_hears_breaks = parent->_hears_breaks;
     part->_score = parent->_score;
     part->_key_length = parent->_key_length;
     memcpy(part->_key, parent->_key, parent->_key_length);

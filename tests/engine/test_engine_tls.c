@@ -321,9 +321,11 @@ static void each_reason_says_what_helps(void **state)
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
-        assert_non_null(strstr(dlocki_tls_says(cases[i].verified, cases[i].reason), cases[i].word));
+        assert_non_null(
+            strstr(dlocki_tls_says(cases[i].verified, cases[i].reason, &(const char *){""}),
+                   cases[i].word));
     }
-    assert_null(dlocki_tls_says(X509_V_OK, 0));
+    assert_null(dlocki_tls_says(X509_V_OK, 0, NULL));
 }
 
 /* ----------------------------------------------------------------------- what OpenSSL allocates */

@@ -468,7 +468,7 @@ static void a_handshake_is_written_byte_for_byte(void **state)
         int flight;
         memcpy(factory->id, "0123456789abcdef", sizeof factory->id);
         link->barrier = handshakes[i].barrier;
-        dlocki_put_handshake(link);
+        link->purpose->greet(link);
         out.from = 0;
         out.to = link->out.to;
         memcpy(out.bytes, link->out.bytes, out.to);
@@ -1098,8 +1098,9 @@ static void an_ask_takes_what_its_script_says_and_nothing_else(void **state)
         assert_true(verdict.fence == is->fence);
         assert_true(verdict.lease_ms == is->lease_ms);
         /* A foreign value without an expiry may be data. */
-        assert_int_equal(verdict.says != NULL, is->kind == DLOCKI_VERDICT_REFUSED ||
-                                                   (verdict.foreign && verdict.lease_ms == -1));
+        assert_int_equal(verdict.cause != DLOCKI_CAUSE_NONE,
+                         is->kind == DLOCKI_VERDICT_REFUSED ||
+                             (verdict.foreign && verdict.lease_ms == -1));
         assert_false(verdict.elsewhere);
     }
 }
@@ -1773,7 +1774,7 @@ static void check_error(const char *text, int kind, bool elsewhere)
         if (verdict.kind != kind || verdict.elsewhere != elsewhere) {
             fail_msg("\"%s\" is of kind %d, elsewhere %d", text, verdict.kind, verdict.elsewhere);
         }
-        assert_non_null(verdict.says);
+        assert_int_not_equal(verdict.cause, DLOCKI_CAUSE_NONE);
         assert_int_equal(verdict.fence, 0);
         assert_int_equal(verdict.flags, 0);
     }
@@ -1802,7 +1803,7 @@ static void every_class_of_errors_was_met(void **state)
             memset(&verdict, 0, sizeof verdict);
             dlocki_classify(error_cases[j].text, &verdict);
             met = strncmp(error_cases[j].text, is->begins, strlen(is->begins)) == 0 &&
-                  verdict.says == is->says && verdict.kind == is->kind;
+                  verdict.cause == is->cause && verdict.kind == is->kind;
         }
         if (!met) {
             fail_msg("\"%s\" was not met", dlocki_error_classes[i].begins);
@@ -1906,9 +1907,10 @@ static void the_words_of_a_server_are_never_repeated(void **state)
     for (i = 0; i < COUNT(quoting); i++) {
         dlock_error error = {0};
         dlocki_verdict verdict = judge(quoting[i], strlen(quoting[i]), DLOCKI_COMMAND_AUTH, true);
-        assert_non_null(verdict.says);
-        assert_null(strstr(verdict.says, MARKER));
-        dlocki_say_server(&factory->node, &error, DLOCK_REFUSED, 0, verdict.says);
+        assert_int_not_equal(verdict.cause, DLOCKI_CAUSE_NONE);
+        assert_null(strstr(dlocki_cause_says(verdict.cause), MARKER));
+        dlocki_say_server(&factory->node, &error, DLOCK_REFUSED, 0,
+                          dlocki_cause_says(verdict.cause));
         assert_null(memmem(&error, sizeof error, MARKER, strlen(MARKER)));
         check_text(error.text, __FILE__, __LINE__);
     }
@@ -1959,7 +1961,7 @@ static void check_any_verdict(const dlocki_reply *reply)
             is.kind == DLOCKI_VERDICT_DOUBT) {
             assert_true(error || kind == DLOCKI_COMMAND_ROLE);
         }
-        assert_int_equal(is.says != NULL,
+        assert_int_equal(is.cause != DLOCKI_CAUSE_NONE,
                          error ||
                              (is.kind == DLOCKI_VERDICT_REFUSED && kind == DLOCKI_COMMAND_ASK) ||
                              is.kind == DLOCKI_VERDICT_LATER);

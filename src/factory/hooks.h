@@ -1,0 +1,54 @@
+/* The tables through which the lower layers reach a set-up of servers, without knowing which. */
+#pragma once
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+
+struct dlocki_flight;
+struct dlocki_link;
+
+/* What a link is for. */
+typedef struct dlocki_purpose {
+    /* What error texts call the other end. */
+    const char *noun;
+    /* Writes the handshake of a new connection. */
+    void (*greet)(struct dlocki_link *);
+    /* The link has a complete reply or message. */
+    void (*hear)(struct dlocki_link *);
+    /* The connection has failed, and is to be closed. `event` says how. */
+    void (*lose)(struct dlocki_link *, int event, const dlock_error *why);
+} dlocki_purpose;
+
+/* Hooks that depend on the set-up of the servers. Unused hooks are NULL. */
+typedef struct dlocki_topology {
+    unsigned traits;
+    /* Runs before anything is sent: finds the server, and sets `is_found`. */
+    void (*watch)(struct dlocki_node *);
+    /* When does `watch` have to run next? */
+    int64_t (*wake)(const struct dlocki_node *);
+    /* The command link ended, or leads to a replica. `served`: it had worked before. */
+    void (*doubt)(struct dlocki_node *, bool served);
+    /* Adds commands to the handshake of a new command connection. */
+    void (*greet)(struct dlocki_link *);
+    /* The server has replied about a lock or a debt. */
+    void (*answered)(struct dlocki_node *, const struct dlocki_flight *, const dlocki_verdict *);
+    /* The reply to the command of `greet` is in the node's `greeting`. */
+    void (*greeted)(struct dlocki_node *);
+    /* The reply about a lock or a debt is an error. True: the command will be sent again. */
+    bool (*redirect)(struct dlocki_node *, const struct dlocki_flight *, dlocki_verdict *);
+    /* Releases what the servers store for a handle, in place of a debt. */
+    void (*undo)(dlocki_record *);
+} dlocki_topology;
+
+/* Hooks of a factory that has several nodes. The last two may be NULL. */
+typedef struct dlocki_layout {
+    /* Runs before the nodes are pumped. Unlike other hooks, it may feed any handle. */
+    void (*step)(dlock_factory *);
+    /* When does `step` have to run next? */
+    int64_t (*wake)(const dlock_factory *);
+    /* After this event, a handle is about to enter this phase. */
+    void (*enter)(dlocki_record *, const dlocki_event *, int phase);
+    /* A handle has been put into the lists of this phase, with or without an event. */
+    void (*notice)(dlock_factory *, dlocki_record *, int phase);
+    /* Replaces the factory's outage_until, if an outage concerns only some keys. */
+    int64_t *(*outage)(const dlocki_record *);
+} dlocki_layout;

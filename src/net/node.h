@@ -1,0 +1,77 @@
+/* Sets up and frees a node: one server, with its command link and its inbox. */
+#pragma once
+#include "net/flights.h"
+#include "net/failure.h"
+#include "net/receive.h"
+
+static const dlocki_purpose dlocki_for_commands = {"server", dlocki_commands_greet, dlocki_on_reply,
+                                                   dlocki_commands_fail};
+static const dlocki_purpose dlocki_for_inbox = {"server", dlocki_inbox_greet, dlocki_on_inbox_reply,
+                                                dlocki_inbox_fail};
+
+static void dlocki_link_start(dlocki_node *node, dlocki_link *link, const dlocki_purpose *purpose)
+{
+    link->purpose = purpose;
+    link->place = &node->place;
+    link->node = node;
+    link->index = 2 * node->index + node->link_count;   /* only a single node has more than two */
+    node->links[node->link_count++] = link;
+    link->fd = -1;
+    link->generation = 1;
+}
+
+/* Adds a node, which has no place yet. NULL: out of memory. */
+static dlocki_node *dlocki_node_add(dlock_factory *factory, const dlocki_topology *topology)
+{
+    dlocki_acks *acks = NULL;
+    dlocki_node *node = &factory->node;
+    int i;
+    if (factory->replicas > 0 &&
+        (acks = (dlocki_acks *)dlocki_allocate(factory, sizeof *acks)) == NULL) {
+        return NULL;
+    }
+    if (factory->node_count > 0 &&
+        (node = (dlocki_node *)dlocki_allocate(factory, sizeof *node)) == NULL) {
+        dlocki_deallocate(factory, acks, sizeof *acks);
+        return NULL;
+    }
+    node->acks = acks;
+    node->factory = factory;
+    node->index = factory->node_count;
+    node->topology = topology;
+    node->url = &factory->url;
+    node->is_found = true;
+    dlocki_link_start(node, &node->link, &dlocki_for_commands);
+    dlocki_link_start(node, &node->inbox, &dlocki_for_inbox);
+    node->inbox.is_inbox = true;
+    for (i = 0; i < DLOCK_DEBT_MAX; i++) {
+        dlocki_list_append(&node->debts.spare, &node->debts.own[i].item);
+    }
+    factory->nodes[node->index] = node;
+    dlocki_store(&factory->node_count, node->index + 1);   /* last, because of fork() */
+    return node;
+}
+
+static bool dlocki_greeting_reserve(dlocki_node *node)
+{
+    if (node->greeting.bytes == NULL) {
+        node->greeting.size = DLOCKI_GREETING_MAX;
+        node->greeting.bytes = (char *)dlocki_allocate(node->factory, DLOCKI_GREETING_MAX);
+    }
+    return node->greeting.bytes != NULL;
+}
+
+static void dlocki_node_free(dlock_factory *factory, dlocki_node *node)
+{
+    int i;
+    for (i = 0; i < DLOCK_DEBT_MAX; i++) {
+        dlocki_list_remove(&node->debts.own[i].item);
+    }
+    dlocki_list_free(factory, &node->debts.owed, sizeof(dlocki_debt));
+    dlocki_list_free(factory, &node->debts.spare, sizeof(dlocki_debt));
+    dlocki_deallocate(factory, node->greeting.bytes, node->greeting.size);
+    dlocki_deallocate(factory, node->acks, sizeof *node->acks);
+    if (node != &factory->node) {
+        dlocki_deallocate(factory, node, sizeof *node);
+    }
+}

@@ -1,0 +1,67 @@
+/* Why a server did not do what a command asked for, and the words for that in an error text. */
+#pragma once
+#include "base/config.h"
+
+/* The command dlock of version 0.4 looks for this text, by this name. */
+static const char dlocki_says_scriptless[] =
+    "denies Lua scripts, or is a sentinel (redis+sentinel://)";
+
+/* Each text continues "The server at HOST ...". */
+#define DLOCKI_CAUSES(X) \
+    X(NONE, "") \
+    X(NO_SCRIPT, "lost a script") \
+    X(FULL, "is out of memory") \
+    X(LOADING, "is still loading its data") \
+    X(BUSY, "is busy running a script") \
+    X(REPLICA, "is a replica and rejects writes") \
+    X(ORPHAN, "is a replica that has lost its master") \
+    X(CANNOT_SAVE, "cannot save its data and rejects writes") \
+    X(FEW_REPLICAS, "has too few replicas and rejects writes") \
+    X(UNACKED, "has too few replicas that confirm the lock") \
+    X(MOVED, "belongs to a cluster and does not have this key") \
+    X(ASK, "belongs to a cluster and has moved this key to another server") \
+    X(SPLIT, "is moving this key to another server") \
+    X(DOWN, "belongs to a cluster that is down") \
+    X(BAD_ADDRESS, "belongs to a cluster, and redirects to an address that cannot be used") \
+    X(NO_MEMORY, "redirects to a server for which no memory is left") \
+    X(MANY_MASTERS, "redirects to another master, but 128 are in use already") \
+    X(NO_HASH_TAG, \
+      "cannot keep this lock's keys together: in a cluster a key with a '}' needs a hash tag") \
+    X(MANY_CLIENTS, "has reached its client limit") \
+    X(NO_LOGIN, "requires a password") \
+    X(BAD_LOGIN, "rejects this user and password") \
+    X(BAD_PASSWORD, "rejects this password") \
+    X(NEEDLESS_LOGIN, "has no password, but one was given") \
+    X(PROTECTED, "is in protected mode: it accepts local clients only") \
+    X(DENIED, "denies this user a command, key or channel that a lock needs") \
+    X(FORBIDDEN, "does not allow this command") \
+    X(NOT_IN_SCRIPTS, "does not allow a command that a lock needs") \
+    X(SCRIPTLESS, dlocki_says_scriptless) \
+    X(UNKNOWN, \
+      "does not know a command that a lock needs; for a sentinel write redis+sentinel://") \
+    X(BAD_PROTOCOL, "does not speak this protocol") \
+    X(BAD_OPTION, "does not know an option that a lock needs") \
+    X(BAD_EXPIRY, "rejects this expiry") \
+    X(BAD_ARGUMENTS, "expects other arguments, or is too old") \
+    X(TOO_OLD, "does not know ZADD GT: it is older than Redis 6.2") \
+    X(BAD_DATABASE, "has no database with this number") \
+    X(ONE_DATABASE, "does not have more than one database") \
+    X(OTHER_TYPE, "holds other data in this lock's key, fence key or queue key") \
+    X(DATA, "holds a value that never expires in this lock's key: it may be data") \
+    X(NO_LOCK, "holds a value that never expires and does not look like a lock: it may be data; " \
+               "to remove it, use DEL") \
+    X(BAD_FENCE, "holds a fence that is not a number") \
+    X(LAST_FENCE, "holds a fence that has reached its maximum") \
+    X(OTHER_ERROR, "replied with an unknown error")
+
+#define DLOCKI_CAUSE(name, text) DLOCKI_CAUSE_##name,
+enum dlocki_cause { DLOCKI_CAUSES(DLOCKI_CAUSE) DLOCKI_CAUSE_COUNT };
+#undef DLOCKI_CAUSE
+
+static const char *dlocki_cause_says(int cause)
+{
+#define DLOCKI_CAUSE(name, text) text,
+    static const char *const texts[] = {DLOCKI_CAUSES(DLOCKI_CAUSE)};
+#undef DLOCKI_CAUSE
+    return texts[cause];
+}
