@@ -32,7 +32,10 @@ static void hand_lost(dlock_lock *lock, void *user)
 {
     struct hand *hand = (struct hand *)user;
     struct world *world = hand->client->world;
-    (void)lock;
+    if (lock != hand->lock) {
+        find(world, "client %d.%d: on_lost gets the handle's old address", hand->client->number,
+             hand->number);
+    }
     tell(world, "client %d.%d: on_lost", hand->client->number, hand->number);
     judge_lost(hand);
     if (hand->doing == HOLDING) {
@@ -120,6 +123,7 @@ static void hand_hold(struct hand *hand)
         span = long_work ? LONG_WORK : span * between(world, 1, 4);
     }
     hand->doing = HOLDING;
+    hand->copy = *hand->lock;
     hand->leave_at = world->now + pick(world, span + 1);
     hand->acts_at = one_in(world, 4) ? world->now + pick(world, span + 1) : hand->leave_at;
 }
@@ -138,6 +142,7 @@ void hand_told(dlock_lock *lock, bool answer, void *user)
             hand->doing = HOLDING;
             hand->acts_at = most(world->now, hand->leave_at);
         }
+        handle_shuffle(hand);
         return;
     }
     if (was == LEAVING && !answer && dlock_why(lock)->code == DLOCK_UNREACHABLE &&
@@ -146,6 +151,9 @@ void hand_told(dlock_lock *lock, bool answer, void *user)
         hand->leave_at = 0;
         hand_rest(hand, 0, scale_us / 4);
         return;
+    }
+    if (was == LEAVING && answer) {
+        handle_released(hand);
     }
     hand->doing = IDLE;
     if (world->now % 2 == 0) {
@@ -215,6 +223,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     static const char *const verbs[] = {"acquire", "acquire_all", "adopt"};
     struct client *client = hand->client;
     struct world *world = client->world;
+    handles_lapse(client);
     hand->asks = asks;
     hand->server = server_for(world, hand->server, hand->key)->number;
     hand->limit =
@@ -297,6 +306,11 @@ static void hand_leave(struct hand *hand)
     struct world *world = hand->client->world;
     const struct client *client = hand->client;
     bool may_forget = one_in(world, world->permits != 0 ? 6 : 16);
+    if (may_forget && handle_drop(hand)) {
+        hand->doing = IDLE;
+        hand_rest(hand, 0, 2 * hand->options.expiry_ms * MS);
+        return;
+    }
     hand_begin(hand, LEAVING);
     coincide(hand);
     tell(world, "client %d.%d: %s", client->number, hand->number,
@@ -405,6 +419,7 @@ static void client_close(struct client *client, bool home)
             }
             tell(world, "client %d: close (server %d)", client->number, i);
             dlock_close(client->factories[i]);
+            handles_outlive(client, client->factories[i]);
             client->blocked_at = world->now;
             client->factories[i] = NULL;
         }
@@ -427,6 +442,7 @@ static void client_break(struct client *client)
         struct socket *socket = &world->sockets[i];
         socket->is_past = socket->is_past || (socket->client == client->number && !socket->open);
     }
+    handles_lapse(client);
     if (dlock_inspect(factory, key, 0, &info, &error)) {
         bool broken = dlock_break(factory, key, 0, &error);
         tell(world, "client %d: break %s: %s %s", client->number, key, broken ? "yes" : "no",

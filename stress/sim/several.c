@@ -16,6 +16,7 @@ void several_acquire(struct client *client)
     first->options.on_lost = NULL;   /* it would get the same `user` for all */
     for (int i = 0; i < count; i++) {
         struct hand *hand = &client->hands[i];
+        handle_move(hand, &client->locks[i]);
         hand->server = first->server;
         hand->key = (first->key + i * step) % world->lock_count;
         hand->options = first->options;

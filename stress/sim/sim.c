@@ -329,6 +329,9 @@ static void print_table(void)
            counts->handed_over);
     printf("           %" PRIu64 " beside another holder, %" PRIu64 " adopted\n", counts->joined,
            counts->adopted);
+    printf("handles    %" PRIu64 " moved, %" PRIu64 " dropped, %" PRIu64 " reclaimed; %" PRIu64
+           " used after the release, %" PRIu64 " after the close\n",
+           counts->moved, counts->dropped, counts->reclaimed, counts->stale, counts->outlived);
     print_counts("acquires", codes, sizeof *codes, counts->codes,
                  (int)(sizeof codes / sizeof codes[0]));
     print_counts("faults", &faults[0].name, sizeof faults[0], counts->faults, FAULT_COUNT);

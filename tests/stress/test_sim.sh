@@ -51,6 +51,7 @@ check '--seeds: as many lives' says '^200 lives, seeds 1 to 200, '
 check '--seeds: a verdict' says '^verdict: good'
 check '--seeds: all faults strike' says ' slow-callback [1-9]'
 check '--seeds: all states of the machine' says '12 of 12 states'
+check '--seeds: handles are used in every way' says '^handles( +[1-9][0-9]* [a-z ,;]+){5}$'
 check '--seeds: some with sentinels' says '^sentinels  50 more lives'
 all=$(digest "$out")
 run 300 "$sim" --seeds 200

@@ -16,7 +16,7 @@ static inline bool call_prepare(dlock_lock *lock, const dlocki_request *request)
 
 static inline void call_settle(dlock_lock *lock)
 {
-    if (record_of(lock)->_caller != NULL) {
+    if (has_record(lock) && record_of(lock)->_caller != NULL) {
         dlocki_settle(lock->_record->_factory, lock->_record);
     }
     lock->_claim = DLOCKI_CLAIM_FREE;
@@ -67,7 +67,7 @@ static inline int64_t call_step(struct world *world, dlock_factory *factory)
 
 static inline bool call_is_over(const dlock_lock *lock)
 {
-    return record_of(lock)->_factory == NULL ||
+    return !has_record(lock) ||
            record_of(lock)->_in_phase.list != &record_of(lock)->_factory->handles.pending;
 }
 
