@@ -41,12 +41,34 @@ static bool check_vote(struct report *report, struct value ids[QUORUM_MAX], int 
     return true;
 }
 
+/* A server that has lost its data issues fences from its clock. That clock must pass the other
+ * servers' fences while it abstains. */
+static void check_clocks(struct report *report, const struct clock_offset *clocks, int count)
+{
+    int64_t apart_ms = 0;
+    for (const struct clock_offset *one = clocks; one < clocks + count; one++) {
+        for (const struct clock_offset *other = clocks; other < one; other++) {
+            int64_t ms = llabs(one->ahead_ms - other->ahead_ms) - one->error_ms - other->error_ms;
+            apart_ms = ms > apart_ms ? ms : apart_ms;
+        }
+    }
+    if (report->setup.abstain_ms > 0 && apart_ms > report->setup.abstain_ms) {
+        report->name = (struct value){""};
+        say(report, LEVEL_PROBLEM, "clock",
+            "the servers' clocks differ by %.3f s, which is more than abstain_ms: "
+            "a fence can fall after a restart",
+            (double)apart_ms / 1000);
+    }
+}
+
 /* Returns the number of servers that count towards a majority. */
 static int check_servers(struct report *report, const dlock_factory *quorum, const char *used_key)
 {
     const dlock_error *error = &report->server.error;
     struct value ids[QUORUM_MAX] = {{""}};
     char key[DLOCK_KEY_MAX + 1];
+    struct clock_offset clocks[QUORUM_MAX];
+    int clock_count = 0;
     int usable = 0;
     for (int i = 0; i < report->setup.quorum; i++) {
         if (!visit_server(report, quorum, i)) {
@@ -58,8 +80,12 @@ static int check_servers(struct report *report, const dlock_factory *quorum, con
         bool grants = check_locks(report, key);
         delete_test_keys(report, used_key);
         check_server(report);
+        if (report->has_clock) {
+            clocks[clock_count++] = report->clock;
+        }
         usable += check_vote(report, ids, i) && grants;
     }
+    check_clocks(report, clocks, clock_count);
     return usable;
 }
 

@@ -33,7 +33,7 @@ void holder_tell_lost(struct holder *holder, const char *why)
 static void on_lost(dlock_lock *lock, void *user)
 {
     struct holder *holder = user;
-    holder->lost = true;
+    holder->lost = holder->lost || !holder->retries_keep;
     holder_tell_lost(holder, dlock_why(lock)->text);
 }
 
@@ -44,7 +44,7 @@ static void done(dlock_lock *lock, bool answer, void *user)
     (void)user;
 }
 
-enum { LABEL_MAX = 64 };
+enum { LABEL_MAX = 64, RETRY_MS = 200 };
 
 /* "HOST:PID COMMAND", for `dlock status`. Arguments are left out, because they may be secret. A
  * label that is too long loses the command first: host and pid are enough to find the holder. */
@@ -131,19 +131,6 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
     return true;
 }
 
-/* The library would refuse such a delay only after the command has run. */
-static bool can_keep(const struct holder *holder)
-{
-    int64_t abstain_ms = library_setup(holder->factory).abstain_ms;
-    if (abstain_ms > 0 && holder->settings->keep_ms > abstain_ms) {
-        complain("--keep is longer than the quorum's abstain_ms; set ?abstain_ms=%" PRId64
-                 " in the URL on all hosts",
-                 holder->settings->keep_ms);
-        return false;
-    }
-    return true;
-}
-
 static void tell_acquired(const struct holder *holder, int64_t took_ms)
 {
     char seat[24] = "";
@@ -166,11 +153,6 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
     if (holder->factory == NULL) {
         complain("%s", error.text);
         *status = status_of(settings, error.code);
-        return false;
-    }
-    if (!can_keep(holder)) {
-        dlock_close(holder->factory);
-        *status = STATUS_USAGE;
         return false;
     }
     if (dlock_fd(holder->factory) < 0 || !signals_open()) {
@@ -208,6 +190,35 @@ int64_t holder_valid_until(const struct holder *holder)
     return remaining_ms > 0 ? now + remaining_ms : 0;
 }
 
+/* Makes the lock expire at `until`. A late host would run the job again if that failed, so dlock
+ * retries during the present lease. Renewals do not prolong that time. */
+static bool keep(struct holder *holder, int64_t until)
+{
+    int64_t lease_ends = holder_valid_until(holder);
+    int64_t gives_up_at = lease_ends < until ? lease_ends : until;
+    for (;;) {
+        struct signal signal;
+        int64_t left_ms = until - clock_ms();
+        if (dlock_release_after(&holder->lock, left_ms > 0 ? left_ms : 1)) {
+            return true;
+        }
+        const dlock_error *why = dlock_why(&holder->lock);
+        if (why->code == DLOCK_LOST || why->code == DLOCK_REFUSED ||
+            clock_ms() + RETRY_MS >= gives_up_at) {
+            return false;
+        }
+        if (holder->settings->verbose && !holder->retries_keep) {
+            complain("trying again to keep %s: %s", holder->settings->key, why->text);
+        }
+        holder->retries_keep = true;
+        signals_wait(-1, -1, clock_ms() + RETRY_MS);
+        if (signals_end(&signal)) {
+            holder->ended_by = signal;
+            return false;
+        }
+    }
+}
+
 bool holder_close(struct holder *holder, bool is_success)
 {
     const struct settings *settings = holder->settings;
@@ -216,9 +227,10 @@ bool holder_close(struct holder *holder, bool is_success)
         system_wait(fds, NEVER);
         dlock_process(holder->factory);
     }
-    int64_t left_ms = is_success ? holder->asked_at + settings->keep_ms - clock_ms() : 0;
-    bool released =
-        left_ms > 0 ? dlock_release_after(&holder->lock, left_ms) : dlock_release(&holder->lock);
+    int64_t until = holder->asked_at + settings->keep_ms;
+    bool keeps = is_success && clock_ms() < until;
+    bool released = keeps ? keep(holder, until) : dlock_release(&holder->lock);
+    int64_t left_ms = keeps ? until - clock_ms() : 0;
     dlock_error why = *dlock_why(&holder->lock);
     if (!released && why.code == DLOCK_LOST) {
         holder_tell_lost(holder, why.text);
@@ -229,11 +241,11 @@ bool holder_close(struct holder *holder, bool is_success)
     } else if (settings->verbose) {
         complain("released %s", settings->key);
     }
-    if (left_ms > 0) {
+    if (keeps) {
         /* If the server did not set the new expiry, let the lease run out. dlock_close() would
          * release the lock, and a late host would run the job again. */
         dlock_forget(&holder->lock);
     }
     dlock_close(holder->factory);
-    return released || why.code != DLOCK_LOST;
+    return released || why.code != DLOCK_LOST || holder->retries_keep;
 }

@@ -13,6 +13,8 @@ struct holder {
     bool lost;
     bool told;           /* the loss has been printed */
     char trouble[256];   /* why the last connection ended; "": none did */
+    bool retries_keep;   /* the command ended within the lease, so a loss no longer affects it */
+    struct signal ended_by;   /* has ended those retries; number 0 = none */
 };
 
 /* Waits for the lock as the settings say. True: the lock is held, and is renewed while the caller

@@ -393,5 +393,8 @@ int run_command(const struct settings *settings)
     bool had_terminal = take_terminal_back(&run);
     bool is_success = run.wait_status == 0 && !run.ending;
     run.holder.lost = !holder_close(&run.holder, is_success) || run.holder.lost;
+    if (run.holder.ended_by.number != 0) {
+        return signal_status(&run.holder.ended_by);
+    }
     return status_of_end(&run, had_terminal);
 }

@@ -3,6 +3,7 @@ REVISION HISTORY
     0.5.0  The factory keeps the state of a lock, so a handle may be dropped, copied, moved, or kept
            after dlock_close. New: dlock_move and config.reserve_locks. Beyond 64 locks an acquire
            can allocate. BUSY and TIMEOUT say so if the same factory holds the lock.
+           On a quorum, dlock_release_after may exceed abstain_ms.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

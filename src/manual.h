@@ -70,7 +70,8 @@ WHAT IT DOES NOT
     Other faults only cause delays. If a process exits right after a lost reply, its lock stays held
     until it expires. A waiter that is stopped, or whose host vanished, stays in the queue until the
     server notices. It delays the next waiter by 2 s, or by up to one lease if it had queued for
-    less than 3 s. Programs that poll the key instead of queueing can overtake waiters.
+    less than 3 s. Such a writer also blocks new readers until the present ones have left.
+    Programs that poll the key instead of queueing can overtake waiters.
 
 SET-UPS
     The guarantees depend on what takes over when a server fails:
@@ -118,7 +119,9 @@ SET-UPS
     have forgotten its locks, so it is not used for config.abstain_ms, and no lease may be longer.
     That does not help against FLUSHALL, eviction or a failover; and if a lock has only three of
     five servers, one such loss is enough. Waiters are served in order as far as the servers' clocks
-    agree. A quorum needs the right to INFO, and has no shared locks and no dlock_adopt().
+    agree. If the clocks differ by more than abstain_ms, a fence can fall after a restart.
+    The delay of dlock_release_after() may exceed abstain_ms, but ends if a majority loses its data.
+    A quorum needs the right to INFO, and has no shared locks and no dlock_adopt().
     List the servers in the same order everywhere: the first decides between single attempts that
     split the servers, which can delay BUSY by about 200 ms plus eight round trips.
     If dlock_break() does not reach all servers, the holder's next extend may restore a majority.

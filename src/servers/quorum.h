@@ -333,8 +333,9 @@ static const char *dlocki_url_join(dlock_factory *factory, const dlocki_url *url
                : "The URLs have different values for abstain_ms.";
 }
 
-/* Can a quorum carry out this call? Counting does not survive majorities: 5 clients can each hold 3
- * of 5 servers, while no server has more than 3 of them. */
+/* Can a quorum carry out this call? Seats do not survive majorities: 5 clients can each hold 3 of 5
+ * servers, while no server has more than 3 of them. Readers are not implemented. The delay of LEAVE
+ * has no limit, because it never lengthens a validity. */
 static const char *dlocki_quorum_fault(const dlocki_quorums *quorums, int call, int32_t holders,
                                        int64_t lease_ms)
 {
@@ -344,7 +345,7 @@ static const char *dlocki_quorum_fault(const dlocki_quorums *quorums, int call, 
     if (holders != 0 && holders != 1) {
         return "A quorum of servers cannot count several holders: use one server or a cluster.";
     }
-    if (call <= DLOCKI_EVENT_LEAVE && quorums->abstain_ms > 0 && lease_ms > quorums->abstain_ms) {
+    if (call <= DLOCKI_EVENT_EXTEND && quorums->abstain_ms > 0 && lease_ms > quorums->abstain_ms) {
         return "The lease is longer than abstain_ms, so a restarted server could grant the lock "
                "again. Shorten the lease, or raise abstain_ms in all programs.";
     }

@@ -118,6 +118,17 @@ doctor
 check 'a stopped replica: lags' finds warning "replica lag  $replica:"
 check 'a stopped replica: its clock is not checked' says "$replica: clock not checked: "
 
+# ------------------------------------------------------------------------- the clocks of a quorum
+
+ask ahead replicaof no one >/dev/null
+quorum="unix://$socket redis://:hunter2@$ahead"
+doctor -u "$quorum"
+check 'clocks differ by more than abstain_ms' finds problem 'clock .*differ by [56]..\....'
+for abstain_ms in 0 700000; do
+    doctor -u "$quorum?abstain_ms=$abstain_ms"
+    check "abstain_ms=$abstain_ms: a warning" eval 'finds warning clock && ! finds problem clock'
+done
+
 # ----------------------------------------------------------------------------------------- TLS
 
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout "$work/key" \

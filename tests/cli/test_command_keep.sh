@@ -88,5 +88,30 @@ check 'cannot be left: says so, and the job has succeeded' \
     eval 'is "$status" 0 && says "dlock: "'
 check 'cannot be left: stays held for its lease' held
 
+# ------------------------------------------------------------- an outage at the end of the job
+
+# outage KEY OPTION...: from the end of the job on, the server rejects writes.
+outage() {
+    key=$1
+    shift
+    redis config set min-replicas-to-write 0 >/dev/null
+    start "$dlock" -v "$@" "$key" redis-cli -s "$socket" config set min-replicas-to-write 1
+    check "$key: dlock tries again" until_true 20 says 'trying again'
+}
+
+outage short-outage --lease 60 --keep 300
+redis config set min-replicas-to-write 0 >/dev/null
+ends
+check "$key: the lock is kept" eval 'is "$status" 0 && [ "$(redis pttl "$key")" -gt 200000 ]'
+
+outage signalled --lease 60 --keep 300
+kill -s TERM "$running"
+ends
+check "$key: dlock ends, and leaves the lease" eval 'is "$status" 143 && held'
+
+outage long-outage --lease 3 --grace 0 --keep 300
+ends
+check "$key: dlock ends with the lease, and the job has succeeded" is "$status" 0
+
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -25,11 +25,9 @@ for options in -s '--holders 2'; do
     run 60 "$dlock" $options "$key" true
     check "$options: status 64" eval 'is "$status" 64 && says quorum'
 done
-for option in --lease --keep; do
-    run 60 "$dlock" -u "$servers" $option 31 "$key" echo it ran
-    check "$option beyond abstain_ms: refused before the command runs" \
-        eval 'is "$status" 64 && says abstain_ms && ! says "it ran"'
-done
+run 60 "$dlock" -u "$servers" --lease 31 "$key" echo it ran
+check '--lease beyond abstain_ms: refused before the command runs' \
+    eval 'is "$status" 64 && says abstain_ms && ! says "it ran"'
 run 60 sh -c '"$dlock" --keep 600 kept true && ! "$dlock" -n kept true'
 check '--keep: the lock stays held' eval 'is "$status" 0 && says_nothing'
 run 60 "$dlock" -u "$abstaining" "$key" true
@@ -70,6 +68,9 @@ check 'doctor: a dead server' finds_at 1 warning server
 check 'doctor: counts the other three' finds warning 'quorum  *3 of 5'
 run 60 "$dlock" "$key" true
 check 'three of five servers grant a lock' is "$status" 0
+keeps() { run 60 "$dlock" -u "$servers&abstain_ms=3000" --lease 3 --grace 0 --keep 600 long true; }
+check '--keep may exceed abstain_ms' until_true 30 \
+    eval 'keeps; [ "$(ask 4 pttl long)" -gt 300000 ]'
 order kill 2
 run 60 "$dlock" "$key" true
 check 'two of five: status 69' is "$status" 69

@@ -294,9 +294,30 @@ static void no_lease_may_be_longer_than_the_time_to_abstain(void **state)
     assert_mentions(dlock_why(lock)->text, "abstain_ms");
     assert_yes(dlock_acquire(factory, lock, "k", NULL), lock);
     assert_no(dlock_extend(lock, ABSTAIN + 1), lock, DLOCK_ARGUMENT);
-    assert_no(dlock_release_after(lock, ABSTAIN + 1), lock, DLOCK_ARGUMENT);
     assert_yes(dlock_extend(lock, ABSTAIN), lock);
     quorum_end();
+}
+
+static void release_after_may_exceed_the_time_to_abstain_but_adds_no_validity(void **state)
+{
+    (void)state;
+    static const char *const faults[] = {"kk.", "ss.", "kkk"};
+    for (size_t i = 0; i < 2 * COUNT(faults); i++) {
+        dlock_lock *lock = &quorum_holder("...", WITH(.auto_renew = i % 2))->lock;
+        strike(faults[i / 2]);
+        assert_no(dlock_release_after(lock, 10 * ABSTAIN), lock, DLOCK_UNREACHABLE);
+        strike("+++");
+        run(LEASE / 3 + RECONNECT);
+        assert_in_range(dlock_remaining_ms(lock), 1, LEASE);
+        assert_yes(dlock_extend(lock, 0), lock);
+        assert_in_range(dlock_remaining_ms(lock), 1, LEASE);
+        assert_yes(dlock_release_after(lock, 10 * ABSTAIN), lock);
+        assert_false(dlock_is_acquired(lock));
+        run(9 * ABSTAIN);
+        assert_stored("000");
+        run(ABSTAIN);
+        quorum_end();
+    }
 }
 
 static void a_server_that_hides_its_uptime_does_not_count(void **state)
@@ -574,6 +595,7 @@ int main(void)
         cmocka_unit_test(a_dead_minority_is_not_flooded_with_connections),
         cmocka_unit_test(the_config_or_a_url_sets_the_time_to_abstain),
         cmocka_unit_test(no_lease_may_be_longer_than_the_time_to_abstain),
+        cmocka_unit_test(release_after_may_exceed_the_time_to_abstain_but_adds_no_validity),
         cmocka_unit_test(a_server_that_hides_its_uptime_does_not_count),
         cmocka_unit_test(inspect_shows_the_holder_and_its_label),
         cmocka_unit_test(a_key_without_an_expiry_is_shown_as_such_and_is_not_broken),
