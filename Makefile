@@ -253,7 +253,7 @@ NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) openssl=openssl xz=xz-utils \
 NEEDS_test := $(NEEDS_suites) $(NEEDS_cxx)
 NEEDS_tsan := $(NEEDS_suites) $(NEEDS_sanitizers) openssl=openssl
 NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops)
-NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools
+NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools luac5.1=lua5.1
 NEEDS_dist := git=git
 NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
@@ -263,7 +263,7 @@ NEEDS_test-all := $(NEEDS_mutants) $(NEEDS_loops) $(NEEDS_neighbours) $(NEEDS_di
     asio.hpp=libasio-dev glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
 NEEDS_test-rest := $(NEEDS_test-all)
 NEEDS_lint := $(NEEDS_fuzz-replay) $(NEEDS_loops) $(NEEDS_compilers) clang-format=clang-format \
-    benchmark/benchmark.h=libbenchmark-dev $(NEEDS_linters)
+    benchmark/benchmark.h=libbenchmark-dev $(NEEDS_linters) luacheck=lua-check
 NEEDS_stress-any := $(NEEDS_demo)
 NEEDS_stress-peers := $(NEEDS_demo) $(NEEDS_neighbours)
 NEEDS_stress-network := $(NEEDS_command) $(NEEDS_demo)
@@ -439,6 +439,7 @@ lint/tools/lint-exempt.txt:
 lint: $(LINT_FILES)
 lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run the linters
 	@sh tools/format.sh check $(SOURCES) || bad=1; \
+	luacheck --quiet --formatter plain src/scripts || bad=1; \
 	sh tools/mutants.sh --check || bad=1; \
 	! LC_ALL=C.UTF-8 grep -nE '.{101}' $(SOURCES) $(SCRIPTS) Makefile || bad=1; \
 	for file in $(SCRIPTS); do $$(sed -n "1s/^#!//p" $$file) -n $$file || bad=1; done; \

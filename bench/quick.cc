@@ -31,7 +31,7 @@ namespace {
 enum {
     WARM_UP = 50,      /* pairs: connections, scripts, randomness                         */
     COUNTED = 1000,    /* pairs, for the client's instructions and allocations            */
-    SERVED = 200,      /* pairs, for the server's instructions: one is 50 times as slow   */
+    SERVED = 1000,     /* pairs, for the server's instructions: many cycles of Lua's GC   */
     BATCH = 5,         /* pairs, for the server's time                                    */
     TIMED_SECONDS = 5,
     CONTENDERS = 4,
@@ -504,6 +504,10 @@ bool count_server(const std::string &directory)
         return false;
     }
     scene all(server);
+    /* Otherwise a busy machine would add the work of logging slow commands. */
+    if (all.context() != nullptr) {
+        freeReplyObject(redisCommand(all.context(), "CONFIG SET slowlog-log-slower-than -1"));
+    }
     int dumps = 0;
     auto count = [&](const batch &run) {
         freeReplyObject(redisCommand(all.context(), "ECHO begin"));

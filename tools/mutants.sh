@@ -51,7 +51,7 @@ files_of() {
     configuration) echo 'dlock.h base/config.h' ;;
     platform) echo 'base/kernel.h base/threads.h base/numbers.h base/system.h' ;;
     text) echo 'base/errors.h base/scan.h protocol/url* protocol/keys.h' ;;
-    scripts) echo 'protocol/scripts.h' ;;
+    scripts) echo 'scripts protocol/scripts.h' ;;
     wire) echo 'protocol/commands.h protocol/replies.h protocol/verdicts.h protocol/messages.h' ;;
     machine) echo 'machine' ;;
     transport) echo 'base/sockets.h' ;;
@@ -310,19 +310,10 @@ is_green() {
     [ "$limit" != red ]
 }
 
-# The scripts are called by their SHA-1, which the header has as constants.
-digest() (
-    cd "$1" || exit 1
-    scripts=$(sed -n 's/^#define DLOCKI_LUA_\([A-Z_]*\)_SHA1 .*/\1/p' dlock.h)
-    for script in $scripts; do
-        # Compiles the one string, not the whole header.
-        printf '%s\n' '#define DLOCK_IMPLEMENTATION' '#include "dlock.h"' \
-            "int main(void) { return __builtin_printf(\"%s\", DLOCKI_LUA_$script) < 0; }" |
-            compile -E -P - | sed -n '/^int main/,$p' | compile -x c -o out/digest - || exit 1
-        sum=$(out/digest | sha1sum | cut -c 1-40)
-        sed -i "s/^\(#define DLOCKI_LUA_${script}_SHA1 \).*/\1\"$sum\"/" dlock.h
-    done
-)
+# Every suite would "catch" a script with a syntax error.
+scripts_compile() {
+    sh "$1/tools/header.sh" --scripts "$1/out" && luac5.1 -p "$1"/out/*.lua
+}
 
 # --- one mutant
 
@@ -363,9 +354,9 @@ mutate() {
         esac
     done
     by=error
-    words='the header cannot be generated'
-    if place "$work/of/$name" "$name"; then
-        [ "$path" != protocol/scripts.h ] || digest "$work/of/$name"
+    words='the header or a script cannot be made'
+    if place "$work/of/$name" "$name" &&
+        { [ "${path%%/*}" != scripts ] || scripts_compile "$work/of/$name"; }; then
         # shellcheck disable=SC2086 # words
         caught "$work/of/$name" $tried
     fi

@@ -64,7 +64,7 @@ static const char *dlocki_options_fault(const dlock_options *options)
         return "The label has a control byte, or is longer than 64 bytes.";
     }
     if (options->holders < DLOCK_SHARED || options->holders > DLOCK_HOLDERS_MAX) {
-        return "holders must be 0 to " DLOCKI_LUA(DLOCK_HOLDERS_MAX) ", or DLOCK_SHARED.";
+        return "holders must be 0 to " DLOCKI_QUOTED(DLOCK_HOLDERS_MAX) ", or DLOCK_SHARED.";
     }
     return options->margin_ms == 0
                ? NULL

@@ -104,7 +104,7 @@ static void dlocki_note_waiting(dlock_factory *factory, dlocki_record *lock, boo
 
 static void dlocki_note_mute(dlock_factory *factory, const dlocki_record *lock, int64_t flags)
 {
-    if ((flags & 8) != 0) {
+    if ((flags & DLOCKI_LUA_NOT_NOTIFIED) != 0) {
         (void)dlocki_note(factory, lock, DLOCK_EVENT_MUTE, NULL);
     }
 }

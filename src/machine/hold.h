@@ -111,7 +111,8 @@ static unsigned dlocki_release_replied(dlocki_record *lock, const dlocki_event *
     bool expired = in->now >= lock->_valid_before_release;
     bool ended = lock->_options.holders != 0 &&
                  lock->_sent_at - lock->_options.margin_ms >= lock->_valid_before_release;
-    bool released = ((in->verdict->flags & 1) != 0 && !ended) || (lock->_unsure && !expired);
+    bool released =
+        ((in->verdict->flags & DLOCKI_LUA_WAS_HELD) != 0 && !ended) || (lock->_unsure && !expired);
     if (!released && lock->_unsure) {
         dlocki_say(&lock->_why, DLOCK_UNREACHABLE, 0,
                    "A reply was lost: either this call released the lock, or its lease expired.");
@@ -160,7 +161,7 @@ static unsigned dlocki_command_replied(dlocki_record *lock, const dlocki_event *
         return DLOCKI_GO(UNUSED) | dlocki_finish(lock, reply->lease_ms != -2);
     case DLOCKI_PHASE_BREAK:
         dlocki_say_ok(&lock->_why);
-        return DLOCKI_GO(UNUSED) | dlocki_finish(lock, (reply->flags & 1) != 0);
+        return DLOCKI_GO(UNUSED) | dlocki_finish(lock, (reply->flags & DLOCKI_LUA_WAS_HELD) != 0);
     case DLOCKI_PHASE_QUERY:
         return DLOCKI_GO(UNUSED) | dlocki_finish(lock, true);
     default:

@@ -201,13 +201,10 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
     const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
     dlocki_put_frame(out, '*', 3 + (size_t)key_count + argument_count);
     if (command->whole) {
-        const char *const *parts = script->parts;
-        int i;
+        size_t length = strlen(script->text);
         dlocki_put_text(out, "EVAL");
-        dlocki_put_frame(out, '$', strlen(parts[0]) + strlen(parts[1]) + strlen(parts[2]));
-        for (i = 0; i < 3; i++) {
-            dlocki_put(out, parts[i], strlen(parts[i]));
-        }
+        dlocki_put_frame(out, '$', length);
+        dlocki_put(out, script->text, length);
     } else {
         dlocki_put_words(out, "$7\r\nEVALSHA\r\n$40\r\n");
         dlocki_put(out, script->sha1, 40);

@@ -176,7 +176,7 @@ static void dlocki_judge_ask(const dlocki_reply *reply, bool fenced, int64_t exp
         verdict->kind = DLOCKI_VERDICT_GRANTED;
         verdict->fence = (uint64_t)v[0];
         verdict->lease_ms = expiry_ms;
-    } else if ((count == 4 || count == 5) && v[0] == 1) {
+    } else if ((count == 4 || count == 5) && v[0] == DLOCKI_LUA_GRANTED) {
         int64_t seat = count == 5 ? v[4] : -1;
         if (dlocki_fence_fits(v[1], fenced) && v[2] >= -1 && v[3] > 0 && seat >= -1 &&
             seat < DLOCKI_SEATS) {
@@ -186,35 +186,39 @@ static void dlocki_judge_ask(const dlocki_reply *reply, bool fenced, int64_t exp
             verdict->lease_ms = v[2];
             verdict->now_us = v[3];
         }
-    } else if (count == 6 && v[0] == 0) {
+    } else if (count == 6 && v[0] == DLOCKI_LUA_BUSY) {
+        int possible = DLOCKI_LUA_FOREIGN_HOLDER | DLOCKI_LUA_NOT_SUBSCRIBED |
+                       (v[4] > 0 ? DLOCKI_LUA_TICKET_RESTORED : 0);
         if (v[1] >= -1 && v[2] > 0 && v[3] >= 0 && v[3] < DLOCKI_NUMBER_MAX && v[4] >= 0 &&
-            v[5] >= 0 && v[5] <= (v[4] > 0 ? 7 : 3)) {
+            v[5] >= 0 && v[5] <= possible) {
             verdict->kind = DLOCKI_VERDICT_HELD;
             verdict->lease_ms = v[1];
             verdict->now_us = v[2];
             verdict->score = v[3];
             verdict->place = v[4];
-            verdict->foreign = (v[5] & 1) != 0;
+            verdict->foreign = (v[5] & DLOCKI_LUA_FOREIGN_HOLDER) != 0;
             verdict->cause = verdict->foreign && v[1] == -1 ? DLOCKI_CAUSE_DATA : DLOCKI_CAUSE_NONE;
-            verdict->unheard = (v[5] & 2) != 0;
-            verdict->requeued = (v[5] & 4) != 0;
+            verdict->unheard = (v[5] & DLOCKI_LUA_NOT_SUBSCRIBED) != 0;
+            verdict->requeued = (v[5] & DLOCKI_LUA_TICKET_RESTORED) != 0;
         }
-    } else if (count == 1 && v[0] == 2) {
+    } else if (count == 1 && v[0] == DLOCKI_LUA_ASK_AGAIN) {
         verdict->kind = DLOCKI_VERDICT_AGAIN;
-    } else if (count == 1 && v[0] == 3) {
+    } else if (count == 1 && v[0] == DLOCKI_LUA_FENCE_EXHAUSTED) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
         verdict->cause = DLOCKI_CAUSE_LAST_FENCE;
     }
 }
 
-/* Are these flags possible? 4 (handed over) and 8 (mute) exclude each other, and need 1 or 2. */
+/* Are these flags possible? The two outcomes exclude each other, and need a cause. */
 static bool dlocki_flags_fit(int64_t flags, bool extend)
 {
-    int64_t done = flags & (4 | 8);
-    if (flags < 0 || flags > (extend ? 1 : 15)) {
+    const int causes = DLOCKI_LUA_WAS_HELD | DLOCKI_LUA_TICKET_REMOVED;
+    const int outcomes = DLOCKI_LUA_HANDED_OVER | DLOCKI_LUA_NOT_NOTIFIED;
+    int64_t done = flags & outcomes;
+    if (flags < 0 || flags > (extend ? 1 : causes | outcomes)) {
         return false;
     }
-    return done == 0 || (done != (4 | 8) && (flags & 3) != 0);
+    return done == 0 || (done != outcomes && (flags & causes) != 0);
 }
 
 /* Does the text have the format of a dlock owner? */
@@ -242,8 +246,9 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
 {
     const int64_t *v = reply->values;
     if (reply->type != REDIS_REPLY_ARRAY || reply->count < 5 || reply->texts != 3u << 3 ||
-        v[0] < -2 || v[1] < 0 || v[1] >= DLOCKI_NUMBER_MAX || v[2] < 0 || reply->lengths[3] > 64 ||
-        reply->lengths[4] > 64 || (reply->count > 5 && v[5] < 0) ||
+        v[0] < -2 || v[1] < 0 || v[1] >= DLOCKI_NUMBER_MAX || v[2] < 0 ||
+        reply->lengths[3] > DLOCKI_LUA_TEXT_MAX || reply->lengths[4] > DLOCKI_LUA_TEXT_MAX ||
+        (reply->count > 5 && v[5] < 0) ||
         (reply->count > 6 && !dlocki_seat_fits(v[6], DLOCKI_SEATS))) {
         return;
     }
@@ -359,7 +364,7 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
         break;
     default:
         if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
-            reply->values[0] == 16) {
+            reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
             verdict.kind = DLOCKI_VERDICT_REFUSED;
             verdict.cause = DLOCKI_CAUSE_NO_LOCK;
         } else if (reply->type == REDIS_REPLY_INTEGER &&

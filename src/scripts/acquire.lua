@@ -1,0 +1,58 @@
+-- Acquires the lock alone, or queues for it. KEYS: lock, queue, fence. Replies:
+--   fence                         granted for a full lease. Cheaper than a table, and
+--                                 at least 2^32, so that no other reply looks like it.
+--   {GRANTED, fence, lease, now}  with no fence (0) or a small one; or granted earlier,
+--                                 in which case `lease` is what remains
+--   {BUSY, ...}                   see reply_busy.lua
+--   {ASK_AGAIN}                   many dead waiters were removed
+--   {FENCE_EXHAUSTED}
+-- After an error, this ask has not acquired the lock.
+local owner, expiry = ARGV[1], ARGV[2]
+local kind = ARGV[3] or ''                    -- of the ticket; '': do not queue
+local old_score = ARGV[4] ~= '0' and ARGV[4]  -- of the caller's earlier ticket
+local fenced = ARGV[5] ~= '0'
+
+local read_clock = include 'shared/read_clock'
+local now, no_clock = read_clock()
+if not now then return no_clock end
+
+local holder, popped
+if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0 then
+  holder = call('GET', lock_key)
+  popped = not holder and kind ~= 'h' and try('ZPOPMIN', queue_key)
+end
+local busy = holder and holder ~= owner
+
+-- The lock has expired while clients were waiting. They come first.
+if popped and popped[1] then
+  local serve_queue = include 'shared/serve_queue'
+  local stop, count = serve_queue(popped, DLOCKI_DEAD_ASK, now, nil, owner)
+  if stop == 'taken' or count > 0 then
+    busy = true
+  elseif stop == 'more' then
+    return {ASK_AGAIN}
+  elseif stop == 'refused' then  -- the caller overtakes, and needs its ticket no more
+    try('ZREM', queue_key, owner .. ' ' .. expiry .. (fenced and ' g' or ' n'))
+  end
+end
+
+if busy then
+  local reply_busy = include 'shared/reply_busy'
+  local lease = call('PTTL', lock_key)
+  return reply_busy(owner, expiry, kind, old_score, now, holder, lease)
+end
+
+-- The lock is free, or the caller holds it already.
+local fence, failure = 0, nil
+if fenced then
+  local next_fence = include 'shared/next_fence'
+  fence = holder and call('ZSCORE', fence_key, 'f')
+  if not fence then fence, failure = next_fence(now, expiry) end
+  if not fence then return failure end
+  fence = fence + 0
+end
+if holder then return {GRANTED, fence, call('PTTL', lock_key), now + 0} end
+
+call('SET', lock_key, owner, 'PX', expiry)
+if fence >= DLOCKI_BARE then return fence end
+return {GRANTED, fence, expiry + 0, now + 0}

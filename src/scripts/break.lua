@@ -1,0 +1,36 @@
+-- Releases the lock, whoever holds it, and notifies the holders. One script does it all,
+-- so they cannot change midway. KEYS: lock, queue, fence.
+-- Replies as release does, or NOT_A_LOCK if the key has no expiry and may be data.
+local read_clock = include 'shared/read_clock'
+local common_fence = include 'shared/common_fence'
+local serve_queue = include 'shared/serve_queue'
+local finish_release = include 'shared/finish_release'
+
+-- A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes.
+local function looks_like_lock(value)
+  local digits = string.gsub(value, '-', '')
+  return string.find(string.sub(digits, -32), '^' .. string.rep('%x', 32)) or
+    #value >= 20 and #value <= 24 and string.find(value, '^[%w+/]+=*$') or
+    (#value == 20 or #value == 24) and string.find(value, '[%c\128-\255]')
+end
+
+local holder = call('GET', lock_key)
+if not holder then return 0 end
+if call('PTTL', lock_key) == NO_EXPIRY and not looks_like_lock(holder) then
+  return NOT_A_LOCK
+end
+
+local now = read_clock()
+local owners = {holder}
+if common_fence(holder) then
+  owners = try('ZRANGEBYSCORE', fence_key, '-inf', '(-${DLOCKI_SEATS}')
+  try('ZREMRANGEBYSCORE', fence_key, '-inf', '(0')
+end
+local stop, count, inbox = serve_queue(try('ZPOPMIN', queue_key), DLOCKI_DEAD_RELEASE, now)
+local flag = stop == 'taken' and HANDED_OVER or finish_release(stop, 0, count, inbox)
+for _, owner in ipairs(owners) do
+  if #owner == DLOCKI_OWNER_LENGTH and string.find(owner, '^dl1%-%x+$') then
+    try('PUBLISH', 'dlock:' .. string.sub(owner, 5, 20), 'b ' .. owner)
+  end
+end
+return WAS_HELD + flag

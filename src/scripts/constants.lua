@@ -1,0 +1,27 @@
+-- `make header` replaces these names with their values, and defines each for the C code
+-- as DLOCKI_LUA_ and the name.
+
+-- The first value in a reply of acquire, join and adopt.
+BUSY = 0
+GRANTED = 1
+ASK_AGAIN = 2
+FENCE_EXHAUSTED = 3
+
+-- Flags in a BUSY reply.
+FOREIGN_HOLDER = 1   -- the holder uses another library
+NOT_SUBSCRIBED = 2   -- the caller's inbox is not subscribed on this server
+TICKET_RESTORED = 4  -- the caller's ticket was missing, and was added again
+
+-- Flags in the reply of release and break.
+WAS_HELD = 1
+TICKET_REMOVED = 2
+HANDED_OVER = 4
+NOT_NOTIFIED = 8
+NOT_A_LOCK = 16
+
+-- Replies of PTTL.
+NO_EXPIRY = -1
+NO_KEY = -2
+
+NO_SEAT = -1
+TEXT_MAX = 64  -- bytes of a holder or a label in the reply of inspect

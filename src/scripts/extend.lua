@@ -1,0 +1,34 @@
+-- Makes the lease at least `expiry`, or exactly that. Never recreates the lock.
+-- KEYS: lock; queue and fence if there is a fence to remember; label if there is one.
+-- ARGV: owner, expiry; optionally label, 'exactly', and a quorum's fence to remember.
+-- Replies 1, or 0 if not held. Fails if the lock cannot be read or written.
+local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''
+local exactly = ARGV[4] == 'exactly'
+local quorum_fence = ARGV[5]
+
+local holder = try('GET', lock_key)
+if holder ~= owner then
+  local is_unknown = include 'shared/is_unknown'
+  return is_unknown(holder) and holder or 0
+end
+
+-- Write even if the lease is long enough: since Redis 7.2 WAIT counts from the
+-- connection's last write, and would otherwise confirm a lease that no replica has.
+local left = call('PTTL', lock_key)
+if exactly or left >= 0 and left < expiry + 0 then
+  call('PEXPIRE', lock_key, expiry)
+elseif left >= 0 then
+  call('PEXPIRE', lock_key, left)
+else
+  call('SET', lock_key, owner)
+end
+
+if label ~= '' then
+  try('SET', KEYS[#KEYS], owner .. ' ' .. label, 'PX', math.max(left, expiry))
+end
+if quorum_fence then
+  local ahead = math.max(0, math.ceil(quorum_fence / 1000 - call('TIME')[1] * 1000))
+  call('ZADD', fence_key, 'GT', quorum_fence, 'f')
+  call('PEXPIRE', fence_key, DLOCKI_FENCE_MS + 10 * expiry + ahead)
+end
+return 1

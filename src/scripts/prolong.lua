@@ -1,0 +1,45 @@
+-- Extend for a sharer. KEYS: lock, queue, fence; label if there is one.
+-- ARGV: owner, expiry; optionally label, 'exactly', and the seat. Replies as extend does.
+local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3]
+local exactly = ARGV[4] == 'exactly'
+local expected_seat = ARGV[5] and tonumber(ARGV[5])
+local label_key = KEYS[4]
+
+local read_clock = include 'shared/read_clock'
+local common_fence = include 'shared/common_fence'
+local seat_of = include 'shared/seat_of'
+
+local now, no_clock = read_clock()
+if not now then return no_clock end
+now = now + 0
+
+local holder = try('GET', lock_key)
+if not common_fence(holder) then
+  local is_unknown = include 'shared/is_unknown'
+  return is_unknown(holder) and holder or 0
+end
+
+-- The seat is compared because a replica that took over may have served the same
+-- ticket again.
+local old_end, seat = -(call('ZSCORE', fence_key, owner) or 0), seat_of(owner)
+if old_end <= now or expected_seat and seat ~= expected_seat then return 0 end
+
+local new_end = now + expiry * 1000
+if exactly or new_end > old_end then
+  local keep_sharers = include 'shared/keep_sharers'
+  -- Removes nothing: a server that is out of memory allows it, and then also the ZADD.
+  call('ZREM', fence_key, '')
+  call('ZADD', fence_key, -new_end, owner)
+  keep_sharers(expiry)
+end
+local longest = -call('ZRANGE', fence_key, '0', '0', 'WITHSCORES')[2]
+local expires_at = math.ceil(longest / 1000)
+call('PEXPIREAT', lock_key, expires_at)
+
+-- A hash from seats to labels replaces the string that a single holder has left.
+if label_key and seat >= 0 then
+  if type(try('GET', label_key)) == 'string' then try('DEL', label_key) end
+  try('HSET', label_key, seat, owner .. ' ' .. label)
+  try('PEXPIREAT', label_key, expires_at)
+end
+return 1

@@ -1,0 +1,71 @@
+-- Gives up the caller's lock and ticket. KEYS: lock, queue, fence.
+-- Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED.
+-- Fails if the lock cannot be read, or if the owner did not hold it and the ticket
+-- cannot be removed. If the owner holds the lock, it is always handed over or deleted.
+local owner, ticket, may_have_seat = ARGV[1], ARGV[2] or '', ARGV[3]
+
+local removed = ticket ~= '' and try('ZREM', queue_key, ticket)
+local flags = removed == 1 and TICKET_REMOVED or 0
+local holder = try('GET', lock_key)
+local may_have_queue = true
+local others_hold, fence, freed_seat
+
+if holder == owner then
+  flags = flags + WAS_HELD
+else
+  local is_unknown = include 'shared/is_unknown'
+  local common_fence = include 'shared/common_fence'
+  if is_unknown(holder) then return holder end
+  local not_held = type(removed) == 'table' and removed or flags
+  fence = common_fence(holder)
+  if not fence then return not_held end
+
+  -- The lock is shared. A waiter that leaves also serves: those after it may fit.
+  may_have_queue = call('EXISTS', queue_key) > 0
+  local outlived = not may_have_queue and
+    call('ZRANGE', fence_key, '0', '0')[1] ~= owner
+  local seat = NO_SEAT
+  if may_have_queue and may_have_seat then
+    local seat_of = include 'shared/seat_of'
+    seat = seat_of(owner)
+  end
+  local held = call('ZREM', fence_key, owner, string.sub(owner, 5)) > 0
+  if held then
+    flags, freed_seat = flags + WAS_HELD, seat ~= NO_SEAT and seat
+  elseif removed ~= 1 then
+    return not_held
+  end
+  if outlived then return flags end  -- no waiters, and the longest lease is another's
+
+  local longest = -(call('ZRANGE', fence_key, '0', '0', 'WITHSCORES')[2] or 0)
+  others_hold = longest > DLOCKI_SEATS  -- it is a lease, not a seat or the fence
+  if others_hold then
+    try('PEXPIREAT', lock_key, math.ceil(longest / 1000))
+  elseif not held then
+    return flags
+  end
+end
+
+-- ZPOPMIN comes first: a server that is out of memory allows it, and allows the SET too
+-- once the script has written.
+local popped = may_have_queue and try('ZPOPMIN', queue_key)
+if not popped or not popped[1] then
+  if not others_hold then call('DEL', lock_key) end
+  return flags
+end
+
+local read_clock = include 'shared/read_clock'
+local now = read_clock()
+local before, sharers = 0, nil
+if others_hold then
+  local count_sharers = include 'shared/count_sharers'
+  before = now and count_sharers(now)
+  if not before then now, before = nil, 1 end  -- keep the lock, and grant nothing
+  sharers = {count = before, fence = fence, freed_seat = freed_seat}
+end
+
+local serve_queue = include 'shared/serve_queue'
+local stop, count, inbox = serve_queue(popped, DLOCKI_DEAD_RELEASE, now, sharers)
+if stop == 'taken' then return flags + HANDED_OVER end
+local finish_release = include 'shared/finish_release'
+return flags + finish_release(stop, before, count, inbox)

@@ -1,0 +1,32 @@
+-- Grants the lock to a live waiter that fits, and notifies its `inbox`. The caller has
+-- no inbox here, because it gets a reply. `sharers` is as for serve_queue, or nil if
+-- the waiter wants the lock alone.
+-- Returns the seat or NO_SEAT; or nil, and possibly a reply that says why not.
+local function grant(owner, lease, kind, inbox, queued_at, now, sharers)
+  local fence, failure = '0', nil
+  if sharers and sharers.count > 0 then
+    fence = sharers.fence
+  elseif kind ~= 'n' then
+    local next_fence = include 'shared/next_fence'
+    fence, failure = next_fence(now, lease)
+  end
+  if not fence then return nil, failure end
+
+  -- A vanished host stays subscribed, so after a long wait the lease is short, and the
+  -- waiter must extend it. It opts in to this with a capital letter in its owner.
+  if inbox and now - queued_at >= DLOCKI_LONG_WAIT_US and
+    lease + 0 > DLOCKI_UNCUT_LEASE_MS and string.find(owner, '%u') then
+    lease = '${DLOCKI_SHORT_LEASE_MS}'
+  end
+
+  local message = 'g ' .. owner .. ' ' .. fence .. ' ' .. now
+  if sharers then
+    local grant_share = include 'shared/grant_share'
+    return grant_share(owner, lease, kind, inbox, message, now, fence, sharers)
+  end
+  if try('SET', lock_key, owner, 'PX', lease).err then return nil end
+  if type(try('PUBLISH', inbox, message)) == 'number' then return NO_SEAT end
+  call('DEL', lock_key)  -- the waiter cannot be notified, so undo the grant
+end
+
+return grant

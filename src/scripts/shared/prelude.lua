@@ -1,0 +1,21 @@
+-- The beginning of every script. These are the only variables that the files share, and
+-- they never change.
+--
+-- lock_key   The holder's owner. While the lock is shared: "dl1-", 16 zeros and the
+--            common fence, and it expires with the longest lease.
+-- queue_key  A sorted set of tickets; see parse_ticket.lua.
+-- fence_key  A sorted set. Negative scores count only while the lock is shared:
+--              f                        the last fence
+--              a sharer's owner         minus the end of its lease: longest first
+--              that owner without dl1-  its seat minus DLOCKI_SEATS
+--
+-- A script that fails half-way must not leave the lock held. So lock_key is set last,
+-- and commands that may fail while it is held use `try`, which returns {err = text}.
+-- There is no shebang line, because a server that is out of memory rejects such scripts.
+--
+-- Times are in microseconds, and durations in milliseconds. All stay below 2^53, where
+-- Lua's integers are exact. Numbers stay strings where possible, because Redis formats
+-- Lua numbers slowly; `text + 0` is the cheapest conversion.
+local KEYS, ARGV, redis = KEYS, ARGV, redis  -- globals are slower
+local lock_key, queue_key, fence_key = KEYS[1], KEYS[2], KEYS[3]
+local call, try = redis.call, redis.pcall

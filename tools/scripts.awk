@@ -1,0 +1,196 @@
+# Prints the Lua scripts as C macros, with their SHA-1s. tools/header.sh runs it:
+#
+#     awk -v work=DIRECTORY -v sha1=COMMAND -f tools/scripts.awk HEADER... src/scripts/*.lua
+#
+# The headers and constants.lua give the values of the constants. Each script, and each file that it
+# includes, becomes one macro. DIRECTORY receives the scripts as the server sees them.
+# src/scripts/README.md describes the Lua that this program accepts.
+
+function fail(text) {
+    print "scripts: " text | "cat >&2"
+    failed = 1
+    exit 1
+}
+
+function name_of(file) {
+    sub(/.*\//, "", file)
+    return file
+}
+
+function macro_of(file) {
+    return "DLOCKI_LUA_" toupper(name_of(file))
+}
+
+# A constant may be defined as another one. Adds the name to line["constants"].
+function value_of(name, line,    value, hops) {
+    for (value = name; (value in constants) && hops++ < 10;) value = constants[value]
+    if (value ~ /^INT64_C[(][0-9]+[)]$/) value = substr(value, 9, length(value) - 9)
+    # With a leading zero, C would read an octal number and Lua a decimal one.
+    if (value !~ /^(0|-?[1-9][0-9]*)$/) fail(line["where"] ": " name " is not an integer constant")
+    line["constants"] = line["constants"] (line["constants"] == "" ? "" : ", ") name
+    return value
+}
+
+# Returns a name or a string, with values in place of constants.
+function substitute(token, line,    name, value) {
+    if (token ~ /^[A-Z][A-Z_0-9]+$/ && token != "KEYS" && token != "ARGV") {
+        token = value_of(token, line)
+        # After another minus sign, a negative number would begin a comment.
+        return token ~ /^-/ ? "(" token ")" : token
+    }
+    while (match(token, /[$][{][^}]*[}]/)) {
+        name = substr(token, RSTART + 2, RLENGTH - 3)
+        value = value_of(name, line)
+        sub(/[$][{][^}]*[}]/, value, token)
+    }
+    return token
+}
+
+# Splits a line of Lua into line["indent"], line["code"] and line["comment"].
+function parse(text, line,    code, token) {
+    line["comment"] = line["constants"] = ""
+    if (text ~ /[?][?]|\/[*]|[*]\/|[^ -~]/) {
+        fail(line["where"] ": C needs printable ASCII without ??, /* and */")
+    }
+    match(text, /^ */)
+    line["indent"] = "    " substr(text, 1, RLENGTH)
+    text = substr(text, RLENGTH + 1)
+    while (match(text, /'[^']*'|--(\[=*\[)?|"|\[=*\[|[A-Za-z_0-9]+/)) {
+        code = code substr(text, 1, RSTART - 1)
+        token = substr(text, RSTART, RLENGTH)
+        text = substr(text, RSTART + RLENGTH)
+        if (token ~ /"|\[$|\\'/) fail(line["where"] ": only plain '...' and -- are supported")
+        if (token == "--") {
+            line["comment"] = text " "
+            token = text = ""
+        }
+        code = code substitute(token, line)
+    }
+    line["code"] = code text
+    sub(/ +$/, "", line["code"])
+}
+
+# Returns a further line of a macro.
+function continued(text, line) {
+    if (length(line["indent"] text) > WIDTH) fail(line["where"] ": the line is too long for C")
+    return " \\\n" line["indent"] text
+}
+
+# Returns the lines of a macro for one line of Lua, whose code is `c` in C. Readers of dlock.h get
+# the comment and the names of the constants, but the server does not.
+function annotated(c, line,    above, note) {
+    if (line["comment"] != "") note = "/*" line["comment"] "*/"
+    if (c == "") return note == "" ? " \\\n   " : continued(note, line)
+    if (line["constants"] != "") {
+        if (note != "") above = continued(note, line)
+        note = "/* " line["constants"] " */"
+    }
+    if (note == "") return continued(c, line)
+    if (length(line["indent"] c "  " note) <= WIDTH) return above continued(c "  " note, line)
+    return above continued(note, line) continued(c, line)
+}
+
+# Returns the file that this line includes, or "".
+function included_by(line,    words, quoted) {
+    if (line["code"] !~ /(^|[^a-z_])include *['(]/) return ""
+    split(line["code"], quoted, "'")
+    words = "include '" quoted[2] "'"
+    if (quoted[2] ~ /\//) words = "local " name_of(quoted[2]) " = " words
+    if (line["code"] != words) fail(line["where"] ": expected: " words)
+    return quoted[2]
+}
+
+# Prints the macro of a file, after those of the files that it includes, and sets sent[file].
+function translate(file,    path, text, line, number, other, c, macro, lua) {
+    if (file in sent) return
+    path = folder file ".lua"
+    if (macro_of(file) in taken) fail(path " includes itself, or its name is used twice")
+    taken[macro_of(file)] = 1
+    if (file !~ /\//) {
+        translate(PRELUDE)
+        macro = " \\\n    " macro_of(PRELUDE)
+        lua = sent[PRELUDE]
+    }
+    while ((getline text <path) > 0) {
+        line["where"] = path ":" (++number)
+        # This line makes the file a valid module for luacheck, but would end the script.
+        if (text == "return " name_of(file)) continue
+        parse(text, line)
+        c = line["code"]
+        if ((other = included_by(line)) != "") {
+            translate(other)
+            lua = lua sent[other]
+            c = macro_of(other)
+        } else if (c != "") {
+            lua = lua c "\n"
+            gsub(/\\/, "&&", c)
+            c = "\"" c "\\n\""
+        }
+        macro = macro annotated(c, line)
+    }
+    if (!number) fail("cannot read " path)
+    close(path)
+    sub(/[ \\\n]+$/, "", macro)
+    print "\n/* " path " */\n#define " macro_of(file) macro
+    sent[file] = lua
+}
+
+function sha1_of(script,    path, command, sum) {
+    path = work "/" script ".lua"
+    printf "%s", sent[script] >path
+    close(path)
+    command = sha1 " <'" path "'"
+    command | getline sum
+    close(command)
+    if (!match(sum, /^[0-9a-f]+/) || RLENGTH != 40) fail(sha1 " has failed")
+    return substr(sum, 1, 40)
+}
+
+BEGIN {
+    PRELUDE = "shared/prelude"
+    WIDTH = 98   # and a blank and a backslash
+    print "/* Generated from src/scripts/ by `make header`. Do not edit. */"
+    print "#pragma once\n"
+    print "/* The Lua scripts, with one macro for each source file. A comment in capitals names the"
+    print " * constants whose values a line contains. */"
+    print "/* clang-format off */"
+}
+
+FILENAME ~ /[.]h$/ {
+    if ($1 == "#define") constants[$2] = NF == 3 || $4 == "/*" ? $3 : "an expression"
+    next
+}
+
+# The C code reads the replies with the same constants.
+FILENAME ~ /constants[.]lua$/ {
+    text = $0
+    if (sub(/--/, "/*", text)) text = text " */"
+    if ($2 == "=") {
+        constants[$1] = NF == 3 || $4 == "--" ? $3 : "an expression"
+        taken[macro_of($1)] = 1
+        sub(/^[^=]*= *[^ ]+/, "", text)
+        text = "#define " macro_of($1) " " ($3 ~ /^-/ ? "(" $3 ")" : $3) text
+    }
+    if (text == "") after_introduction = 1
+    if (after_introduction) print text
+    next
+}
+
+FNR == 1 {
+    folder = FILENAME
+    sub(/[^\/]*$/, "", folder)
+    scripts[++count] = name_of(FILENAME)
+    sub(/[.]lua$/, "", scripts[count])
+}
+
+END {
+    if (failed) exit 1
+    for (i = 1; i <= count; i++) translate(scripts[i])
+    print ""
+    for (i = 1; i <= count; i++) {
+        print "#define " macro_of(scripts[i]) "_SHA1 \"" sha1_of(scripts[i]) "\""
+        if (length(sent[scripts[i]]) > longest) longest = length(sent[scripts[i]])
+    }
+    print "#define DLOCKI_SCRIPT_MAX ((size_t)" longest ")   /* bytes of the longest script */"
+    print "/* clang-format on */"
+}
