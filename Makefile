@@ -426,6 +426,7 @@ LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
 IS_CXX = $(filter %.cc,$*)$(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc))
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) $(if $(filter src/net/tls_%,$*),-DDLOCK_TLS) \
+    $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
     -Werror=implicit-function-declaration -Wno-pragma-once-outside-header
 .PHONY: $(LINT_FILES)
 $(SOURCES:%=lint/%): lint/%: | deps

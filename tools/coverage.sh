@@ -8,7 +8,7 @@
 # functions of its own out of the header. Macros do not count.
 #
 # Printed is what was not reached, less the exceptions of coverage.txt, which says how they are
-# written, and a table by room. The exit status is 0 if all lines and 98 % of the branches were
+# written, and a table by file. The exit status is 0 if all lines and 98 % of the branches were
 # reached and every exception was needed.
 
 if [ $# -lt 2 ] || [ "$1" = --help ]; then
@@ -64,7 +64,7 @@ function percent(part, whole) {
     return whole ? sprintf("%6.2f %%", int(10000 * part / whole) / 100) : "       -"
 }
 function row(name, n) {
-    printf "%-28s %6d %6d %6d %s %8d %6d %6d %s\n", name, lines[n], missed[n], exempt[n],
+    printf "%-32s %6d %6d %6d %s %8d %6d %6d %s\n", name, lines[n], missed[n], exempt[n],
         percent(lines[n] - missed[n], lines[n]), branches[n], not_gone[n], spared[n],
         percent(branches[n] - not_gone[n], branches[n])
 }
@@ -89,21 +89,25 @@ BEGIN {
     while ((getline text < header) > 0) {
         source[++last] = text
         is_macro[last] = text ~ /^ *#/ || (is_macro[last - 1] && source[last - 1] ~ /\\$/)
-        if (text ~ /^\/\* -+ (public|room [0-9]+): /) {
-            room++
-            names[room] = text
-            sub(/^[^a-z]*/, "", names[room])
-            sub(/ \*\/.*/, "", names[room])
+        if (text ~ /^\/\* -+ (public: |src\/)/) {
+            split(text, part, " ")
+            path = part[3] == "public:" ? "src/public.h" : part[3]
+            if (!(path in number_of)) {
+                number_of[path] = ++files
+                names[files] = path
+            }
+            file = number_of[path]
+            is_class = text ~ /C\+\+/
         }
         if (text ~ /^ *[A-Za-z~].*\(/ && text !~ /^ *(if|while|for|switch|return|else|case)/ &&
-            (text ~ /^[A-Za-z]/ || names[room] ~ /C\+\+/ &&
+            (text ~ /^[A-Za-z]/ || is_class &&
                 text ~ /^    [^ ].*\)( const)? *{?.*}?$/ && text !~ /;$/)) {
             name = text
             sub(/\(.*/, "", name)
             sub(/.*[ *]/, "", name)
         }
         where[last] = name
-        rooms[last] = room
+        file_of[last] = file
     }
 }
 /^ *[0-9]+\| *[0-9.]+[kMGTPE]?\|/ {
@@ -127,7 +131,7 @@ BEGIN {
 END {
     for (line = 1; line <= last; line++) {
         if (!seen[line]) continue
-        n = rooms[line]
+        n = file_of[line]
         lines[n]++
         # The compiler counts no more on a line that an assertion ends; it holds, so it goes on.
         if (source[line - 1] ~ /^ *DLOCK_ASSERT\(/ && reached[line - 1]) reached[line] = 1
@@ -144,7 +148,7 @@ END {
     for (i = 1; i <= places; i++) {
         split(order[i], part, ":")
         line = part[1]
-        n = rooms[line]
+        n = file_of[line]
         for (way = 1; way <= 2; way++) {
             kind = way == 1 ? "true" : "false"
             text = substr(source[line], part[2])
@@ -168,9 +172,9 @@ END {
                 ": " texts[i])
         }
     }
-    printf "\n%-28s %6s %6s %6s %8s %8s %6s %6s\n", "", "lines", "missed", "except", "",
+    printf "\n%-32s %6s %6s %6s %8s %8s %6s %6s\n", "", "lines", "missed", "except", "",
         "branches", "missed", "except"
-    for (n = 1; n <= room; n++) {
+    for (n = 1; n <= files; n++) {
         if (!lines[n] && !exempt[n]) continue
         row(names[n], n)
         lines["all"] += lines[n]

@@ -6,14 +6,7 @@
 #include "base/errors.h"
 #include "factory/state.h"
 
-#ifdef DLOCK_TLS
-
-#include "net/tls_base.h"
-#include "net/tls_files.h"
-#include "net/tls_context.h"
-#include "net/tls_link.h"
-
-#else   /* without DLOCK_TLS connections use the kernel table directly */
+#ifndef DLOCK_TLS   /* without DLOCK_TLS connections use the kernel table directly */
 
 static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dlock_error *error)
 {
@@ -40,4 +33,12 @@ static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
     const dlock_factory *factory = link->node->factory;
     return factory->kernel->receive(factory->context, link->fd, bytes, count);
 }
+
+#else
+
+#include "net/tls_base.h"
+#include "net/tls_files.h"
+#include "net/tls_context.h"
+#include "net/tls_link.h"
+
 #endif
