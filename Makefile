@@ -101,7 +101,7 @@ TLS_LIBS := $(shell pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto
 %/loop_libevent.o: EXAMPLE_CFLAGS = $(shell pkg-config --cflags libevent 2>/dev/null)
 # What the benchmarks need. redis-plus-plus takes part if it is installed: Debian has no package.
 BENCH_LIBS := -lbenchmark
-%/bench/quick %/bench/several %/peers/peers %/peers/ours: BENCH_LIBS :=
+%/bench/quick %/bench/several %/bench/many_keys %/peers/peers %/peers/ours: BENCH_LIBS :=
 %/redis_plus_plus: BENCH_LIBS = $(shell pkg-config --libs redis++ 2>/dev/null)
 %/redis_plus_plus.o: EXAMPLE_CFLAGS = $(shell pkg-config --cflags redis++ 2>/dev/null)
 export CC CXX HIREDIS_CFLAGS HIREDIS_LIBS TLS_LIBS
@@ -160,7 +160,8 @@ build/$(1)/guard: build/$(1)/tests/building/compile/calls.o
 build/$(1)/service: build/$(1)/examples/service.o
 build/$(1)/guard build/$(1)/service:
 	$$(Q)$$(CXX) $$(CXXFLAGS) $$(call LINK,$(1))
-build/$(1)/bench/several: $(NODES:%=build/$(1)/%)
+build/$(1)/bench/many_keys: build/$(1)/tests/servers/relay.o
+build/$(1)/bench/several build/$(1)/bench/many_keys: $(NODES:%=build/$(1)/%)
 build/$(1)/bench/%: build/$(1)/bench/%.o
 	$$(Q)$$(CXX) $$(CXXFLAGS) $$(call LINK,$(1),$$(BENCH_LIBS))
 build/$(1)/%: build/$(1)/examples/%.o

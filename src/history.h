@@ -4,6 +4,8 @@ REVISION HISTORY
            after dlock_close. New: dlock_move and config.reserve_locks. Beyond 64 locks an acquire
            can allocate. BUSY and TIMEOUT say so if the same factory holds the lock.
            On a quorum, dlock_release_after may exceed abstain_ms.
+           dlock_acquire_all asks for many keys together, and releases all of them after a cancel.
+           New: dlock_release_all.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

@@ -276,12 +276,13 @@ DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const cha
                              const dlock_options *options);
 
 /* Acquires all of `count` keys, or none of them. locks[i] is the handle for keys[i].
- * The keys are acquired one by one in the order of their bytes, so two such calls cannot deadlock.
+ * Free keys take one round trip for the first, and one for every 64 more. The call waits for busy
+ * keys in the order of their bytes, so two such calls cannot deadlock.
  * Locks are renewed while the call waits for a later key. If one is lost, the call starts again.
  * wait_ms limits the whole call, and the other options apply to each key. No key may appear twice.
  * In a cluster, wait_ms starts again after each key to which fail_open has applied.
  * dlock_cancel on any of the handles ends the call, and after a failure each has the reason.
- * After a success, release each lock separately. Errors: as for dlock_acquire. */
+ * After a success, each is an ordinary lock. Errors: as for dlock_acquire. */
 DLOCK_DEF bool dlock_acquire_all(dlock_factory *factory, dlock_lock *locks, const char *const *keys,
                                  size_t count, const dlock_options *options);
 
@@ -307,6 +308,10 @@ DLOCK_DEF bool dlock_extend(dlock_lock *lock, int64_t expiry_ms);
  * so may you. At worst the lock expires, within the time in the error text.
  * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_release(dlock_lock *lock);
+
+/* As dlock_release on each of `count` handles, but with one round trip for every 64 locks.
+ * Returns true if it released all of them. Each handle has its own result in dlock_why(). */
+DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count);
 
 /* Makes the lock expire `delay_ms` from now (1 ms to 30 days), whatever its lease was.
  * For a job that many hosts start and only one should run: a late host finds the lock still held.

@@ -1,4 +1,9 @@
-/* dlock_acquire_all: several keys, or none of them. */
+/* dlock_acquire_all: several keys, or none of them.
+ *
+ * A call waits for a key only while it holds no later one, so two calls cannot deadlock. To save
+ * round trips it probes many keys together: one attempt each, without queueing. If a probe fails,
+ * the call releases the later keys, and acquires that key in the ordinary way. The first key is
+ * never probed, so that calls for the same keys meet only there. */
 #pragma once
 #include "base/config.h"
 #include "base/threads.h"
@@ -14,6 +19,7 @@
 #include "run/driving.h"
 #include "api/checks.h"
 #include "api/verbs.h"
+#include "api/batch.h"
 
 static int dlocki_key_compare(const char *one, const char *other, size_t length)
 {
@@ -54,11 +60,134 @@ static dlock_lock *dlocki_batch_prepare(dlock_factory *factory, dlocki_batch *ba
     return faulty;
 }
 
-/* Makes a blocking call on one handle of a batch. */
-static bool dlocki_batch_call(dlock_factory *factory, dlocki_record *lock, int call)
+/* Releases the keys at these places. Unless it `waits` for the replies, they become debts. */
+static void dlocki_batch_release(dlock_factory *factory, const dlocki_batch *batch, size_t from,
+                                 size_t to, bool waits)
 {
-    dlocki_request request = {call, 0, false, NULL, NULL, NULL, NULL, NULL};
-    return dlocki_call(factory, lock, &request);
+    size_t i;
+    for (i = to; i-- > from;) {   /* the first key last, or the next batch would wait again */
+        dlocki_record *lock = dlocki_batch_at(batch, i);
+        if (DLOCKI_HOLDS(lock->_phase) && waits) {
+            dlocki_batch_begin(factory, lock, DLOCKI_EVENT_RELEASE);
+        } else if (DLOCKI_HOLDS(lock->_phase)) {
+            (void)dlocki_release_later(factory, lock);
+        }
+    }
+    dlocki_batch_await(factory, batch, from, to);
+    for (i = from; i < to; i++) {
+        dlocki_batch_at(batch, i)->_batch = NULL;
+        dlocki_phase_enter(factory, dlocki_batch_at(batch, i), DLOCKI_PHASE_UNUSED);
+    }
+    dlocki_pump(factory);
+}
+
+/* Acquires the keys at these places together. `probe` replaces the caller's options meanwhile,
+ * unless it is NULL. Returns the place of the first failure, or `to`. */
+static size_t dlocki_batch_ask(dlock_factory *factory, const dlocki_batch *batch, size_t from,
+                               size_t to, const dlock_options *probe)
+{
+    size_t failed = to;
+    size_t i;
+    for (i = from; i < to; i++) {
+        dlocki_record *lock = dlocki_batch_at(batch, i);
+        dlocki_handle_clear(lock);
+        dlocki_handle_start(factory, lock, probe != NULL ? probe : batch->options);
+        lock->_batch = batch;
+        lock->_is_probe = lock->_waiting_reported = probe != NULL;
+        dlocki_batch_begin(factory, lock, DLOCKI_EVENT_ACQUIRE);
+    }
+    dlocki_batch_await(factory, batch, from, to);
+    for (i = to; i-- > from;) {
+        dlocki_record *lock = dlocki_batch_at(batch, i);
+        lock->_is_probe = false;
+        dlocki_options_copy(lock, batch->options);
+        failed = lock->_answer ? failed : i;
+    }
+    return failed;
+}
+
+/* Acquires one key with the caller's options. */
+static bool dlocki_batch_wait_for(dlock_factory *factory, dlocki_batch *batch, size_t at)
+{
+    if (dlocki_batch_ask(factory, batch, at, at + 1, NULL) == at) {
+        return false;
+    }
+    batch->heard = dlocki_batch_at(batch, at)->_phase != DLOCKI_PHASE_DEGRADED;
+    /* Without time to reply, the healthy masters would count as unreachable too. */
+    if (!batch->heard && factory->cluster != NULL) {
+        batch->began_at = factory->now;
+    }
+    return true;
+}
+
+/* Ends a single attempt whose probe has failed. A busy key may be held by a rival's probe, which is
+ * about to be released because we hold an earlier key. Without a second look, both would fail. */
+static bool dlocki_batch_look_again(dlock_factory *factory, const dlocki_batch *batch, size_t at,
+                                    int64_t took_ms)
+{
+    dlocki_record *lock = dlocki_batch_at(batch, at);
+    const dlock_error why = lock->_why;
+    dlock_options twice = *batch->options;
+    twice.retry_count = 1;
+    twice.retry_delay_ms =
+        (int32_t)dlocki_least(2 * took_ms + DLOCKI_RIVAL_MS, DLOCKI_PAUSE_MAX_MS);
+    twice.retry_jitter_ms = 0;
+    twice.no_queue = true;
+    twice.fail_open = false;
+    if (why.code == DLOCK_BUSY && dlocki_batch_ask(factory, batch, at, at + 1, &twice) > at) {
+        return true;
+    }
+    lock->_why = lock->_why.code == DLOCK_CANCELLED ? lock->_why : why;
+    dlocki_note_end(factory, lock, DLOCKI_EVENT_ACQUIRE);
+    return false;
+}
+
+/* Probes the keys from `*at` up to `to`, and acquires the first one whose probe fails. Advances
+ * `*at` over the keys that are then held. False: the call has failed at that place. */
+static bool dlocki_batch_probe(dlock_factory *factory, dlocki_batch *batch, size_t *at, size_t to)
+{
+    bool retries = dlocki_may_retry(dlocki_batch_at(batch, 0));
+    int64_t began_at = factory->now;
+    dlock_options once = *batch->options;
+    const dlocki_record *lock;
+    bool held;
+    once.retry_count = 0;
+    once.wait_ms = 0;
+    once.fail_open = once.fail_open && !retries;
+    *at = dlocki_batch_ask(factory, batch, *at, to, &once);
+    if (*at == to) {
+        return true;
+    }
+    lock = dlocki_batch_at(batch, *at);
+    batch->heard = lock->_why.code != DLOCK_UNREACHABLE || lock->_heard;
+    dlocki_batch_release(factory, batch, *at + 1, to, lock->_why.code == DLOCK_BUSY);
+    held = retries ? dlocki_batch_wait_for(factory, batch, *at)
+                   : dlocki_batch_look_again(factory, batch, *at, factory->now - began_at);
+    *at += held;
+    return held;
+}
+
+/* Acquires all keys. After a failed probe it goes on with few keys at a time, and after fail_open
+ * has applied with one. Returns the handle that failed, or NULL. */
+static dlocki_record *dlocki_batch_gather(dlock_factory *factory, dlocki_batch *batch)
+{
+    size_t width = DLOCKI_PROBES_MAX;
+    size_t at = 0;
+    bool degraded = false;
+    while (at < batch->count) {
+        size_t to = at + width < batch->count ? at + width : batch->count;
+        if (at == 0 || degraded) {
+            if (!dlocki_batch_wait_for(factory, batch, at++)) {
+                return dlocki_batch_at(batch, at - 1);
+            }
+        } else if (dlocki_batch_probe(factory, batch, &at, to)) {
+            width = at < to ? 2 : (size_t)dlocki_least(2 * (int64_t)width, DLOCKI_PROBES_MAX);
+        } else {
+            return dlocki_batch_at(batch, at);
+        }
+        degraded = degraded || !batch->heard;
+    }
+    return NULL;
 }
 
 /* Acquires the keys in order, and extends the leases that are half over by then. Returns the handle
@@ -66,32 +195,23 @@ static bool dlocki_batch_call(dlock_factory *factory, dlocki_record *lock, int c
 static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch *batch)
 {
     int64_t half = (dlocki_expiry_of(batch->options) - batch->options->margin_ms) / 2;
-    dlocki_record *lock;
+    dlocki_record *lock = dlocki_batch_gather(factory, batch);
     size_t i;
-    for (i = 0; i < batch->count; i++) {
-        lock = batch->locks[batch->order[i]]._record;
-        dlocki_handle_clear(lock);
-        dlocki_handle_start(factory, lock, batch->options);
-        lock->_batch = batch;
-        if (!dlocki_batch_call(factory, lock, DLOCKI_EVENT_ACQUIRE)) {
-            return lock;
-        }
-        batch->heard = lock->_phase != DLOCKI_PHASE_DEGRADED;
-        /* Without time to reply, the healthy masters would count as unreachable too. */
-        if (!batch->heard && factory->cluster != NULL) {
-            batch->began_at = factory->now;
-        }
+    if (lock != NULL) {
+        return lock;
     }
     for (i = 0; i < batch->count; i++) {
         lock = batch->locks[i]._record;
-        if (DLOCKI_HOLDS(lock->_phase) && lock->_valid_until - factory->now < half &&
-            !dlocki_batch_call(factory, lock, DLOCKI_EVENT_EXTEND) &&
-            lock->_why.code != DLOCK_LOST) {
-            return lock;
+        if (DLOCKI_HOLDS(lock->_phase) && lock->_valid_until - factory->now < half) {
+            dlocki_batch_begin(factory, lock, DLOCKI_EVENT_EXTEND);
         }
     }
+    dlocki_batch_await(factory, batch, 0, batch->count);
     for (i = 0; i < batch->count; i++) {
         lock = batch->locks[i]._record;
+        if (!lock->_answer && lock->_why.code != DLOCK_LOST) {
+            return lock;
+        }
         if (!DLOCKI_HOLDS(lock->_phase) || factory->now >= lock->_valid_until) {
             dlocki_say(&lock->_why, DLOCK_TIMEOUT, 0,
                        "A lock was lost while the call waited for another key.");
@@ -101,21 +221,32 @@ static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch 
     return NULL;
 }
 
-/* Releases what a batch holds. It waits for the replies only while the server is replying. */
-static void dlocki_batch_release(dlock_factory *factory, const dlocki_batch *batch, bool waits)
+/* Is a debt waiting for room on a working connection? */
+static bool dlocki_debts_are_stuck(const dlock_factory *factory)
 {
-    size_t i = batch->count;
-    while (i-- > 0) {   /* the first key last, or the next batch would have to wait again */
-        dlocki_record *lock = batch->locks[batch->order[i]]._record;
-        if (DLOCKI_HOLDS(lock->_phase) && waits) {
-            waits = dlocki_batch_call(factory, lock, DLOCKI_EVENT_RELEASE);
-        } else if (DLOCKI_HOLDS(lock->_phase)) {
-            (void)dlocki_release_later(factory, lock);
+    int i;
+    for (i = 0; i < factory->active.node_count; i++) {
+        const dlocki_node *node = factory->active.nodes[i];
+        if (node->link.proven && dlocki_debts_due(&node->debts, factory->now) <= factory->now) {
+            return true;
         }
-        lock->_batch = NULL;
-        dlocki_phase_enter(factory, lock, DLOCKI_PHASE_UNUSED);
     }
-    dlocki_pump(factory);
+    return false;
+}
+
+/* A connection takes only DLOCKI_FLIGHT_MAX commands at once. The keys of further debts would stay
+ * locked until the program's next call. This polls, because another thread may be the leader. */
+static void dlocki_debts_flush(dlock_factory *factory)
+{
+    int64_t until =
+        dlocki_plus(factory->now, factory->connect_timeout_ms + factory->reply_timeout_ms);
+    struct pollfd none = {-1, 0, 0};
+    while (factory->now < until && dlocki_debts_are_stuck(factory)) {
+        dlocki_factory_unlock(factory);
+        (void)factory->kernel->wait(factory->context, &none, 1, 1);
+        dlocki_factory_lock(factory);
+        dlocki_look(factory);
+    }
 }
 
 /* Carries out a batch that was checked. Returns the handle that failed, or NULL. */
@@ -129,8 +260,12 @@ static dlocki_record *dlocki_batch_run(dlock_factory *factory, dlocki_batch *bat
     batch->began_at = factory->now;
     while ((lock = dlocki_batch_acquire(factory, batch)) != NULL) {
         const dlock_error why = lock->_why;
-        dlocki_batch_release(factory, batch, why.code == DLOCK_BUSY || why.code == DLOCK_TIMEOUT);
+        uint64_t seen = factory->callbacks.risen;
+        dlocki_batch_release(factory, batch, 0, batch->count,
+                             why.code == DLOCK_BUSY || why.code == DLOCK_TIMEOUT);
         if (why.code != DLOCK_TIMEOUT || (!endless && factory->now - batch->began_at >= wait_ms)) {
+            dlocki_debts_flush(factory);
+            dlocki_callbacks_run(factory, &seen);
             lock->_why = why;
             return lock;
         }

@@ -29,11 +29,9 @@ static bool dlocki_release_later(dlock_factory *factory, dlocki_record *lock)
     return true;
 }
 
-/* Carries out a request that was checked. The caller has the mutex. */
-static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlocki_request *request)
+/* Ends a call at once, and returns false, if its lock was lost or the factory is closing. */
+static DLOCKI_HOT bool dlocki_call_may_begin(dlock_factory *factory, dlocki_record *lock, int call)
 {
-    uint64_t seen = factory->callbacks.risen;
-    bool answer = true;
     if (lock->_phase == DLOCKI_PHASE_LOST) {
         dlocki_on_lost_await(factory, lock);
         dlocki_phase_enter(factory, lock, DLOCKI_PHASE_RELEASED);
@@ -41,11 +39,22 @@ static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlock
         return false;
     }
     if (factory->closing) {   /* a release frees the handle in any case */
-        if (request->call == DLOCKI_EVENT_RELEASE && DLOCKI_HOLDS(lock->_phase) &&
+        if (call == DLOCKI_EVENT_RELEASE && DLOCKI_HOLDS(lock->_phase) &&
             !dlocki_release_later(factory, lock)) {
             dlocki_phase_enter(factory, lock, DLOCKI_PHASE_RELEASED);
         }
         return dlocki_say(&lock->_why, DLOCK_CANCELLED, 0, "The factory is being closed.");
+    }
+    return true;
+}
+
+/* Carries out a request that was checked. The caller has the mutex. */
+static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlocki_request *request)
+{
+    uint64_t seen = factory->callbacks.risen;
+    bool answer = true;
+    if (!dlocki_call_may_begin(factory, lock, request->call)) {
+        return false;
     }
     if (request->done != NULL && !factory->callbacks.looped) {   /* this thread will run the loop */
         factory->callbacks.looped = true;
@@ -80,7 +89,8 @@ static inline bool dlocki_call_end(dlock_factory *factory)
 }
 
 /* Checks a call, and enters the factory. Returns the record, with the mutex locked; or NULL. */
-static inline dlocki_record *dlocki_call_enter(dlock_lock *handle, const dlocki_request *request)
+static DLOCKI_HOT dlocki_record *dlocki_call_enter(dlock_lock *handle,
+                                                   const dlocki_request *request)
 {
     int call = request->call;
     bool lacks_done = request->starts && request->done == NULL && call != DLOCKI_EVENT_RELEASE;

@@ -78,6 +78,9 @@ static dlock_event *dlocki_note(dlock_factory *factory, const dlocki_record *loc
 static void dlocki_note_end(dlock_factory *factory, const dlocki_record *lock, int call)
 {
     dlock_stats *stats = &factory->stats;
+    if (!lock->_answer && lock->_is_probe) {
+        return;
+    }
     if (call == DLOCKI_EVENT_ACQUIRE || call == DLOCKI_EVENT_ADOPT) {
         *(lock->_answer ? &stats->acquired : &stats->not_acquired) += 1;
         stats->handed_over += lock->_given_us != 0;

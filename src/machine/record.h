@@ -62,6 +62,7 @@ struct dlocki_record {
     int32_t _attempts;                /* that have failed                                         */
     int32_t _cleanup_rounds;          /* asks of this attempt that only removed dead waiters      */
     int _ticket;                      /* enum dlocki_ticket                                       */
+    bool _is_probe;                   /* of a batch: its failure is not reported                  */
     bool _heard;                      /* the last attempt got a reply other than "later"          */
     bool _wants_full_lease;           /* it has missed a short lease, and accepts no other        */
     bool _hinted;                     /* the lock may have come free since the last ask was sent  */

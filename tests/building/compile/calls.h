@@ -19,7 +19,7 @@ static int calls(void)
     wrong += factory == NULL || error.code != DLOCK_OK;
     wrong += dlock_acquire(factory, &lock, "key", NULL);
     wrong += dlock_why(&lock)->code != DLOCK_UNREACHABLE;
-    wrong += dlock_release(&lock);
+    wrong += dlock_release(&lock) || dlock_release_all(&lock, 1);
     wrong += dlock_is_acquired(&lock) || dlock_is_degraded(&lock);
     wrong += dlock_fence(&lock) != 0 || dlock_remaining_ms(&lock) != 0;
     wrong += dlock_owner(&lock)[0] != '\0';

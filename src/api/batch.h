@@ -1,0 +1,123 @@
+/* Calls on many handles at once, whose commands share their round trips; dlock_release_all. */
+#pragma once
+#include "run/driving.h"
+#include "api/handles.h"
+#include "api/verbs.h"
+
+/* The record at this place in the batch's order. */
+static dlocki_record *dlocki_batch_at(const dlocki_batch *batch, size_t at)
+{
+    return batch->locks[batch->order[at]]._record;
+}
+
+/* Queues a call. Its result is in _answer and _why after dlocki_batch_await. */
+static void dlocki_batch_begin(dlock_factory *factory, dlocki_record *lock, int call)
+{
+    lock->_answer = false;
+    if (dlocki_call_may_begin(factory, lock, call)) {
+        dlocki_begin(factory, lock, call, 0);
+    }
+}
+
+/* Blocks until the calls at these places are over. */
+static void dlocki_batch_await(dlock_factory *factory, const dlocki_batch *batch, size_t from,
+                               size_t to)
+{
+    dlocki_pump(factory);
+    for (; from < to; from++) {
+        dlocki_record *lock = dlocki_batch_at(batch, from);
+        if (lock->_call != DLOCKI_EVENT_NONE) {
+            dlocki_drive(factory, lock, factory->callbacks.risen);
+            (void)dlocki_answer_collect(factory, lock);
+        }
+    }
+}
+
+/* The factory of a handle's lock, only to be compared; NULL = none. */
+static const dlock_factory *dlocki_factory_of(const dlock_lock *handle)
+{
+    const dlock_factory *factory = NULL;
+    dlocki_visit visit;
+    if (dlocki_visit_begin(handle, &visit) == DLOCKI_NAMES_RECORD) {
+        factory = visit.gate->life->factory;
+        dlocki_gate_leave(visit.gate);
+    }
+    return factory;
+}
+
+static bool dlocki_key_precedes(const dlocki_record *one, const dlocki_record *other)
+{
+    int order =
+        memcmp(one->_key, other->_key, (size_t)dlocki_least(one->_key_length, other->_key_length));
+    return order != 0 ? order < 0 : one->_key_length < other->_key_length;
+}
+
+/* Claims and checks a handle, and adds it to the batch. The smallest key is kept in front. The
+ * first handle enters the factory for all. False: the release has failed. */
+static bool dlocki_release_add(dlocki_batch *batch, size_t index)
+{
+    const dlocki_request request = {DLOCKI_EVENT_RELEASE, 0, false, NULL, NULL, NULL, NULL, NULL};
+    dlock_lock *handle = &batch->locks[index];
+    const dlocki_record *lock;
+    if (!dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+        return false;
+    }
+    lock = dlocki_call_enter(handle, &request);
+    if (lock == NULL) {
+        dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
+        return false;
+    }
+    batch->order[batch->count] = (unsigned short)index;
+    if (dlocki_key_precedes(lock, dlocki_batch_at(batch, 0))) {
+        batch->order[batch->count] = batch->order[0];
+        batch->order[0] = (unsigned short)index;
+    }
+    if (batch->count++ > 0) {
+        dlocki_leave(lock->_factory);
+    }
+    dlocki_factory_unlock(lock->_factory);
+    return true;
+}
+
+/* Releases the batch's locks. The smallest key goes last, because the next batch waits for it. */
+static bool dlocki_releases_run(const dlocki_batch *batch)
+{
+    dlock_factory *factory = dlocki_batch_at(batch, 0)->_factory;
+    bool all = true;
+    size_t i;
+    dlocki_factory_lock(factory);
+    for (i = batch->count; i-- > 0;) {
+        dlocki_batch_begin(factory, dlocki_batch_at(batch, i), DLOCKI_EVENT_RELEASE);
+    }
+    dlocki_batch_await(factory, batch, 0, batch->count);
+    for (i = 0; i < batch->count; i++) {
+        dlocki_record *lock = dlocki_batch_at(batch, i);
+        all = all && lock->_why.code == DLOCK_OK;
+        dlocki_settle(factory, lock);
+        dlocki_store(&batch->locks[batch->order[i]]._claim, DLOCKI_CLAIM_FREE);
+    }
+    (void)dlocki_call_end(factory);
+    return all;
+}
+
+DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count)
+{
+    bool all = locks != NULL || count == 0;
+    while (locks != NULL && count > 0) {   /* neighbours of one factory form a batch */
+        dlocki_batch batch = {locks, 0, NULL, 0, false, {0}};
+        const dlock_factory *factory = NULL;
+        size_t i;
+        for (i = 0; i < count && i < DLOCK_KEYS_MAX; i++) {
+            const dlock_factory *own = dlocki_factory_of(&locks[i]);
+            factory = factory != NULL ? factory : own;
+            if (own != NULL && own != factory) {
+                break;
+            }
+            all = dlocki_release_add(&batch, i) && all;
+        }
+        all = (batch.count == 0 || dlocki_releases_run(&batch)) && all;
+        locks += i;
+        count -= i;
+    }
+    return all;
+}
