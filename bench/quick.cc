@@ -29,7 +29,7 @@
 namespace {
 
 enum {
-    WARM_UP = 50,      /* pairs: connections, scripts, randomness                         */
+    WARM_UP = 450,     /* pairs: connections, scripts, randomness, the budget of fences   */
     COUNTED = 1000,    /* pairs, for the client's instructions and allocations            */
     SERVED = 1000,     /* pairs, for the server's instructions: many cycles of Lua's GC   */
     BATCH = 5,         /* pairs, for the server's time                                    */

@@ -426,6 +426,7 @@ static void write_try(struct fuzz_input *input)
     command.label = (flags & 16) != 0 ? "a label" : NULL;
     command.exactly = (flags & 32) != 0;
     command_share(&command, flags >> 6);
+    command.keep_ms = command.fenced && command.score % 2 != 0 ? command.score : 0;
     command.owner = owner;
     command.key_length = input->left < DLOCK_KEY_MAX ? input->left : DLOCK_KEY_MAX;
     command.key_length = command.key_length > 0 ? command.key_length : 1;

@@ -65,8 +65,8 @@ WHAT IT DOES NOT
        gets a larger fence, unless the server's clock went back. Set maxmemory-policy noeviction:
        managed servers often evict keys that have an expiry (volatile-lru), as all lock keys do.
     3. It cannot correct the server's clock. If the clock jumps forward, all leases expire early. If
-       it is set back and data is lost, a fence can repeat. A client restored from a machine
-       snapshot cannot detect that its lease has expired.
+       it is set back and the fence key is lost or expired, a fence can repeat. A client restored
+       from a machine snapshot cannot detect that its lease has expired.
     Other faults only cause delays. If a process exits right after a lost reply, its lock stays held
     until it expires. A waiter that is stopped, or whose host vanished, stays in the queue until the
     server notices. It delays the next waiter by 2 s, or by up to one lease if it had queued for
@@ -146,9 +146,12 @@ CONCEPTS
     debt      a release that the server has not confirmed yet, and that the factory will retry
     The key K is a plain string, so dlock can share a lock with any library that uses SET NX PX and
     compare-and-delete. dlock also stores {K}:fence, {K}:queue and, with a label, {K}:label. If K
-    already has a hash tag, they are named K:dlock:fence and so on. The fence is kept for a day
-    after the last acquire, or for ten leases if that is longer. A key that is used only once thus
-    occupies about 170 bytes for that time, or nothing with no_fence.
+    already has a hash tag, they are named K:dlock:fence and so on.
+
+    A fence key takes about 170 bytes, and lets fences grow even if the server's clock is set back.
+    It stays for a day, or ten leases if that is longer, for a factory's first 100 acquires and then
+    for one a second. A busier factory's fence keys stay for about a minute after the lock ends.
+    config.fence_keep_ms sets the time instead. A fence key does not expire while its lock is held.
 
 WAITING
     retry_count limits the attempts, and wait_ms limits the time. With both, the first limit reached
@@ -294,7 +297,8 @@ LIMITS OF THIS VERSION
     For macOS the code is cross-compiled, but has not run on a Mac. For FreeBSD it is not compiled.
 
 REVISIONS
-    0.5.0  handles may be dropped, copied and moved; dlock_move, config.reserve_locks
+    0.5.0  handles may be dropped, copied and moved; dlock_move, config.reserve_locks,
+           dlock_release_all, config.fence_keep_ms
     0.4.0  several holders and seats; dlock_acquire_all, dlock_adopt, margin_ms; Cluster; a quorum
            of servers; servers that forbid scripts
     0.3.0  macOS; failover fixes; all sentinels are asked; certificate files are reloaded;

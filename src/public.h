@@ -156,6 +156,8 @@ typedef struct dlock_config {
     int64_t abstain_ms;           /* a quorum does not use a server for this long after its start,
                                      or DLOCK_NO_ABSTAIN; 0 = from the URL, or else 30000        */
     int32_t reserve_locks;        /* allocate room for this many locks at once; 0 = 64           */
+    int64_t fence_keep_ms;        /* the server keeps a fence this long after its lock has ended;
+                                     0 = from the URL, or else by a budget: see CONCEPTS         */
 } dlock_config;
 
 /* The options of one acquire. All zeros means one attempt, and a lease of 30 seconds. */
@@ -240,8 +242,9 @@ struct dlock_lock {
  * Any one URL of a quorum may have ?abstain_ms=, where 0 means that the servers keep their data.
  * rediss+sentinel:// uses TLS for both. ?sentinel_tls=false turns it off for the sentinels; then
  * set tls_server_name, or an unprotected sentinel chooses the name that the certificate must have.
- * Every form accepts ?db=, ?user= and ?password=. Tuning options of other clients are ignored, and
- * unknown options are errors. TLS options are applied, but those that weaken the checks are errors:
+ * Every form accepts ?db=, ?user=, ?password= and ?fence_keep_ms=.
+ * Tuning options of other clients are ignored, and unknown options are errors.
+ * TLS options are applied, but those that weaken the checks are errors:
  * use config.tls_insecure instead. Certificate files are reread before each new connection.
  * Spaces, line breaks and quotes around the URL are ignored. IPv6 addresses need brackets.
  * User, password, host and path may be percent-encoded, and must be if the URL is ambiguous.

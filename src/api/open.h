@@ -106,6 +106,9 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
         dlocki_waker_close(factory, &factory->waker);
         return dlocki_say_memory(error);
     }
+    if (config->fence_keep_ms != 0) {
+        factory->url.fence_keep_ms = config->fence_keep_ms;
+    }
     factory->ends_at = DLOCKI_NEVER;
     factory->loop_fd = -1;
     factory->crew.renewer_waker.read_fd = factory->crew.renewer_waker.write_fd = -1;

@@ -31,6 +31,9 @@ static bool dlocki_config_check(const dlock_config *config, dlock_error *error)
     if (config->abstain_ms < DLOCK_NO_ABSTAIN || config->abstain_ms > DLOCK_EXPIRY_MAX_MS) {
         return dlocki_say_argument(error, "abstain_ms must be 0 to 30 days, or DLOCK_NO_ABSTAIN.");
     }
+    if (config->fence_keep_ms < 0 || config->fence_keep_ms > DLOCK_EXPIRY_MAX_MS) {
+        return dlocki_say_argument(error, "fence_keep_ms must be 0 to 30 days.");
+    }
     if (config->reserve_locks < 0 || config->reserve_locks > DLOCKI_RESERVE_MAX) {
         return dlocki_say(error, DLOCK_ARGUMENT, 0, "reserve_locks must be 0 to %d.",
                           DLOCKI_RESERVE_MAX);

@@ -32,8 +32,9 @@ static void dlocki_hex(const unsigned char *bytes, size_t count, char *to)
     static const char digits[] = "0123456789abcdef";
     size_t i;
     for (i = 0; i < count; i++) {
-        to[2 * i] = digits[bytes[i] >> 4];
-        to[2 * i + 1] = digits[bytes[i] & 15];
+        size_t byte = bytes[i];
+        to[2 * i] = digits[byte >> 4];
+        to[2 * i + 1] = digits[byte & 15];
     }
 }
 

@@ -12,6 +12,7 @@
 #include "factory/resources.h"
 #include "factory/lists.h"
 #include "factory/events.h"
+#include "factory/fences.h"
 
 #define DLOCKI_EACH_DEBT(debt, first) \
     for (debt = (dlocki_debt *)(void *)(first); debt != NULL; \
@@ -83,6 +84,7 @@ static dlocki_debt *dlocki_owe(const dlocki_record *lock, unsigned bound_to)
         debt->letter = dlocki_letter(lock, lock->_ticket != DLOCKI_TICKET_NONE);
         debt->holders = lock->_options.holders;
         debt->plain = lock->_plain;
+        debt->keep_ms = dlocki_fence_trim(lock);
         debt->crowded = lock->_place > 0;
         debt->expiry_ms = lock->_options.expiry_ms;
         debt->lease_ms = DLOCKI_ACQUIRES(lock->_phase)

@@ -75,6 +75,8 @@ struct dlocki_record {
     int64_t _given_us;                /* the server's clock at the hand-off; 0 = none             */
     /* The lock. */
     uint64_t _fence;
+    int64_t _fence_keep_ms;           /* see factory/fences.h                                     */
+    int64_t _fence_kept_for;          /* the end of the last lease that renewed the fence key     */
     uint64_t _lift;                   /* a part: the fence that its server must learn             */
     int32_t _seat;                    /* of a sharer; -1 = none                                   */
     int64_t _held_since;

@@ -186,6 +186,7 @@ static dlocki_flight *dlocki_launch(dlocki_node *node, dlocki_command *command)
     flight = dlocki_flight_add(link, command->kind);
     flight->whole = command->whole;
     flight->fenced = command->fenced;
+    flight->keeps_fence = command->keep_ms != 0;
     flight->script = script;
     flight->holders = command->holders;
     flight->expiry_ms = command->expiry_ms;
@@ -207,6 +208,7 @@ static bool dlocki_debt_send(dlocki_node *node, dlocki_debt *debt)
     command.letter = debt->letter;
     command.holders = debt->holders;
     command.plain = debt->plain;
+    command.keep_ms = debt->keep_ms;
     command.detour = debt->detour;
     command.crowded = debt->crowded;
     command.expiry_ms = debt->expiry_ms;

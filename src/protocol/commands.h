@@ -78,6 +78,7 @@ typedef struct dlocki_command {
     struct dlocki_detour detour;
     bool crowded;       /* RELEASE: there may be waiters                          */
     int64_t expiry_ms;
+    int64_t keep_ms;    /* the expiry of the fence key; 0 = the script's default  */
     const char *key;
     size_t key_length;
 } dlocki_command;
@@ -91,9 +92,10 @@ typedef char
 
 static void dlocki_put(dlocki_out *out, const void *bytes, size_t count)
 {
-    DLOCK_ASSERT(count <= DLOCKI_OUT_MAX - out->to);
-    memcpy(out->bytes + out->to, bytes, count);
-    out->to += count;
+    size_t to = out->to;   /* or the compiler reads it again after the copy */
+    DLOCK_ASSERT(count <= DLOCKI_OUT_MAX - to);
+    memcpy(out->bytes + to, bytes, count);
+    out->to = to + count;
 }
 
 /* Appends a string literal that is already RESP. */
@@ -240,7 +242,9 @@ static void dlocki_put_ask(dlocki_out *out, const dlocki_command *command)
 {
     size_t count = command->letter == 0 ? 2 : command->score == 0 ? 3 : 4;
     char kind[24];
-    if (!command->fenced || command->holders > 0) {
+    if (command->keep_ms != 0) {
+        count = 6;
+    } else if (!command->fenced || command->holders > 0) {
         count = 5;
     }
     dlocki_put_script(out, command, 3, count);
@@ -252,14 +256,22 @@ static void dlocki_put_ask(dlocki_out *out, const dlocki_command *command)
     if (count >= 4) {
         dlocki_put_number(out, command->score);
     }
-    if (count == 5) {   /* for join the limit; for acquire 0, which means no fence */
+    if (count == 6 && command->holders <= 0) {
+        dlocki_put_text(out, "");
+    } else if (count >= 5) {   /* for join the limit; for acquire 0, which means no fence */
         dlocki_put_number(out, command->holders);
+    }
+    if (count == 6) {
+        dlocki_put_number(out, command->keep_ms);
     }
 }
 
 static void dlocki_put_release(dlocki_out *out, const dlocki_command *command)
 {
-    size_t count = command->holders > 0 ? 3 : command->letter != 0 ? 2 : 1;
+    size_t count = command->keep_ms != 0  ? 4
+                   : command->holders > 0 ? 3
+                   : command->letter != 0 ? 2
+                                          : 1;
     if (dlocki_releases_by_extend(command)) {
         dlocki_put_script(out, command, 1, 4);
         dlocki_put_owner(out, command->owner);
@@ -279,11 +291,14 @@ static void dlocki_put_release(dlocki_out *out, const dlocki_command *command)
         dlocki_put(out, command->owner, DLOCKI_OWNER_LENGTH);
         dlocki_put(out, rest, length);
         dlocki_put_end(out, 0);
-    } else if (count == 3) {
+    } else if (count >= 3) {
         dlocki_put_text(out, "");
     }
-    if (count == 3) {
-        dlocki_put_text(out, "1");
+    if (count >= 3) {
+        dlocki_put_text(out, command->holders > 0 ? "1" : "");
+    }
+    if (count == 4) {
+        dlocki_put_number(out, command->keep_ms);
     }
 }
 
@@ -294,11 +309,12 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
     const char kind[2] = {command->letter, 0};
     bool adopts = command->kind == DLOCKI_COMMAND_ADOPT;
     bool lifts = command->lift != 0;
-    size_t count = command->seated || lifts     ? 5
+    size_t count = command->keep_ms != 0        ? 6
+                   : command->seated || lifts   ? 5
                    : command->exactly || adopts ? 4
                    : label[0] != 0              ? 3
                                                 : 2;
-    int keys = command->holders != 0 || adopts || lifts ? 3 : 1;
+    int keys = command->holders != 0 || adopts || lifts || count == 6 ? 3 : 1;
     dlocki_put_script(out, command, keys + (label[0] != 0), count);
     dlocki_put_owner(out, command->owner);
     dlocki_put_number(out, command->expiry_ms);
@@ -308,8 +324,13 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
     if (count >= 4) {
         dlocki_put_text(out, command->exactly ? "exactly" : kind);
     }
-    if (count == 5) {
+    if (command->seated || lifts) {
         dlocki_put_number(out, lifts ? (int64_t)command->lift : command->seat);
+    } else if (count == 6) {
+        dlocki_put_text(out, "");
+    }
+    if (count == 6) {
+        dlocki_put_number(out, command->keep_ms);
     }
 }
 

@@ -80,14 +80,29 @@
       "return owner, expiry, limit and kind, limit\n" \
     "end\n"
 
+/* src/scripts/shared/keep_fence.lua */
+#define DLOCKI_LUA_KEEP_FENCE \
+    /* Makes fence_key last for at least `span`, plus the time that its fence is `ahead` of the */ \
+    /* clock. It never shortens the expiry, on which another client may rely. */ \
+    /* A waiter sets its own span when it queues. If there was no key then, the hand-off of */ \
+    /* `handed_lease` keeps the new key for a day or ten leases. */ \
+    "local function keep_fence(span, ahead, handed_lease)\n" \
+      "local left = tonumber(try('PTTL', fence_key)) or (-1)\n"  /* NO_EXPIRY */ \
+      "if left == (-1) and handed_lease then\n"  /* NO_EXPIRY */ \
+        "span = math.max(86400000, 10 * handed_lease)\n"  /* DLOCKI_FENCE_MS */ \
+      "end\n" \
+      "if ahead then span = span + ahead end\n" \
+      "if left < span + 0 then try('PEXPIRE', fence_key, span) end\n" \
+    "end\n"
+
 /* src/scripts/shared/next_fence.lua */
 #define DLOCKI_LUA_NEXT_FENCE \
     /* Stores and returns max(now, last fence + 1), which grows even if the last fence was */ \
     /* lost. On failure it returns nil and the reply for the client. */ \
-    /* The fence is kept for a day or ten leases, whichever is longer, plus the time that */ \
-    /* the clock needs to catch up with it. */ \
-    "local function next_fence(now, expiry)\n" \
-      "local fence, ahead = now, 0\n" \
+    /* The last two parameters are for keep_fence. */ \
+    "local function next_fence(now, span, handed_lease)\n" \
+      DLOCKI_LUA_KEEP_FENCE \
+      "local fence, ahead = now, nil\n" \
       "local reply = try('ZADD', fence_key, 'GT', 'CH', now, 'f')\n" \
       "if reply ~= 1 then\n" \
         "if reply == 0 then reply = try('ZINCRBY', fence_key, '1', 'f') end\n" \
@@ -97,11 +112,7 @@
         "fence = string.format('%.0f', reply)\n" \
         "ahead = math.ceil((fence - now) / 1000)\n" \
       "end\n" \
-      "local keep = '86400000'\n"  /* DLOCKI_FENCE_MS */ \
-      "if ahead ~= 0 or #expiry > 6 then\n"  /* ten leases of six digits are less than a day */ \
-        "keep = math.max(86400000, 10 * expiry) + ahead\n"  /* DLOCKI_FENCE_MS */ \
-      "end\n" \
-      "try('PEXPIRE', fence_key, keep)\n" \
+      "keep_fence(span, ahead, handed_lease)\n" \
       "return fence\n" \
     "end\n"
 
@@ -118,15 +129,6 @@
         "probe = math.floor((low + high) / 2)\n" \
       "end\n" \
       "return low\n" \
-    "end\n"
-
-/* src/scripts/shared/keep_sharers.lua */
-#define DLOCKI_LUA_KEEP_SHARERS \
-    /* Makes fence_key, which lists the sharers, outlive a lease. */ \
-    "local function keep_sharers(lease)\n" \
-      "if call('PTTL', fence_key) < 86400000 / 2 + 2 * lease then\n"  /* DLOCKI_FENCE_MS */ \
-        "try('PEXPIRE', fence_key, 86400000 + 10 * lease)\n"  /* DLOCKI_FENCE_MS */ \
-      "end\n" \
     "end\n"
 
 /* src/scripts/shared/add_sharer.lua */
@@ -156,9 +158,10 @@
         "local reply = try('SET', lock_key, value, 'PX', lease)\n" \
         "if reply.err then return nil, reply end\n" \
       "elseif call('PTTL', lock_key) < lease + 0 then\n" \
-        DLOCKI_LUA_KEEP_SHARERS \
+        DLOCKI_LUA_KEEP_FENCE \
         "call('PEXPIRE', lock_key, lease)\n" \
-        "keep_sharers(lease)\n" \
+        /* it lists the sharers */ \
+        "keep_fence(lease + 75000)\n"  /* DLOCKI_FENCE_BRIEF_MS */ \
       "end\n" \
       "return seat\n" \
     "end\n"
@@ -205,7 +208,7 @@
         "fence = sharers.fence\n" \
       "elseif kind ~= 'n' then\n" \
         DLOCKI_LUA_NEXT_FENCE \
-        "fence, failure = next_fence(now, lease)\n" \
+        "fence, failure = next_fence(now, lease + 75000, lease)\n"  /* DLOCKI_FENCE_BRIEF_MS */ \
       "end\n" \
       "if not fence then return nil, failure end\n" \
     \
@@ -326,7 +329,7 @@
     /* `holder` is the lock's value, or false if this script has just granted it. */ \
     /* A ticket that is stored already keeps the earlier of the two scores: after a failover */ \
     /* an older ask without a score may arrive first. */ \
-    "local function reply_busy(owner, expiry, kind, old_score, now, holder, lease)\n" \
+    "local function reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)\n" \
       "local time, flags = now + 0, 0\n" \
       /* DLOCKI_OWNER_LENGTH */ \
       "if holder and (#holder ~= 36 or string.sub(holder, 1, 4) ~= 'dl1-') then\n" \
@@ -366,6 +369,10 @@
           "(600000 - 540000)\n"  /* DLOCKI_QUEUE_MS, DLOCKI_QUEUE_LEASE_MS */ \
       "end\n" \
       "call('PEXPIRE', queue_key, keep)\n" \
+      "if fence_span then\n"  /* the ticket has no room for it, so the hand-off cannot set it */ \
+        DLOCKI_LUA_KEEP_FENCE \
+        "keep_fence(fence_span)\n" \
+      "end\n" \
       "return {0, lease, time, score == now and time or score + 0, place, flags}\n"  /* BUSY */ \
     "end\n"
 
@@ -385,6 +392,7 @@
     "local kind = ARGV[3] or ''\n"  /* of the ticket; '': do not queue */ \
     "local old_score = ARGV[4] ~= '0' and ARGV[4]\n"  /* of the caller's earlier ticket */ \
     "local fenced = ARGV[5] ~= '0'\n" \
+    "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */ \
     \
     DLOCKI_LUA_READ_CLOCK \
     "local now, no_clock = read_clock()\n" \
@@ -413,7 +421,7 @@
     "if busy then\n" \
       DLOCKI_LUA_REPLY_BUSY \
       "local lease = call('PTTL', lock_key)\n" \
-      "return reply_busy(owner, expiry, kind, old_score, now, holder, lease)\n" \
+      "return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)\n" \
     "end\n" \
     \
     /* The lock is free, or the caller holds it already. */ \
@@ -421,7 +429,10 @@
     "if fenced then\n" \
       DLOCKI_LUA_NEXT_FENCE \
       "fence = holder and call('ZSCORE', fence_key, 'f')\n" \
-      "if not fence then fence, failure = next_fence(now, expiry) end\n" \
+      "if not fence then\n" \
+        /* DLOCKI_FENCE_BRIEF_MS */ \
+        "fence, failure = next_fence(now, fence_span or expiry + 75000)\n" \
+      "end\n" \
       "if not fence then return failure end\n" \
       "fence = fence + 0\n" \
     "end\n" \
@@ -458,12 +469,13 @@
 #define DLOCKI_LUA_EXTEND \
     DLOCKI_LUA_PRELUDE \
     /* Makes the lease at least `expiry`, or exactly that. Never recreates the lock. */ \
-    /* KEYS: lock; queue and fence if there is a fence to remember; label if there is one. */ \
-    /* ARGV: owner, expiry; optionally label, 'exactly', and a quorum's fence to remember. */ \
+    /* KEYS: lock; queue and fence if the fence key gets an expiry; label if there is one. */ \
+    /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember or '', */ \
+    /* and the expiry of the fence key. */ \
     /* Replies 1, or 0 if not held. Fails if the lock cannot be read or written. */ \
     "local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''\n" \
     "local exactly = ARGV[4] == 'exactly'\n" \
-    "local quorum_fence = ARGV[5]\n" \
+    "local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]\n" \
     \
     "local holder = try('GET', lock_key)\n" \
     "if holder ~= owner then\n" \
@@ -488,7 +500,11 @@
     "if quorum_fence then\n" \
       "local ahead = math.max(0, math.ceil(quorum_fence / 1000 - call('TIME')[1] * 1000))\n" \
       "call('ZADD', fence_key, 'GT', quorum_fence, 'f')\n" \
-      "call('PEXPIRE', fence_key, 86400000 + 10 * expiry + ahead)\n"  /* DLOCKI_FENCE_MS */ \
+      "fence_span = fence_span + ahead\n" \
+    "end\n" \
+    "if fence_span then\n" \
+      DLOCKI_LUA_KEEP_FENCE \
+      "keep_fence(fence_span)\n" \
     "end\n" \
     "return 1\n"
 
@@ -496,7 +512,8 @@
 #define DLOCKI_LUA_PROLONG \
     DLOCKI_LUA_PRELUDE \
     /* Extend for a sharer. KEYS: lock, queue, fence; label if there is one. */ \
-    /* ARGV: owner, expiry; optionally label, 'exactly', and the seat. Replies as extend does. */ \
+    /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of */ \
+    /* the fence key. Replies as extend does. */ \
     "local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3]\n" \
     "local exactly = ARGV[4] == 'exactly'\n" \
     "local expected_seat = ARGV[5] and tonumber(ARGV[5])\n" \
@@ -523,11 +540,11 @@
     \
     "local new_end = now + expiry * 1000\n" \
     "if exactly or new_end > old_end then\n" \
-      DLOCKI_LUA_KEEP_SHARERS \
+      DLOCKI_LUA_KEEP_FENCE \
       /* Removes nothing: a server that is out of memory allows it, and then also the ZADD. */ \
       "call('ZREM', fence_key, '')\n" \
       "call('ZADD', fence_key, -new_end, owner)\n" \
-      "keep_sharers(expiry)\n" \
+      "keep_fence(ARGV[6] or expiry + 75000)\n"  /* DLOCKI_FENCE_BRIEF_MS */ \
     "end\n" \
     "local longest = -call('ZRANGE', fence_key, '0', '0', 'WITHSCORES')[2]\n" \
     "local expires_at = math.ceil(longest / 1000)\n" \
@@ -546,7 +563,8 @@
     DLOCKI_LUA_PRELUDE \
     /* Extends a given owner's lease, and replies as join does for a grant; 0: not held. */ \
     /* It cannot acquire a free lock, so it is harmless if it is repeated or arrives late. */ \
-    /* KEYS: lock, queue, fence; label if there is one. ARGV: owner, expiry, label, kind. */ \
+    /* KEYS: lock, queue, fence; label if there is one. */ \
+    /* ARGV: owner, expiry, label, kind; with a fence also '' and the expiry of its key. */ \
     DLOCKI_LUA_READ_CLOCK \
     DLOCKI_LUA_COMMON_FENCE \
     DLOCKI_LUA_SEAT_OF \
@@ -573,7 +591,7 @@
       "return {1, common_fence(holder) + 0, lease, now + 0, seat_of(owner)}\n"  /* GRANTED */ \
     "end\n" \
     "local fence = kind == 'n' and 0 or call('ZSCORE', fence_key, 'f')\n" \
-    "if not fence then fence, failure = next_fence(now, expiry) end\n" \
+    "if not fence then fence, failure = next_fence(now, ARGV[6]) end\n" \
     "return failure or {1, fence + 0, lease, now + 0}\n"  /* GRANTED */
 
 /* src/scripts/shared/finish_release.lua */
@@ -711,6 +729,7 @@
     "local kind = ARGV[3] or ''\n"  /* of the ticket; '': do not queue */ \
     "local old_score = ARGV[4] ~= '0' and ARGV[4]\n"  /* of the caller's earlier ticket */ \
     "local limit = ARGV[5] or ''\n"  /* of holders; '': any number */ \
+    "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */ \
     \
     DLOCKI_LUA_READ_CLOCK \
     DLOCKI_LUA_COMMON_FENCE \
@@ -771,11 +790,18 @@
     "end\n" \
     \
     "if may_join and fits(count, limit) then\n" \
-      "if count == 0 then fence, failure = next_fence(now, expiry) end\n" \
+      "if count == 0 then\n" \
+        /* DLOCKI_FENCE_BRIEF_MS */ \
+        "fence, failure = next_fence(now, fence_span or expiry + 75000)\n" \
+      "end\n" \
       "if not fence then return failure end\n" \
       "local max_seat = limit ~= '' and count\n" \
       "local seat, refusal = add_sharer(owner, expiry, now, fence, count, max_seat)\n" \
       "if not seat then return refusal end\n" \
+      "if fence_span and count > 0 then\n"  /* the first sharer may have set a shorter one */ \
+        DLOCKI_LUA_KEEP_FENCE \
+        "keep_fence(fence_span)\n" \
+      "end\n" \
       "fence = fence + 0\n" \
       "if seat <= 0 and fence >= 4294967296 then return fence end\n"  /* DLOCKI_BARE */ \
       "return {1, fence, expiry + 0, now + 0, seat}\n"  /* GRANTED */ \
@@ -786,7 +812,24 @@
       "call('ZRANGE', fence_key, count - 1, count - 1, 'WITHSCORES')[2]\n" \
     "local lease = shortest and math.max(0, math.ceil((-shortest - now) / 1000)) or\n" \
       "call('PTTL', lock_key)\n" \
-    "return reply_busy(owner, expiry, kind, old_score, now, holder, lease)\n"
+    "return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)\n"
+
+/* src/scripts/shared/trim_fence.lua */
+#define DLOCKI_LUA_TRIM_FENCE \
+    /* The lock is about to be deleted, so fence_key need not outlast the rest of its lease: */ \
+    /* only `keep` more. It is left alone if it holds more than the fence, or if another */ \
+    /* client has asked for a longer time. A failure must not stop the release. */ \
+    "local function trim_fence(keep)\n" \
+      DLOCKI_LUA_READ_CLOCK \
+      "local now, fence = read_clock(), tonumber(try('ZSCORE', fence_key, 'f'))\n" \
+      "local lease = tonumber(try('PTTL', lock_key))\n" \
+      "if not (now and fence and lease) or try('ZCARD', fence_key) ~= 1 then return end\n" \
+      "local left = call('PTTL', fence_key)\n" \
+      "local span = keep + math.max(0, math.ceil((fence - now) / 1000))\n" \
+      "if span < left and left <= span + lease + 75000 then\n"  /* DLOCKI_FENCE_BRIEF_MS */ \
+        "try('PEXPIRE', fence_key, span)\n" \
+      "end\n" \
+    "end\n"
 
 /* src/scripts/release.lua */
 #define DLOCKI_LUA_RELEASE \
@@ -795,7 +838,8 @@
     /* Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED. */ \
     /* Fails if the lock cannot be read, or if the owner did not hold it and the ticket */ \
     /* cannot be removed. If the owner holds the lock, it is always handed over or deleted. */ \
-    "local owner, ticket, may_have_seat = ARGV[1], ARGV[2] or '', ARGV[3]\n" \
+    "local owner, ticket, may_have_seat = ARGV[1], ARGV[2] or '', ARGV[3] == '1'\n" \
+    "local fence_keep = ARGV[4]\n"  /* see trim_fence.lua */ \
     \
     "local removed = ticket ~= '' and try('ZREM', queue_key, ticket)\n" \
     "local flags = removed == 1 and 2 or 0\n"  /* TICKET_REMOVED */ \
@@ -844,7 +888,12 @@
     /* once the script has written. */ \
     "local popped = may_have_queue and try('ZPOPMIN', queue_key)\n" \
     "if not popped or not popped[1] then\n" \
-      "if not others_hold then call('DEL', lock_key) end\n" \
+      "if others_hold then return flags end\n" \
+      "if fence_keep then\n" \
+        DLOCKI_LUA_TRIM_FENCE \
+        "trim_fence(fence_keep)\n" \
+      "end\n" \
+      "call('DEL', lock_key)\n" \
       "return flags\n" \
     "end\n" \
     \
@@ -865,13 +914,13 @@
     DLOCKI_LUA_FINISH_RELEASE \
     "return flags + finish_release(stop, before, count, inbox)\n"
 
-#define DLOCKI_LUA_ACQUIRE_SHA1 "481933e45c208075d80e62797b62e19af43a8e94"
-#define DLOCKI_LUA_ADOPT_SHA1 "caae8bdfa614752f2d32eddeffd976e2d9cf96b5"
-#define DLOCKI_LUA_BREAK_SHA1 "9b91145f30b38ca078ebf1dd712e543443745d67"
-#define DLOCKI_LUA_EXTEND_SHA1 "c70b27ceaaed2e568f384ae5d0cd0ed4f965f363"
+#define DLOCKI_LUA_ACQUIRE_SHA1 "9eb3e8e1c36349be97500ab14071b87b8e7053f6"
+#define DLOCKI_LUA_ADOPT_SHA1 "3833c3c920ec1cac9e84a631557156e07d48e487"
+#define DLOCKI_LUA_BREAK_SHA1 "960d622de18f88c78125317155eda64400a2b2e6"
+#define DLOCKI_LUA_EXTEND_SHA1 "4cafb7a57e08c8e6ac9916e6816e67c66ab758bb"
 #define DLOCKI_LUA_INSPECT_SHA1 "39345babace2384abe42b9d145b041d731bd2cf6"
-#define DLOCKI_LUA_JOIN_SHA1 "699e6dd3e77ddb5b5fe31dae9ec374772c367f0c"
-#define DLOCKI_LUA_PROLONG_SHA1 "5f196630484a4738cb11bced8cba2958f7143e6d"
-#define DLOCKI_LUA_RELEASE_SHA1 "3c6f30a3fa1e8ee77139020beed7bf9a85436df9"
-#define DLOCKI_SCRIPT_MAX ((size_t)12036)   /* bytes of the longest script */
+#define DLOCKI_LUA_JOIN_SHA1 "9668da74e19c6bdec1f36aef16a21e8bf19547ab"
+#define DLOCKI_LUA_PROLONG_SHA1 "2e9462c1f1b9ec74702f4975dbea3d0d557c7678"
+#define DLOCKI_LUA_RELEASE_SHA1 "b1853e5cb9f8ea7f157bf42f471fb23b572699c3"
+#define DLOCKI_SCRIPT_MAX ((size_t)13538)   /* bytes of the longest script */
 /* clang-format on */

@@ -30,6 +30,7 @@ typedef struct dlocki_url {
     bool has_password;
     int64_t database;
     int64_t abstain_ms;                       /* as in the config                   */
+    int64_t fence_keep_ms;                    /* the same                           */
     size_t username_length;
     size_t password_length;
     int place_count;
@@ -418,6 +419,7 @@ enum dlocki_option_meaning {
     DLOCKI_OPTION_TLS_UNKNOWN,
     DLOCKI_OPTION_DATABASE,
     DLOCKI_OPTION_ABSTAIN,
+    DLOCKI_OPTION_FENCE_KEEP,
     DLOCKI_OPTION_USER,
     DLOCKI_OPTION_PASSWORD,
     DLOCKI_OPTION_IGNORED,   /* it tunes another client */
@@ -435,6 +437,7 @@ static const struct dlocki_option {
 } dlocki_url_table[] = {
     {DLOCKI_OPTION_DATABASE, "db database db_index virtual_host"},
     {DLOCKI_OPTION_ABSTAIN, "abstain_ms"},
+    {DLOCKI_OPTION_FENCE_KEEP, "fence_keep_ms"},
     {DLOCKI_OPTION_USER, "user username"},
     {DLOCKI_OPTION_PASSWORD, "password pass"},
     {DLOCKI_OPTION_MASTER, "sentinel_master_id sentinel_master master_name master_id service_name"},
@@ -513,6 +516,16 @@ static bool dlocki_url_abstain(dlocki_url *url, dlocki_part value, dlock_error *
     return true;
 }
 
+static bool dlocki_url_fence_keep(dlocki_url *url, dlocki_part value, dlock_error *error)
+{
+    return (url->fence_keep_ms == 0 &&
+            dlocki_number(value, DLOCK_EXPIRY_MAX_MS, &url->fence_keep_ms) &&
+            url->fence_keep_ms > 0) ||
+           dlocki_say_argument(
+               error,
+               "The URL's fence_keep_ms is given twice, or is not a number from 1 ms to 30 days.");
+}
+
 static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part value,
                               dlock_error *error)
 {
@@ -527,6 +540,8 @@ static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part val
         return dlocki_url_database(url, value, error);
     case DLOCKI_OPTION_ABSTAIN:
         return dlocki_url_abstain(url, value, error);
+    case DLOCKI_OPTION_FENCE_KEEP:
+        return dlocki_url_fence_keep(url, value, error);
     case DLOCKI_OPTION_USER:
     case DLOCKI_OPTION_PASSWORD:
         if (dlocki_find(value, '+', false) != value.to) {

@@ -58,6 +58,9 @@ static void dlocki_begin(dlock_factory *factory, dlocki_record *lock, int call, 
     in.lease_ms = lease_ms;
     in.outage =
         lock->_options.fail_open && call == DLOCKI_EVENT_ACQUIRE && dlocki_is_outage(factory, lock);
+    if (call <= DLOCKI_EVENT_ADOPT && dlocki_is_fenced(lock)) {
+        dlocki_fence_budget_draw(factory, lock);
+    }
     lock->_call = call;
     lock->_arrival = ++factory->handles.arrivals;
     dlocki_feed(factory, lock, &in);

@@ -11,6 +11,7 @@ local owner, expiry = ARGV[1], ARGV[2]
 local kind = ARGV[3] or ''                    -- of the ticket; '': do not queue
 local old_score = ARGV[4] ~= '0' and ARGV[4]  -- of the caller's earlier ticket
 local fenced = ARGV[5] ~= '0'
+local fence_span = ARGV[6]                    -- nil: a little longer than the lease
 
 local read_clock = include 'shared/read_clock'
 local now, no_clock = read_clock()
@@ -39,7 +40,7 @@ end
 if busy then
   local reply_busy = include 'shared/reply_busy'
   local lease = call('PTTL', lock_key)
-  return reply_busy(owner, expiry, kind, old_score, now, holder, lease)
+  return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)
 end
 
 -- The lock is free, or the caller holds it already.
@@ -47,7 +48,9 @@ local fence, failure = 0, nil
 if fenced then
   local next_fence = include 'shared/next_fence'
   fence = holder and call('ZSCORE', fence_key, 'f')
-  if not fence then fence, failure = next_fence(now, expiry) end
+  if not fence then
+    fence, failure = next_fence(now, fence_span or expiry + DLOCKI_FENCE_BRIEF_MS)
+  end
   if not fence then return failure end
   fence = fence + 0
 end

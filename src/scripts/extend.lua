@@ -1,10 +1,11 @@
 -- Makes the lease at least `expiry`, or exactly that. Never recreates the lock.
--- KEYS: lock; queue and fence if there is a fence to remember; label if there is one.
--- ARGV: owner, expiry; optionally label, 'exactly', and a quorum's fence to remember.
+-- KEYS: lock; queue and fence if the fence key gets an expiry; label if there is one.
+-- ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember or '',
+-- and the expiry of the fence key.
 -- Replies 1, or 0 if not held. Fails if the lock cannot be read or written.
 local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''
 local exactly = ARGV[4] == 'exactly'
-local quorum_fence = ARGV[5]
+local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]
 
 local holder = try('GET', lock_key)
 if holder ~= owner then
@@ -29,6 +30,10 @@ end
 if quorum_fence then
   local ahead = math.max(0, math.ceil(quorum_fence / 1000 - call('TIME')[1] * 1000))
   call('ZADD', fence_key, 'GT', quorum_fence, 'f')
-  call('PEXPIRE', fence_key, DLOCKI_FENCE_MS + 10 * expiry + ahead)
+  fence_span = fence_span + ahead
+end
+if fence_span then
+  local keep_fence = include 'shared/keep_fence'
+  keep_fence(fence_span)
 end
 return 1

@@ -6,6 +6,7 @@ local owner, expiry = ARGV[1], ARGV[2]
 local kind = ARGV[3] or ''                    -- of the ticket; '': do not queue
 local old_score = ARGV[4] ~= '0' and ARGV[4]  -- of the caller's earlier ticket
 local limit = ARGV[5] or ''                   -- of holders; '': any number
+local fence_span = ARGV[6]                    -- nil: a little longer than the lease
 
 local read_clock = include 'shared/read_clock'
 local common_fence = include 'shared/common_fence'
@@ -65,11 +66,17 @@ if may_join and queued then
 end
 
 if may_join and fits(count, limit) then
-  if count == 0 then fence, failure = next_fence(now, expiry) end
+  if count == 0 then
+    fence, failure = next_fence(now, fence_span or expiry + DLOCKI_FENCE_BRIEF_MS)
+  end
   if not fence then return failure end
   local max_seat = limit ~= '' and count
   local seat, refusal = add_sharer(owner, expiry, now, fence, count, max_seat)
   if not seat then return refusal end
+  if fence_span and count > 0 then  -- the first sharer may have set a shorter one
+    local keep_fence = include 'shared/keep_fence'
+    keep_fence(fence_span)
+  end
   fence = fence + 0
   if seat <= 0 and fence >= DLOCKI_BARE then return fence end
   return {GRANTED, fence, expiry + 0, now + 0, seat}
@@ -80,4 +87,4 @@ local shortest = count > 0 and
   call('ZRANGE', fence_key, count - 1, count - 1, 'WITHSCORES')[2]
 local lease = shortest and math.max(0, math.ceil((-shortest - now) / 1000)) or
   call('PTTL', lock_key)
-return reply_busy(owner, expiry, kind, old_score, now, holder, lease)
+return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)

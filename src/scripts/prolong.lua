@@ -1,5 +1,6 @@
 -- Extend for a sharer. KEYS: lock, queue, fence; label if there is one.
--- ARGV: owner, expiry; optionally label, 'exactly', and the seat. Replies as extend does.
+-- ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of
+-- the fence key. Replies as extend does.
 local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3]
 local exactly = ARGV[4] == 'exactly'
 local expected_seat = ARGV[5] and tonumber(ARGV[5])
@@ -26,11 +27,11 @@ if old_end <= now or expected_seat and seat ~= expected_seat then return 0 end
 
 local new_end = now + expiry * 1000
 if exactly or new_end > old_end then
-  local keep_sharers = include 'shared/keep_sharers'
+  local keep_fence = include 'shared/keep_fence'
   -- Removes nothing: a server that is out of memory allows it, and then also the ZADD.
   call('ZREM', fence_key, '')
   call('ZADD', fence_key, -new_end, owner)
-  keep_sharers(expiry)
+  keep_fence(ARGV[6] or expiry + DLOCKI_FENCE_BRIEF_MS)
 end
 local longest = -call('ZRANGE', fence_key, '0', '0', 'WITHSCORES')[2]
 local expires_at = math.ceil(longest / 1000)

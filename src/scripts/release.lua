@@ -2,7 +2,8 @@
 -- Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED.
 -- Fails if the lock cannot be read, or if the owner did not hold it and the ticket
 -- cannot be removed. If the owner holds the lock, it is always handed over or deleted.
-local owner, ticket, may_have_seat = ARGV[1], ARGV[2] or '', ARGV[3]
+local owner, ticket, may_have_seat = ARGV[1], ARGV[2] or '', ARGV[3] == '1'
+local fence_keep = ARGV[4]  -- see trim_fence.lua
 
 local removed = ticket ~= '' and try('ZREM', queue_key, ticket)
 local flags = removed == 1 and TICKET_REMOVED or 0
@@ -50,7 +51,12 @@ end
 -- once the script has written.
 local popped = may_have_queue and try('ZPOPMIN', queue_key)
 if not popped or not popped[1] then
-  if not others_hold then call('DEL', lock_key) end
+  if others_hold then return flags end
+  if fence_keep then
+    local trim_fence = include 'shared/trim_fence'
+    trim_fence(fence_keep)
+  end
+  call('DEL', lock_key)
   return flags
 end
 

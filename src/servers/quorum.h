@@ -326,6 +326,7 @@ static const char *dlocki_url_join(dlock_factory *factory, const dlocki_url *url
             return "The URLs of a quorum must use the same TLS files.";
         }
     }
+    common->fence_keep_ms = dlocki_most(common->fence_keep_ms, url->fence_keep_ms);
     common->is_tls = common->is_tls || url->is_tls;
     common->abstain_ms = common->abstain_ms != 0 ? common->abstain_ms : url->abstain_ms;
     return url->abstain_ms == 0 || url->abstain_ms == common->abstain_ms

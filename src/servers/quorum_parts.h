@@ -134,6 +134,7 @@ static dlocki_record *dlocki_part_start(dlock_factory *factory, dlocki_quorum *q
     part->_is_part = true;
     part->_hears_breaks = parent->_hears_breaks;
     part->_score = parent->_score;
+    part->_fence_keep_ms = parent->_fence_keep_ms;
     part->_key_length = parent->_key_length;
     memcpy(part->_key, parent->_key, parent->_key_length);
     quorum->asked &= ~(1u << i);

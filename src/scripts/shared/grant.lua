@@ -8,7 +8,7 @@ local function grant(owner, lease, kind, inbox, queued_at, now, sharers)
     fence = sharers.fence
   elseif kind ~= 'n' then
     local next_fence = include 'shared/next_fence'
-    fence, failure = next_fence(now, lease)
+    fence, failure = next_fence(now, lease + DLOCKI_FENCE_BRIEF_MS, lease)
   end
   if not fence then return nil, failure end
 

@@ -4,7 +4,7 @@
 -- `holder` is the lock's value, or false if this script has just granted it.
 -- A ticket that is stored already keeps the earlier of the two scores: after a failover
 -- an older ask without a score may arrive first.
-local function reply_busy(owner, expiry, kind, old_score, now, holder, lease)
+local function reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)
   local time, flags = now + 0, 0
   if holder and (#holder ~= DLOCKI_OWNER_LENGTH or string.sub(holder, 1, 4) ~= 'dl1-') then
     flags = FOREIGN_HOLDER
@@ -43,6 +43,10 @@ local function reply_busy(owner, expiry, kind, old_score, now, holder, lease)
       (DLOCKI_QUEUE_MS - DLOCKI_QUEUE_LEASE_MS)
   end
   call('PEXPIRE', queue_key, keep)
+  if fence_span then  -- the ticket has no room for it, so the hand-off cannot set it
+    local keep_fence = include 'shared/keep_fence'
+    keep_fence(fence_span)
+  end
   return {BUSY, lease, time, score == now and time or score + 0, place, flags}
 end
 

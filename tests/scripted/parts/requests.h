@@ -30,7 +30,7 @@ static inline void request_look_script(const struct request *request, int at, st
     assert_true(request->count > at && request->lengths[at] == DLOCKI_OWNER_LENGTH);
     word_copy(request, at, seen->owner, sizeof seen->owner);
     if (seen->kind == DLOCKI_COMMAND_RELEASE) {
-        assert_in_range(request->count, at + 1, at + 3);
+        assert_in_range(request->count, at + 1, at + 4);
         if (request->count > at + 1) {
             assert_in_range(request->lengths[at + 1], 0, sizeof seen->ticket - 1);
             word_copy(request, at + 1, seen->ticket, sizeof seen->ticket);
@@ -38,7 +38,7 @@ static inline void request_look_script(const struct request *request, int at, st
         }
         return;
     }
-    assert_in_range(request->count, at + 2, at + 5);
+    assert_in_range(request->count, at + 2, at + 6);
     seen->expiry_ms = number_at(request, at + 1);
     if (asks && request->count > at + 2) {
         assert_in_range(request->lengths[at + 2], 0, request->words[at + 2][0] == 's' ? 8 : 1);
@@ -59,7 +59,7 @@ static inline void request_look(const struct request *request, struct seen *seen
     if (script != NULL) {
         int keys = (int)number_at(request, 2);   /* an extend may have one more, for the label */
         bool extends = seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_ADOPT;
-        int least = extends && request->count == 3 + keys + 5 ? 3 : script->keys;   /* a fence */
+        int least = extends && request->count >= 3 + keys + 5 ? 3 : script->keys;   /* a fence */
         assert_in_range(keys, least, least + extends);
         seen->whole = word_is(request, 0, "EVAL");
         request_look_script(request, 3 + keys, seen);

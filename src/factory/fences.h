@@ -1,0 +1,76 @@
+/* How long the server keeps the fence key of a lock.
+ *
+ * The stored fence matters only if the server's clock is set back, and a key for each order would
+ * fill the server. So a factory has a budget of fences that stay for a day; beyond it they stay for
+ * a minute after the lock. A command without a time means that minute, as does a hand-off. */
+#pragma once
+#include "machine/rules.h"
+#include "factory/state.h"
+
+/* Values of _fence_keep_ms, other than a time from the config. */
+#define DLOCKI_KEEP_BRIEF 0
+#define DLOCKI_KEEP_LONG (-1)
+
+/* Chooses the time for a new acquire. Those beyond the budget use it up too, so a factory that is
+ * always busy leaves no long-lived keys at all. */
+static inline void dlocki_fence_budget_draw(dlock_factory *factory, dlocki_record *lock)
+{
+    const int64_t most = DLOCKI_FENCE_BURST * INT64_C(1000);
+    int64_t owed = dlocki_most(factory->fences_paid_at - factory->now, 0) + 1000;
+    factory->fences_paid_at = dlocki_plus(factory->now, dlocki_least(owed, most + 1000));
+    lock->_fence_keep_ms = factory->url.fence_keep_ms != 0 ? factory->url.fence_keep_ms
+                           : owed <= most                  ? DLOCKI_KEEP_LONG
+                                                           : DLOCKI_KEEP_BRIEF;
+}
+
+/* By how much a lease may grow before the fence key needs a new expiry. */
+static int64_t dlocki_fence_slack(const dlocki_record *lock)
+{
+    const int64_t usual = DLOCKI_FENCE_BRIEF_MS - DLOCKI_FENCE_LEAST_MS;
+    return lock->_fence_keep_ms == DLOCKI_KEEP_LONG ? DLOCKI_FENCE_MS / 24
+           : lock->_fence_keep_ms == DLOCKI_KEEP_BRIEF
+               ? usual
+               : dlocki_least(lock->_fence_keep_ms / 4, usual);
+}
+
+/* The expiry of the fence key, for the lease that the lock asks for. */
+static int64_t dlocki_fence_span(const dlocki_record *lock)
+{
+    if (lock->_fence_keep_ms == DLOCKI_KEEP_LONG) {
+        return dlocki_most(DLOCKI_FENCE_MS, 10 * lock->_lease_ms);
+    }
+    return lock->_lease_ms + dlocki_fence_slack(lock) +
+           (lock->_fence_keep_ms > 0 ? lock->_fence_keep_ms : DLOCKI_FENCE_LEAST_MS);
+}
+
+/* The time to which a release shortens that expiry; 0 = it is not worth it. */
+static inline int64_t dlocki_fence_trim(const dlocki_record *lock)
+{
+    if (lock->_fence_keep_ms != DLOCKI_KEEP_BRIEF) {
+        return dlocki_most(lock->_fence_keep_ms, 0);
+    }
+    return lock->_lease_ms > DLOCKI_FENCE_LEAST_MS / 2 && dlocki_is_fenced(lock)
+               ? DLOCKI_FENCE_LEAST_MS
+               : 0;
+}
+
+/* Adds the time for the fence key to a command that needs it. Most extends do not. */
+static inline void dlocki_fence_keep(const dlocki_record *lock, dlocki_command *command,
+                                     int64_t now)
+{
+    bool needed = command->kind == DLOCKI_COMMAND_ADOPT;
+    if (command->kind == DLOCKI_COMMAND_RELEASE) {
+        command->keep_ms = dlocki_fence_trim(lock);
+    } else if (command->kind == DLOCKI_COMMAND_ASK) {
+        needed = lock->_fence_keep_ms != DLOCKI_KEEP_BRIEF;
+    } else if (command->kind == DLOCKI_COMMAND_EXTEND && !command->detour.split) {
+        int64_t kept_for = dlocki_most(lock->_fence_kept_for,
+                                       dlocki_plus(lock->_began_at, lock->_options.expiry_ms));
+        needed =
+            command->lift != 0 || command->holders != 0 ||
+            dlocki_plus(now, lock->_lease_ms) > dlocki_plus(kept_for, dlocki_fence_slack(lock));
+    }
+    if (needed) {
+        command->keep_ms = dlocki_fence_span(lock);
+    }
+}
