@@ -1,6 +1,6 @@
 /* The guard is a second process. It starts the command, and ends the command and its descendants
- * before the lock expires. It never talks to the server, so it is on time even if dlock is killed,
- * is stopped, or waits for a name lookup.
+ * before the lock expires. It never talks to the server, so it is on time even if dlock is killed
+ * or stopped.
  *
  *     dlock --- lock-guard -+- COMMAND --- ...
  *                           +- orphans of COMMAND

@@ -8,6 +8,8 @@ REVISION HISTORY
            New: dlock_release_all.
            The fence keys of a factory that acquires more than once a second expire after about a
            minute, not a day. New: config.fence_keep_ms and ?fence_keep_ms=.
+           Host names are looked up in a short-lived thread, so a slow name delays only its own
+           server. While lookups fail or are slow, the name's last addresses are used.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

@@ -221,15 +221,19 @@ EVENT LOOP
         ...
         dlock_acquire_start(factory, &lock, "orders:42", &options, got, user);
 
-    The start functions create no thread, and never run the callback themselves. If the loop is
-    blocked, leases are not renewed, and locks can be lost.
+    The start functions create no renewal thread, and never run the callback themselves. If the loop
+    is blocked, leases are not renewed, and locks can be lost.
 
 THREADS
     Any number of threads may share a factory. Their commands are pipelined, and one of the waiting
     threads does the I/O for all. A handle allows one call at a time. The only exception is
     dlock_cancel(), which any thread or signal handler may call.
 
-    A factory starts no thread until a blocking dlock_acquire() with auto_renew. It then starts a
+    Each new connection looks up its host name in a short-lived thread; with DLOCK_NO_THREADS, or if
+    no thread can start, the lookup blocks. While lookups fail or are slow, dlock uses the name's
+    last addresses. dlock_close() does not wait for a slow lookup: call it before any dlclose().
+
+    No other thread starts until a blocking dlock_acquire() with auto_renew. That call starts a
     renewal thread, and a callback thread if you use on_lost or on_event. Both threads block all
     signals, and dlock_close() ends them.
 
@@ -259,8 +263,8 @@ THREADS
 HOW LONG A CALL TAKES
     A single-attempt acquire, an extend, a release, an inspect and a break each take at most
     connect_timeout_ms + command_timeout_ms, plus replicas_timeout_ms with config.replicas. For
-    dlock_close(), see its declaration. Only two things can add to this: the host name lookup for a
-    new connection, and callbacks. A call may run callbacks itself. It also waits for its handle's
+    dlock_close(), see its declaration. Only two things can add to this: a name lookup that gets
+    no thread, and callbacks. A call may run callbacks itself. It also waits for its handle's
     on_lost to return in another thread, so the caller must not hold a mutex that on_lost needs.
 
 MEMORY

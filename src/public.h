@@ -408,7 +408,7 @@ DLOCK_DEF int dlock_fd(dlock_factory *factory);
 
 /* Reads, sends, handles timers, and runs the callbacks that are due: `done`, on_lost and on_event.
  * Call it once each time that dlock_fd() becomes readable.
- * Never blocks, except to look up a host name.
+ * Never blocks, unless the lookup of a host name gets no thread.
  * Thread-safe. For use in a callback, see THREADS. */
 DLOCK_DEF void dlock_process(dlock_factory *factory);
 

@@ -162,7 +162,7 @@ trap tidy EXIT
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
         sentinels sim_shared sim_cluster sim_quorum "$here"/tests/live/*.c \
-        kqueue replay mutex compile standards; do
+        unload kqueue replay mutex compile standards; do
         suite=$(basename "$file" .c)
         echo "${suite#test_}"
     done

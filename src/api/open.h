@@ -110,6 +110,7 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
         factory->url.fence_keep_ms = config->fence_keep_ms;
     }
     factory->ends_at = DLOCKI_NEVER;
+    factory->names.collect_at = DLOCKI_NEVER;
     factory->loop_fd = -1;
     factory->crew.renewer_waker.read_fd = factory->crew.renewer_waker.write_fd = -1;
     dlocki_mutex_open(&factory->waits.mutex);

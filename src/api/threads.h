@@ -48,19 +48,6 @@ static void *dlocki_callback_thread(void *argument)
     return NULL;
 }
 
-/* The new thread blocks all signals, so that they go to the program's own threads. */
-static int dlocki_thread_open(dlock_factory *factory, dlocki_thread *thread, void *(*run)(void *))
-{
-    sigset_t all;
-    sigset_t kept;
-    int failed;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &kept);
-    failed = pthread_create(thread, NULL, run, factory);
-    (void)pthread_sigmask(SIG_SETMASK, &kept, NULL);
-    return failed;
-}
-
 /* Starts the renewer for auto_renew, and the callback thread too once there are callbacks. */
 static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *options,
                                  dlock_error *error)

@@ -7,6 +7,13 @@ typedef struct dlocki_address {
     socklen_t length;
 } dlocki_address;
 
+/* The answer of a lookup. */
+typedef struct dlocki_found {
+    int64_t at;
+    int count;   /* or -errno */
+    dlocki_address addresses[DLOCKI_ADDRESS_MAX];
+} dlocki_found;
+
 /* System calls, real or simulated. Sockets never block. A failed call returns -errno. */
 typedef struct dlocki_kernel {
     int64_t (*now)(void *context);         /* milliseconds, rounded down; counts suspend      */
@@ -33,6 +40,10 @@ typedef struct dlocki_kernel {
     int (*wake_pair)(void *context, int fds[2]);   /* replaces wake_fd where that is unavailable */
     void (*set_refresh)(void *context, int set);   /* drops events that are no longer true       */
     bool fork_closes_sets;
+    /* `resolve` in the background. Returns NULL if that is needless or impossible. */
+    void *(*lookup_begin)(void *context, const char *host, int port);
+    bool (*lookup_collect)(void *context, void *lookup, dlocki_found *found);   /* false: it runs */
+    void (*lookup_drop)(void *context, void *lookup, bool forked);   /* even while it runs        */
 } dlocki_kernel;
 
 /* Wakes a thread that polls. For an eventfd both descriptors are the same. */

@@ -3,37 +3,7 @@
 #include "base/config.h"
 #include "base/kernel.h"
 #include "base/system.h"
-#include "base/scan.h"
-
-static int dlocki_resolve(void *context, const char *host, int port, dlocki_address *found,
-                          int room)
-{
-    struct addrinfo hints;
-    struct addrinfo *list = NULL;
-    struct addrinfo *one;
-    char service[21];
-    int count = 0;
-    int failed;
-    (void)context;
-    memset(&hints, 0, sizeof hints);
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_NUMERICSERV;
-    service[dlocki_digits(port, service)] = 0;
-    errno = 0;
-    failed = getaddrinfo(host, service, &hints, &list);
-    if (failed != 0) {   /* getaddrinfo says "no such name" even if it is out of descriptors */
-        bool tells = failed == EAI_SYSTEM || errno == EMFILE || errno == ENFILE;
-        return failed == EAI_MEMORY ? -ENOMEM : tells && errno != 0 ? -errno : -ENOENT;
-    }
-    for (one = list; one != NULL && count < room; one = one->ai_next) {
-        if (one->ai_addrlen <= sizeof found->at) {
-            memcpy(&found[count].at, one->ai_addr, one->ai_addrlen);
-            found[count++].length = one->ai_addrlen;
-        }
-    }
-    freeaddrinfo(list);
-    return count;
-}
+#include "base/lookups.h"
 
 /* Starts to connect. Nagle is off for latency. Keepalive detects a vanished host within 11 s even
  * if the program only waits, and stops firewalls from dropping the connection. Some tunnels and
@@ -133,4 +103,7 @@ static const dlocki_kernel dlocki_system = {
     dlocki_wake_pair,
     dlocki_set_refresh,
     DLOCKI_FORK_CLOSES_SETS,
+    dlocki_lookup_begin,
+    dlocki_lookup_collect,
+    dlocki_lookup_drop,
 };

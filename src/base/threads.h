@@ -84,6 +84,19 @@ typedef sem_t dlocki_semaphore;
 typedef pthread_t dlocki_thread;
 #define dlocki_thread_self() pthread_self()
 #define dlocki_thread_is_self(thread) (pthread_equal(thread, pthread_self()) != 0)
+
+/* The new thread blocks all signals, so that they go to the program's own threads. */
+static int dlocki_thread_open(void *argument, dlocki_thread *thread, void *(*run)(void *))
+{
+    sigset_t all;
+    sigset_t kept;
+    int failed;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &kept);
+    failed = pthread_create(thread, NULL, run, argument);
+    (void)pthread_sigmask(SIG_SETMASK, &kept, NULL);
+    return failed;
+}
 #endif
 
 static int dlocki_load(const int *from)

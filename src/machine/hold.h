@@ -43,6 +43,9 @@ static unsigned dlocki_lose(dlocki_record *lock, const dlocki_event *in)
                : in->why != NULL ? in->why->text
                                  : "The lock was released by force by an operator.");
     lock->_lost_why.node = in->node;
+    if (in->kind == DLOCKI_EVENT_TIME && in->why != NULL) {
+        cause = *in->why;
+    }
     if (expired && cause.code != DLOCK_OK) {
         lock->_lost_why.os_errno = cause.os_errno;
         dlocki_append(&lock->_lost_why, " %s", cause.text);

@@ -10,6 +10,7 @@
 #include "factory/resources.h"
 #include "factory/calls.h"
 #include "net/tls.h"
+#include "net/names.h"
 #include "net/link.h"
 #include "net/flights.h"
 #include "net/failure.h"
@@ -41,9 +42,14 @@ static const char *dlocki_errno_says(int os_errno)
 
 static void dlocki_connect_fail(dlocki_link *link, int os_errno)
 {
+    const dlocki_host *name = dlocki_name_find(link->node->factory, link->place);
     dlock_error why;
     int code = os_errno == ENOMEM ? DLOCK_MEMORY : DLOCK_UNREACHABLE;
     dlocki_say_link(link, &why, code, os_errno, dlocki_errno_says(os_errno));
+    if (name != NULL && name->os_errno != 0) {
+        dlocki_append(&why, " The lookup of its name failed%s.",
+                      name->last.count > 0 ? ", so its last address was tried" : "");
+    }
     dlocki_link_fail(link, DLOCKI_EVENT_UNCONNECTED, &why);
 }
 
@@ -51,6 +57,27 @@ static void dlocki_connect_fail(dlocki_link *link, int os_errno)
 static int64_t dlocki_dial_at(const dlocki_link *link)
 {
     return dlocki_most(link->retry_at, link->node->dials[link->node->dial_next]);
+}
+
+/* Lets a link wait for its addresses, without a socket. connect_timeout_ms begins after that. */
+static void dlocki_link_await(dlocki_link *link, int64_t until)
+{
+    dlocki_link_hang_up(link);
+    dlocki_generation_next(link);
+    link->state = DLOCKI_LINK_CONNECTING;
+    link->connect_ends = DLOCKI_NEVER;
+    link->connect_deadline = until;
+}
+
+/* Counts a failure, so that the set-up looks for another server. The calls do not fail, because the
+ * running lookup may still find this one. */
+static void dlocki_link_doubt(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    link->failures += link->failures < INT_MAX;
+    if (dlocki_is_command_link(link) && node->topology->doubt != NULL) {
+        node->topology->doubt(node, false);
+    }
 }
 
 /* Begins to connect to the next address that does not fail at once. Each gets its share of the
@@ -79,7 +106,12 @@ static void dlocki_connect_next(dlocki_link *link, int os_errno)
         }
         os_errno = -fd;
     }
-    dlocki_connect_fail(link, os_errno);
+    if (link->naming == DLOCKI_NAMING_ASKED) {
+        dlocki_link_await(link, dlocki_plus(factory->now, 2 * (int64_t)DLOCKI_DIAL_MS));
+        dlocki_link_doubt(link);
+    } else {
+        dlocki_connect_fail(link, os_errno);
+    }
 }
 
 /* Returns the index of an address in a list; `count` if it is not there. */
@@ -120,7 +152,7 @@ static void dlocki_addresses_sort(dlocki_link *link)
 }
 
 /* Remembers that the command connection leads to a replica. True: that was not known, and the name
- * has another address that may be the master's. */
+ * has, or may be about to get, another address that may be the master's. */
 static bool dlocki_replica_note(dlocki_node *node)
 {
     const dlocki_link *link = &node->link;
@@ -131,34 +163,7 @@ static bool dlocki_replica_note(dlocki_node *node)
     }
     node->replica_count %= DLOCKI_ADDRESS_MAX;   /* if it is full, the addresses have changed */
     node->replicas[node->replica_count++] = *address;
-    return node->replica_count < link->address_count;
-}
-
-static void dlocki_link_open(dlocki_link *link)
-{
-    dlock_factory *factory = link->node->factory;
-    const dlocki_place *place = link->place;
-    int found = 1;
-    link->stale = false;
-    link->opened_at = factory->now;
-    if (place->is_unix) {
-        struct sockaddr_un address;
-        memset(&address, 0, sizeof address);
-        address.sun_family = AF_UNIX;
-        memcpy(address.sun_path, place->host, strlen(place->host));
-        memcpy(&link->addresses[0].at, &address, sizeof address);
-        link->addresses[0].length = (socklen_t)sizeof address;
-    } else {
-        found = factory->kernel->resolve(factory->context, place->host, (int)place->port,
-                                         link->addresses, DLOCKI_ADDRESS_MAX);
-        factory->now = factory->kernel->now(factory->context);   /* that may have blocked */
-    }
-    link->address_count = found > 0 ? found : 0;
-    link->address_next = 0;
-    dlocki_addresses_sort(link);
-    link->connect_ends = dlocki_plus(factory->now, factory->connect_timeout_ms);
-    link->opened_for = factory->handles.arrivals;
-    dlocki_connect_next(link, found < 0 ? -found : ENOENT);
+    return node->replica_count < link->address_count || link->naming == DLOCKI_NAMING_ASKED;
 }
 
 /* The connection is established: queues the handshake. */

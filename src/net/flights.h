@@ -119,7 +119,8 @@ static void dlocki_commands_greet(dlocki_link *link)
     dlocki_put_handshake(link);
     if (link->node->topology->greet != NULL) {
         link->node->topology->greet(link);
-    } else if (link->address_count > 1 && !link->info_unsafe) {
+    } else if ((link->address_count > 1 || link->naming == DLOCKI_NAMING_ASKED) &&
+               !link->info_unsafe) {
         dlocki_put_role(link);   /* a replica answers reads without an error, from old data */
     }
     if (link->barrier) {

@@ -1,5 +1,6 @@
 /* Sets up and frees a node: one server, with its command link and its inbox. */
 #pragma once
+#include "net/names.h"
 #include "net/flights.h"
 #include "net/failure.h"
 #include "net/receive.h"
@@ -18,6 +19,7 @@ static void dlocki_link_start(dlocki_node *node, dlocki_link *link, const dlocki
     node->links[node->link_count++] = link;
     link->fd = -1;
     link->generation = 1;
+    dlocki_names_grow(node->factory, &link->name_room);
 }
 
 /* Adds a node, which has no place yet. NULL: out of memory. */

@@ -25,6 +25,9 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_MINORITY || (fault == FAULT_MOVE && world->quorum.need > 0)) {
         return false; /* quorum_begin draws the minority, and its servers have no replicas */
     }
+    if (fault == FAULT_LOOKUP) {
+        return true;
+    }
     if (fault >= FAULT_SWITCH) {
         return fault >= FAULT_RESHARD ? world->cluster.stands : world->fleet.stands;
     }
@@ -38,7 +41,8 @@ enum { GENTLE, GENTLE_TOO, EVERYTHING, MODES = 12 };
 
 static void choose(struct world *world, int fault, int64_t mode)
 {
-    bool drawn = one_in(world, fault >= FAULT_SWITCH ? 2 : is_outside(fault) ? 18 : 6);
+    bool is_special = fault >= FAULT_SWITCH && fault != FAULT_LOOKUP;
+    bool drawn = one_in(world, is_special ? 2 : is_outside(fault) ? 18 : 6);
     int64_t pace = world->calm_at / between(world, 1, 12);
     bool chosen =
         mode <= GENTLE_TOO ? is_gentle(fault) && one_in(world, 2) : mode == EVERYTHING || drawn;
@@ -457,7 +461,9 @@ static void fail_over(struct world *world, struct server *server)
 static void strike(struct world *world, int fault)
 {
     world->counts->faults[fault]++;
-    if (fault >= FAULT_RESHARD) {
+    if (fault == FAULT_LOOKUP) {
+        resolver_strike(world);
+    } else if (fault >= FAULT_RESHARD) {
         cluster_strike(world, fault);
     } else if (fault >= FAULT_SWITCH) {
         fleet_strike(world, fault);

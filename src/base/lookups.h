@@ -1,0 +1,154 @@
+/* Looks up host names. getaddrinfo blocks and cannot be cancelled, so each lookup gets a thread.
+ * That thread may outlive its factory, and therefore has no descriptor and none of its memory. */
+#pragma once
+#include "base/config.h"
+#include "base/kernel.h"
+#include "base/threads.h"
+#include "base/numbers.h"
+#include "base/system.h"
+#include "base/scan.h"
+
+static int dlocki_resolve(void *context, const char *host, int port, dlocki_address *found,
+                          int room)
+{
+    struct addrinfo hints;
+    struct addrinfo *list = NULL;
+    struct addrinfo *one;
+    char service[21];
+    int count = 0;
+    int failed;
+    (void)context;
+    memset(&hints, 0, sizeof hints);
+    hints.ai_socktype = SOCK_STREAM;
+    hints.ai_flags = AI_NUMERICSERV;
+    service[dlocki_digits(port, service)] = 0;
+    errno = 0;
+    failed = getaddrinfo(host, service, &hints, &list);
+    if (failed != 0) {   /* getaddrinfo says "no such name" even if it is out of descriptors */
+        bool tells = failed == EAI_SYSTEM || errno == EMFILE || errno == ENFILE;
+        return failed == EAI_MEMORY ? -ENOMEM : tells && errno != 0 ? -errno : -ENOENT;
+    }
+    for (one = list; one != NULL && count < room; one = one->ai_next) {
+        if (one->ai_addrlen <= sizeof found->at) {
+            memcpy(&found[count].at, one->ai_addr, one->ai_addrlen);
+            found[count++].length = one->ai_addrlen;
+        }
+    }
+    freeaddrinfo(list);
+    return count;
+}
+
+#ifdef DLOCK_NO_THREADS
+#define dlocki_lookup_begin NULL
+#define dlocki_lookup_collect NULL
+#define dlocki_lookup_drop NULL
+#else
+enum { DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DONE, DLOCKI_LOOKUP_DROPPED };
+
+typedef struct dlocki_lookup {
+    int state;   /* atomic; the thread frees a lookup that was dropped */
+    dlocki_thread thread;
+    int64_t began_at;
+    int port;
+    char host[DLOCKI_HOST_MAX + 1];
+    dlocki_found found;
+} dlocki_lookup;
+
+static bool dlocki_is_numeric(const char *host)
+{
+    struct addrinfo hints;
+    struct addrinfo *list = NULL;
+    memset(&hints, 0, sizeof hints);
+    hints.ai_socktype = SOCK_STREAM;
+    hints.ai_flags = AI_NUMERICHOST;
+    if ((strchr(host, ':') == NULL && host[strspn(host, "0123456789.")] != 0) ||
+        getaddrinfo(host, NULL, &hints, &list) != 0) {
+        return false;
+    }
+    freeaddrinfo(list);
+    return true;
+}
+
+static void *dlocki_lookup_run(void *argument)
+{
+    dlocki_lookup *lookup = (dlocki_lookup *)argument;
+    dlocki_found *found = &lookup->found;
+    found->count =
+        dlocki_resolve(NULL, lookup->host, lookup->port, found->addresses, DLOCKI_ADDRESS_MAX);
+    found->at = dlocki_now(NULL);
+    if (!dlocki_swap(&lookup->state, DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DONE)) {
+        free(lookup);
+    }
+    return NULL;
+}
+
+static void *dlocki_lookup_begin(void *context, const char *host, int port)
+{
+    dlocki_lookup *lookup =
+        dlocki_is_numeric(host) ? NULL : (dlocki_lookup *)calloc(1, sizeof *lookup);
+    if (lookup == NULL) {
+        return NULL;
+    }
+    lookup->began_at = dlocki_now(context);
+    lookup->port = port;
+    memcpy(lookup->host, host, strlen(host) + 1);
+    if (dlocki_thread_open(lookup, &lookup->thread, dlocki_lookup_run) != 0) {
+        free(lookup);
+        return NULL;
+    }
+    return lookup;
+}
+
+static bool dlocki_lookup_collect(void *context, void *begun, dlocki_found *found)
+{
+    const dlocki_lookup *lookup = (const dlocki_lookup *)begun;
+    (void)context;
+    if (dlocki_load(&lookup->state) != DLOCKI_LOOKUP_DONE) {
+        return false;
+    }
+    *found = lookup->found;
+    return true;
+}
+
+#ifdef __GLIBC__
+/* Weak, because before glibc 2.34 these need -ldl. dladdr is also hidden without _GNU_SOURCE. */
+extern int dlocki_dladdr(const void *, void *) __asm__("dladdr") __attribute__((weak));
+extern void *dlocki_dlopen(const char *, int) __asm__("dlopen") __attribute__((weak));
+#endif
+
+/* If this code is in a shared library, dlclose() must not unmap it under a running thread. */
+static void dlocki_code_keep(void)
+{
+#if defined(__GLIBC__)
+    const char *info[4];   /* a Dl_info, which begins with the name of the file */
+    if (dlocki_dladdr != NULL && dlocki_dlopen != NULL && dlocki_dladdr(__func__, info) != 0) {
+        (void)dlocki_dlopen(info[0], RTLD_LAZY | RTLD_NOLOAD);
+    }
+#elif !defined(__linux__)   /* musl never unmaps a library */
+    Dl_info info;
+    if (dladdr(__func__, &info) != 0) {
+        (void)dlopen(info.dli_fname, RTLD_LAZY | RTLD_LOCAL | RTLD_NOLOAD);
+    }
+#endif
+}
+
+/* A lookup that has only just begun gets a moment to end, so that usually no thread is left. */
+static void dlocki_lookup_drop(void *context, void *begun, bool forked)
+{
+    dlocki_lookup *lookup = (dlocki_lookup *)begun;
+    const dlocki_thread thread = lookup->thread;
+    if (!forked) {
+        while (dlocki_load(&lookup->state) == DLOCKI_LOOKUP_RUNS &&
+               dlocki_now(context) < dlocki_plus(lookup->began_at, DLOCKI_LOOKUP_END_MS)) {
+            (void)poll(NULL, 0, 1);
+        }
+        if (dlocki_swap(&lookup->state, DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DROPPED)) {
+            dlocki_code_keep();
+            (void)pthread_detach(thread);
+            return;
+        }
+        (void)pthread_join(thread, NULL);
+    }
+    free(lookup);
+}
+#endif

@@ -1,0 +1,162 @@
+/* Gets a link the addresses of its server. While a lookup is slow the link tries the name's last
+ * addresses, and the answer then confirms or ends that connection. A lookup has no timeout of its
+ * own: each call waits for as long as it may. */
+#pragma once
+#include "base/config.h"
+#include "base/kernel.h"
+#include "base/numbers.h"
+#include "protocol/url.h"
+#include "factory/state.h"
+#include "net/names.h"
+#include "net/link.h"
+#include "net/failure.h"
+#include "net/connect.h"
+
+/* Is this one of the links to the node's own server, which share a rate limit? */
+static bool dlocki_is_server_link(const dlocki_link *link)
+{
+    return link->place == &link->node->place;
+}
+
+/* Begins to connect to the link's addresses. `os_errno` is the reason if it has none. */
+static void dlocki_addresses_try(dlocki_link *link, int os_errno)
+{
+    dlocki_node *node = link->node;
+    dlock_factory *factory = node->factory;
+    if (dlocki_is_server_link(link)) {
+        node->dials[node->dial_next] = dlocki_plus(factory->now, 1000);
+        node->dial_next = (node->dial_next + 1) % DLOCKI_DIALS_MAX;
+    }
+    link->address_next = 0;
+    dlocki_addresses_sort(link);
+    link->connect_ends = dlocki_plus(factory->now, factory->connect_timeout_ms);
+    link->opened_for = factory->handles.arrivals;
+    dlocki_connect_next(link, os_errno);
+}
+
+/* A known replica would only fail the calls, so a running lookup is the better hope. */
+static void dlocki_addresses_copy(dlocki_link *link, const dlocki_host *name)
+{
+    const dlocki_node *node = link->node;
+    int avoided = name->lookup != NULL ? node->replica_count : 0;
+    int i;
+    link->address_count = 0;
+    for (i = 0; i < name->last.count; i++) {
+        if (dlocki_address_find(node->replicas, avoided, &name->last.addresses[i]) == avoided) {
+            link->addresses[link->address_count++] = name->last.addresses[i];
+        }
+    }
+}
+
+/* Connects if the link's name has addresses that may be used now, and otherwise waits for them. */
+static void dlocki_link_locate(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    dlock_factory *factory = node->factory;
+    bool answered = link->naming == DLOCKI_NAMING_ANSWERED;
+    const dlocki_host *name;
+    int64_t attempt_ms = factory->connect_timeout_ms + factory->reply_timeout_ms;
+    int64_t at;
+    if (dlocki_is_server_link(link) && !node->is_found) {
+        dlocki_link_hang_up(link);
+        return;
+    }
+    name = dlocki_name_ask(factory, link->place,
+                           answered ? factory->now - DLOCKI_LOOKUP_FRESH_MS : DLOCKI_NEVER);
+    at = dlocki_most(dlocki_name_usable_at(factory, name),
+                     dlocki_is_server_link(link) ? node->dials[node->dial_next] : 0);
+    answered = name != NULL && name->lookup == NULL;
+    if (name == NULL || factory->now < at) {
+        link->naming = answered ? DLOCKI_NAMING_ANSWERED : DLOCKI_NAMING_ASKED;
+        dlocki_link_await(link, dlocki_least(at, dlocki_plus(factory->now, DLOCKI_DIAL_MS)));
+        /* No sooner: if all names are equally slow, only this one can still serve an attempt. */
+        if (factory->now - link->opened_at >= attempt_ms) {
+            link->opened_at = factory->now;
+            dlocki_link_doubt(link);
+        }
+        return;
+    }
+    link->naming = answered ? DLOCKI_NAMING_NONE : DLOCKI_NAMING_ASKED;
+    dlocki_addresses_copy(link, name);
+    dlocki_addresses_try(link, name->os_errno);
+}
+
+static void dlocki_link_open(dlocki_link *link)
+{
+    const dlocki_place *place = link->place;
+    link->stale = false;
+    link->opened_at = link->node->factory->now;
+    if (place->is_unix) {
+        struct sockaddr_un address;
+        memset(&address, 0, sizeof address);
+        address.sun_family = AF_UNIX;
+        memcpy(address.sun_path, place->host, strlen(place->host));
+        memcpy(&link->addresses[0].at, &address, sizeof address);
+        link->addresses[0].length = (socklen_t)sizeof address;
+        link->address_count = 1;
+        dlocki_addresses_try(link, ENOENT);
+    } else {
+        dlocki_link_locate(link);
+    }
+}
+
+/* The lookup that the link has asked for has ended. */
+static void dlocki_link_answered(dlocki_link *link, const dlocki_host *name)
+{
+    const dlocki_found *last = &name->last;
+    link->naming = DLOCKI_NAMING_NONE;
+    if (link->state == DLOCKI_LINK_CONNECTING && (link->fd < 0 || name->os_errno == 0)) {
+        link->naming = DLOCKI_NAMING_ANSWERED;
+        dlocki_link_locate(link);
+    } else if (link->state == DLOCKI_LINK_UP &&
+               dlocki_address_find(last->addresses, last->count,
+                                   &link->addresses[link->address_next - 1]) == last->count) {
+        bool barrier = link->barrier;
+        dlock_error why;
+        link->naming = DLOCKI_NAMING_ANSWERED;
+        link->proven = true;   /* with these two, unsent commands wait for the next connection */
+        link->barrier = false;
+        dlocki_say_link(link, &why, DLOCK_UNREACHABLE, 0, "has moved to another address");
+        dlocki_link_fail(link, DLOCKI_EVENT_CUT, &why);
+        link->barrier = link->barrier || barrier;
+    }
+}
+
+static __attribute__((cold)) void dlocki_names_collect(dlock_factory *factory)
+{
+    dlocki_host *name;
+    int n;
+    int i;
+    factory->names.collect_at = DLOCKI_NEVER;
+    for (name = factory->names.first; name != NULL; name = name->next) {
+        bool ended = dlocki_name_collect(factory, name);
+        for (n = 0; ended && n < factory->node_count; n++) {
+            for (i = 0; i < factory->nodes[n]->link_count; i++) {
+                dlocki_link *link = factory->nodes[n]->links[i];
+                if (link->naming == DLOCKI_NAMING_ASKED &&
+                    dlocki_is_place(link->place, &name->place)) {
+                    dlocki_link_answered(link, name);
+                }
+            }
+        }
+    }
+}
+
+/* Returns `why` if a lookup holds up the commands of this home, and otherwise NULL. A home without
+ * links of its own depends on all nodes. */
+static const dlock_error *dlocki_lookup_blame(const dlocki_node *home, dlock_error *why)
+{
+    const dlocki_active *active = &home->factory->active;
+    int i;
+    for (i = 0; i < active->link_count && home->link.state != DLOCKI_LINK_UP; i++) {
+        const dlocki_link *link = active->links[i];
+        if (link->naming == DLOCKI_NAMING_ASKED && link->state == DLOCKI_LINK_CONNECTING &&
+            (link->node == home || home->link_count == 0) &&
+            (dlocki_is_command_link(link) || !link->node->is_found)) {
+            dlocki_say_link(link, why, DLOCK_UNREACHABLE, ETIMEDOUT,
+                            "cannot be found: the lookup of its name is too slow");
+            return why;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,150 @@
+/* The host names that a factory knows: the last addresses of each, and at most one running lookup.
+ * A timer collects the answers, so a lookup needs no descriptor, and goes on while a link uses the
+ * last addresses. */
+#pragma once
+#include "base/config.h"
+#include "base/kernel.h"
+#include "base/numbers.h"
+#include "protocol/url.h"
+#include "factory/state.h"
+
+/* Adds room for one name. Each link brings some, so there is more room than places in use. */
+static void dlocki_names_grow(dlock_factory *factory, dlocki_host *room)
+{
+    room->next = factory->names.first;
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);   /* a child forked meanwhile walks this list */
+    factory->names.first = room;
+}
+
+static dlocki_host *dlocki_name_find(const dlock_factory *factory, const dlocki_place *place)
+{
+    dlocki_host *name = factory->names.first;
+    while (name != NULL && !dlocki_is_place(&name->place, place)) {
+        name = name->next;
+    }
+    return name;
+}
+
+static bool dlocki_name_is_needed(const dlock_factory *factory, const dlocki_host *name)
+{
+    bool needed = name->lookup != NULL;
+    int n;
+    int i;
+    for (n = 0; n < factory->node_count && name->used != 0; n++) {
+        for (i = 0; i < factory->nodes[n]->link_count; i++) {
+            needed = needed || dlocki_is_place(factory->nodes[n]->links[i]->place, &name->place);
+        }
+    }
+    return needed;
+}
+
+/* Replaces the name that was used longest ago. NULL: all are needed. */
+static dlocki_host *dlocki_name_add(dlock_factory *factory, const dlocki_place *place)
+{
+    dlocki_host *spare = NULL;
+    dlocki_host *name;
+    for (name = factory->names.first; name != NULL; name = name->next) {
+        if ((spare == NULL || name->used < spare->used) && !dlocki_name_is_needed(factory, name)) {
+            spare = name;
+        }
+    }
+    if (spare != NULL) {
+        spare->place = *place;
+        spare->last.count = 0;   /* or this server's password would go to another server */
+        spare->last.at = INT64_MIN;
+    }
+    return spare;
+}
+
+static void dlocki_name_learn(dlocki_host *name, const dlocki_found *found)
+{
+    name->os_errno = found->count > 0 ? 0 : found->count < 0 ? -found->count : ENOENT;
+    if (found->count > 0) {
+        name->last = *found;
+    }
+    name->last.at = found->at;
+}
+
+/* The pauses grow with the age of the lookup, so that a quick one is noticed quickly. */
+static void dlocki_name_plan(dlock_factory *factory, const dlocki_host *name)
+{
+    int64_t pause = dlocki_least(1 + (factory->now - name->began_at) / 8, DLOCKI_LOOKUP_POLL_MS);
+    factory->names.collect_at =
+        dlocki_least(factory->names.collect_at, dlocki_plus(factory->now, pause));
+}
+
+/* Looks a name up, unless a lookup is running or has ended after `since`. NULL: there is no room
+ * until the lookup of another name ends. */
+static const dlocki_host *dlocki_name_ask(dlock_factory *factory, const dlocki_place *place,
+                                          int64_t since)
+{
+    const dlocki_kernel *kernel = factory->kernel;
+    dlocki_host *name = dlocki_name_find(factory, place);
+    dlocki_found found;
+    name = name != NULL ? name : dlocki_name_add(factory, place);
+    if (name == NULL) {
+        return NULL;
+    }
+    name->used = ++factory->names.uses;
+    if (name->lookup != NULL || name->last.at > since) {
+        return name;
+    }
+    name->began_at = factory->now;
+    if (kernel->lookup_begin != NULL) {
+        name->lookup = kernel->lookup_begin(factory->context, place->host, (int)place->port);
+    }
+    if (name->lookup != NULL) {
+        dlocki_name_plan(factory, name);
+        return name;
+    }
+    found.count = kernel->resolve(factory->context, place->host, (int)place->port, found.addresses,
+                                  DLOCKI_ADDRESS_MAX);
+    found.at = factory->now = kernel->now(factory->context);   /* that may have blocked */
+    dlocki_name_learn(name, &found);
+    return name;
+}
+
+/* From when may the name's last addresses be used? A running lookup gets some time first, because
+ * the name may have moved while the old server still grants locks. */
+static int64_t dlocki_name_usable_at(const dlock_factory *factory, const dlocki_host *name)
+{
+    int64_t patience = dlocki_least(DLOCKI_LOOKUP_SLOW_MS, factory->connect_timeout_ms / 2);
+    if (name != NULL && name->lookup == NULL) {
+        return 0;
+    }
+    return name != NULL && name->last.count > 0 ? dlocki_plus(name->began_at, patience)
+                                                : DLOCKI_NEVER;
+}
+
+static void dlocki_name_drop_lookup(dlock_factory *factory, dlocki_host *name)
+{
+    void *lookup = name->lookup;
+    name->lookup = NULL;   /* first, so that a child forked meanwhile does not free it again */
+    if (lookup != NULL) {
+        factory->kernel->lookup_drop(factory->context, lookup, factory->forked);
+    }
+}
+
+/* True: the name's lookup has just ended. */
+static bool dlocki_name_collect(dlock_factory *factory, dlocki_host *name)
+{
+    dlocki_found found;
+    if (name->lookup == NULL) {
+        return false;
+    }
+    if (!factory->kernel->lookup_collect(factory->context, name->lookup, &found)) {
+        dlocki_name_plan(factory, name);
+        return false;
+    }
+    dlocki_name_drop_lookup(factory, name);
+    dlocki_name_learn(name, &found);
+    return true;
+}
+
+static void dlocki_names_close(dlock_factory *factory)
+{
+    dlocki_host *name;
+    for (name = factory->names.first; name != NULL; name = name->next) {
+        dlocki_name_drop_lookup(factory, name);
+    }
+}

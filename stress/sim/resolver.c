@@ -1,0 +1,91 @@
+/* The fault "lookup": some of a client's host names are slow, or cannot be found. The client must
+ * not block, and has one lookup at a time for a name. A slow name excuses only its own server, and
+ * a name that was found before and now fails at once excuses nothing. */
+#include "stress/sim/world.h"
+
+#include <stdlib.h>
+
+/* The connections end too, or no name would be looked up. */
+void resolver_strike(struct world *world)
+{
+    struct client *client = &world->clients[pick(world, world->client_count)];
+    struct resolver *resolver = &client->resolver;
+    int64_t span = pick(world, 30 * SECOND);
+    resolver->until = least(world->calm_at, world->now + span);
+    resolver->hosts = one_in(world, 2) ? UINT32_MAX : (uint32_t)pick(world, INT32_MAX);
+    resolver->fails = one_in(world, 2);
+    resolver->takes_us = resolver->fails && one_in(world, 2)
+                             ? 0
+                             : pick(world, one_in(world, 2) ? 5 * SECOND : 400 * MS);
+    tell(world, "fault: lookup, client %d, names %x take %lld ms%s until %lld ms", client->number,
+         (unsigned)resolver->hosts, (long long)(resolver->takes_us / MS),
+         resolver->fails ? " and fail" : "", (long long)(resolver->until / MS));
+    for (int i = 0; i < world->socket_count; i++) {
+        struct socket *socket = &world->sockets[i];
+        if (socket->open && socket->served && socket->client == client->number &&
+            one_in(world, 2)) {
+            socket->up.breaks_after = 0;
+        }
+    }
+}
+
+static bool is_affected(const struct client *client, int host)
+{
+    return client->world->now < client->resolver.until &&
+           (client->resolver.hosts >> host & 1U) != 0;
+}
+
+/* Sentinels and a cluster's nodes also lead to other servers. */
+static bool names_are_servers(const struct world *world)
+{
+    return !world->fleet.stands && !world->cluster.stands;
+}
+
+/* The pause before the next connection is excused too. */
+static void excuse(const struct client *client, int host, int64_t until)
+{
+    hinder(client->world, client->number, names_are_servers(client->world) ? host : ALL,
+           until + SECOND);
+}
+
+bool resolver_ask(struct client *client, struct lookups *lookups, int host)
+{
+    if (!is_affected(client, host)) {
+        lookups->found |= 1U << host;
+        return true;
+    }
+    if (client->resolver.takes_us > 0) {
+        find(client->world, "client %d blocks on a slow lookup", client->number);
+    }
+    if ((lookups->found >> host & 1U) == 0 || client->world->cluster.stands) {
+        excuse(client, host, client->world->now);
+    }
+    return false;
+}
+
+struct lookup *resolver_begin(struct client *client, struct lookups *lookups, int host)
+{
+    struct world *world = client->world;
+    struct lookup *lookup;
+    if ((lookups->running >> host & 1U) != 0) {
+        find(world, "client %d looks up one name twice at a time", client->number);
+    }
+    if (!is_affected(client, host) || client->resolver.takes_us == 0) {
+        return NULL;
+    }
+    lookup = malloc(sizeof *lookup);
+    if (lookup != NULL) {
+        lookup->host = host;
+        lookup->ends_at = least(world->calm_at, world->now + client->resolver.takes_us);
+        lookup->fails = client->resolver.fails;
+        lookups->running |= 1U << host;
+        excuse(client, host, lookup->ends_at);
+    }
+    return lookup;
+}
+
+void resolver_drop(struct lookups *lookups, struct lookup *lookup)
+{
+    lookups->running &= ~(1U << lookup->host);
+    free(lookup);
+}

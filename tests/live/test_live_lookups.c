@@ -1,0 +1,151 @@
+/* The threads that look up host names. The resolver is a fake, in which every name is 127.0.0.1. */
+#include <errno.h>
+#include <netdb.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <string.h>
+
+static atomic_int hangs;       /* lookups wait while this is set */
+static atomic_int lookups;
+static atomic_int unmasked;    /* lookups that a signal could have interrupted */
+static atomic_int started;     /* threads */
+static atomic_int threadless;
+
+static int fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
+                            struct addrinfo **list)
+{
+    sigset_t mask;
+    if (strstr(host, ".test") != NULL) {
+        (void)pthread_sigmask(SIG_BLOCK, NULL, &mask);
+        unmasked += !sigismember(&mask, SIGTERM);
+        lookups++;
+        while (hangs) {
+            (void)poll(NULL, 0, 1);
+        }
+    }
+    return getaddrinfo("127.0.0.1", service, hints, list);
+}
+
+static int fake_pthread_create(pthread_t *thread, const pthread_attr_t *attributes,
+                               void *(*run)(void *), void *argument)
+{
+    started++;
+    return threadless ? EAGAIN : pthread_create(thread, attributes, run, argument);
+}
+
+#define getaddrinfo fake_getaddrinfo
+#define pthread_create fake_pthread_create
+#include "tests/support/library.h"
+
+static dlock_lock lock;
+static struct guest guest;
+
+static struct live *begin(void **state, const char *host)
+{
+    struct live *live = live_of(state);
+    char url[64];
+    hangs = lookups = unmasked = started = threadless = 0;
+    server_stop(&live->server);
+    server_start(&live->server, true, NULL);
+    (void)snprintf(url, sizeof url, "redis://%s:%d", host, live->server.port);
+    live_reopen(live, url, patient_config());
+    return live;
+}
+
+/* The watchdog ends this wait. */
+static void await_threads(int count)
+{
+    while (threads() > count) {
+        pause_ms(1);
+    }
+}
+
+static void numeric_addresses_and_sockets_start_no_thread(void **state)
+{
+    for (int i = 0; i < 3; i++) {
+        struct live *live = begin(state, i == 0 ? "127.0.0.1" : "[::1]");
+        if (i == 2) {
+            live_reopen(live, live->server.url, patient_config());
+        }
+        assert_yes(dlock_acquire(live->factory, &lock, "k", NULL), &lock);
+        assert_int_equal(started, 0);
+        live_end(live);
+    }
+}
+
+static void without_a_thread_the_lookup_blocks(void **state)
+{
+    struct live *live = begin(state, "db.test");
+    threadless = 1;
+    assert_yes(dlock_acquire(live->factory, &lock, "k", NULL), &lock);
+    assert_int_equal(unmasked, 1);
+}
+
+static void a_loop_runs_during_a_lookup_which_leaves_no_thread(void **state)
+{
+    struct live *live = begin(state, "db.test");
+    hangs = 1;
+    assert_true(guest_start(&guest, live->factory, "k", NULL));
+    assert_false(guests_until(&guest, 1, 1, 20));
+    int during = threads();
+    hangs = 0;
+    assert_true(guests_until(&guest, 1, 1, 30000) && guest.answer);
+    assert_int_equal(unmasked, 0);
+    await_threads(during - 1);
+}
+
+static void the_renewer_reconnects_while_a_lookup_hangs(void **state)
+{
+    static const dlock_options renewed = {.auto_renew = true};
+    struct live *live = begin(state, "db.test");
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &renewed), &lock);
+    while (stats_of(live->factory).connects < 2) {
+        pause_ms(1);
+    }
+    hangs = 1;
+    server_restart(&live->server, true, NULL);
+    while (stats_of(live->factory).connects < 3) {
+        pause_ms(1);
+    }
+    assert_yes(dlock_extend(&lock, 0), &lock);
+    await(&lookups, 3);
+    int during = threads();
+    hangs = 0;
+    await_threads(during - 1);
+}
+
+static int closes(void *factory)
+{
+    dlock_close(factory);
+    _exit(0);
+}
+
+static void neither_parent_nor_child_waits_for_a_lookup_to_close(void **state)
+{
+    struct live *live = begin(state, "db.test");
+    int before = descriptors();
+    hangs = 1;
+    assert_true(guest_start(&guest, live->factory, "k", NULL));
+    await(&lookups, 1);
+    assert_int_equal(descriptors(), before);
+    assert_int_equal(child_wait(child_start(closes, live->factory)), 0);
+    live_end(live);
+    assert_int_equal(guest.code, DLOCK_CANCELLED);
+    int during = threads();
+    hangs = 0;
+    await_threads(during - 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        LIVE_CLOSED(numeric_addresses_and_sockets_start_no_thread),
+        LIVE_CLOSED(without_a_thread_the_lookup_blocks),
+        LIVE_CLOSED(a_loop_runs_during_a_lookup_which_leaves_no_thread),
+        LIVE_CLOSED(the_renewer_reconnects_while_a_lookup_hangs),
+        LIVE_CLOSED(neither_parent_nor_child_waits_for_a_lookup_to_close),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
