@@ -3,6 +3,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Locks work in spite of a wrong host in a cluster's URL, so no test lock would show it. */
+void check_strangers(struct report *report)
+{
+    const char *why;
+    for (int i = 0; (why = library_next_stranger(report->server.factory, &i)) != NULL;) {
+        say(report, LEVEL_PROBLEM, "identity", "%s", why);
+    }
+}
+
 /* False: nothing was printed, and report->server.error says why. */
 static bool check_all(struct report *report)
 {
@@ -26,6 +35,7 @@ static bool check_all(struct report *report)
         return false;
     }
     if (report->in_cluster) {
+        check_strangers(report);
         say(report, LEVEL_WARNING, "cluster",
             "only one node is checked: CLUSTER NODES failed (it needs +cluster|nodes)");
     }

@@ -46,6 +46,9 @@ bool check_lock(struct report *report, const char *key);
 bool check_locks(struct report *report, const char *key);
 void delete_test_keys(struct report *report, const char *key);
 
+/* Reports the servers that the open factory has rejected. */
+void check_strangers(struct report *report);
+
 /* Checks the server's INFO, settings, clock and replicas. */
 void check_server(struct report *report);
 

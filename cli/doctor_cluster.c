@@ -11,6 +11,7 @@ enum { NODES_TEXT_MAX = 1 << 20, KEY_TRIES = 32 * CLUSTER_SLOTS };
 /* From a line of CLUSTER NODES:
  * id ip:port@bus[,hostname] flags master ping pong epoch link slot first-last [slot->-id] ... */
 struct node {
+    char id[41];
     char host[256];               /* "": the node does not know its own address yet */
     int port;
     bool is_myself;
@@ -56,7 +57,9 @@ static bool next_node(const char **text, struct node *node)
         size_t length = strcspn(*text, " \n");
         snprintf(word, sizeof word, "%.*s", (int)length, *text);
         *text += length + strspn(*text + length, " ");
-        if (field == 1) {
+        if (field == 0) {
+            snprintf(node->id, sizeof node->id, "%.40s", word);
+        } else if (field == 1) {
             read_address(node, word);
         } else if (field == 2) {
             node->is_myself = strstr(word, "myself") != NULL;
@@ -138,6 +141,20 @@ static void check_master_slots(struct report *report, struct node *node)
     }
 }
 
+/* Does the server at the master's address say that it is another one? */
+static bool is_stranger(struct server *server, const struct node *node)
+{
+    char *nodes = read_nodes(server);
+    struct node own;
+    bool other =
+        server_read_info(server) && strcmp(server_info(server, "cluster_enabled").text, "1") != 0;
+    for (const char *text = nodes; next_node(&text, &own);) {
+        other = own.is_myself ? strcmp(own.id, node->id) != 0 : other;
+    }
+    free(nodes);
+    return other;
+}
+
 static void check_master(struct report *report, struct node *node)
 {
     dlock_config config = {.host = NULL};
@@ -154,6 +171,11 @@ static void check_master(struct report *report, struct node *node)
         say(report, LEVEL_PROBLEM, "server", "%s", report->server.error.text);
         return;
     }
+    if (is_stranger(&report->server, node)) {
+        say(report, LEVEL_PROBLEM, "identity",
+            "another server answers here: check the address that node %s announces", node->id);
+        return;
+    }
     check_master_slots(report, node);
     check_server(report);
 }
@@ -165,6 +187,7 @@ bool check_cluster(struct report *report)
     bool is_listed = nodes[0] != '\0';
     if (is_listed) {
         check_slots(report, nodes);
+        check_strangers(report);
         if (!report->setup.is_cluster) {
             say(report, LEVEL_WARNING, "url",
                 "a client may know only this node when it fails: write redis+cluster://HOST,HOST");

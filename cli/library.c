@@ -36,6 +36,17 @@ struct quorum_server library_quorum_server(const dlock_factory *factory, const c
                    .tls_key_file = tls_file(factory, parsed, DLOCKI_TLS_KEY_FILE)}};
 }
 
+const char *library_next_stranger(const dlock_factory *factory, int *i)
+{
+    while (*i < factory->node_count) {
+        const dlocki_node *node = factory->nodes[(*i)++];
+        if (node->stranger.is_there) {
+            return node->stranger.why.text;
+        }
+    }
+    return NULL;
+}
+
 int library_key_slot(const char *key)
 {
     return dlocki_key_slot(key, strlen(key));

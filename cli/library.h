@@ -27,6 +27,9 @@ struct quorum_server {
 struct setup library_setup(const dlock_factory *factory);
 struct quorum_server library_quorum_server(const dlock_factory *factory, const char *url, int i);
 
+/* Why the factory has rejected its next server, from number *i on. NULL: there is no more. */
+const char *library_next_stranger(const dlock_factory *factory, int *i);
+
 int library_key_slot(const char *key);
 bool library_key_has_tag(const char *key);
 

@@ -684,7 +684,7 @@ static inline int server_map(unsigned how, unsigned much, char *line, size_t siz
     return length;
 }
 
-/* INFO server */
+/* INFO */
 static inline int server_age(int id, unsigned how, char *line, size_t size)
 {
     static const char *const uptimes[] = {"86400", "86400", "601", "600",
@@ -758,7 +758,7 @@ static inline int server_reply(struct world *world, const struct socket *socket,
         return snprintf(line, size, ":%d\r\n", flags[how & 7]);
     case DLOCKI_COMMAND_INSPECT:
         return server_inspect(how, much, line, size);
-    case DLOCKI_COMMAND_AGE:
+    case DLOCKI_COMMAND_SELF:
         return server_age(socket->server + (int)much, how, line, size);
     case DLOCKI_COMMAND_MAP:
         return server_map(how, much, line, size);

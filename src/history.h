@@ -10,6 +10,9 @@ REVISION HISTORY
            minute, not a day. New: config.fence_keep_ms and ?fence_keep_ms=.
            Host names are looked up in a short-lived thread, so a slow name delays only its own
            server. While lookups fail or are slow, the name's last addresses are used.
+           With Sentinel, a cluster or a quorum, a wrong server at an address grants no lock, and
+           does not trigger fail_open. A cluster may have silent hosts and any number of nodes, and
+           a master whose cluster is down is left even if it allows reads.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

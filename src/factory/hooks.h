@@ -31,7 +31,7 @@ typedef struct dlocki_topology {
     void (*greet)(struct dlocki_link *);
     /* The server has replied about a lock or a debt. */
     void (*answered)(struct dlocki_node *, const struct dlocki_flight *, const dlocki_verdict *);
-    /* The reply to the command of `greet` is in the node's `greeting`. */
+    /* The reply to the command of `greet` is in the node's `greeting`: checks the server. */
     void (*greeted)(struct dlocki_node *);
     /* The reply about a lock or a debt is an error. True: the command will be sent again. */
     bool (*redirect)(struct dlocki_node *, const struct dlocki_flight *, dlocki_verdict *);

@@ -2,6 +2,13 @@
 #pragma once
 #include "protocol/commands.h"
 
+/* A wrong server at the address of a node. */
+typedef struct dlocki_stranger {
+    bool is_there;     /* no connection has had another result since */
+    int64_t seen_at;
+    dlock_error why;
+} dlocki_stranger;
+
 /* The links of a doubly linked list. */
 struct dlocki_item {
     struct dlocki_item *next;
@@ -67,6 +74,7 @@ struct dlocki_record {
     bool _wants_full_lease;           /* it has missed a short lease, and accepts no other        */
     bool _hinted;                     /* the lock may have come free since the last ask was sent  */
     bool _waiting_reported;           /* DLOCK_EVENT_WAITING                                      */
+    const dlocki_stranger *_stranger; /* at a node that this acquire needs; NULL = none           */
     int64_t _score;                   /* of its place in line; 0 = none yet                       */
     int64_t _place;                   /* in line, from 1, at the last ask; 0 = none yet           */
     int64_t _refused_at;              /* when the last refused ask was sent                       */

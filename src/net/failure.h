@@ -156,15 +156,16 @@ static void dlocki_commands_fail(dlocki_link *link, int cause, const dlock_error
 {
     dlocki_node *node = link->node;
     bool silent;
+    node->stranger.is_there = why == &node->stranger.why;
     if (node->topology->doubt != NULL) {
         node->topology->doubt(node, link->proven);
     }
-    silent = !link->proven || cause == DLOCKI_EVENT_OVERDUE;
+    silent = (!link->proven || cause == DLOCKI_EVENT_OVERDUE) && !node->stranger.is_there;
     dlocki_link_back_off(link, link->proven);
     if (dlocki_feed_flights(node, cause, why) && silent && node->factory->layout == NULL) {
         node->factory->outage_until = dlocki_plus(node->factory->now, DLOCKI_OUTAGE_MS);
     }
-    if (cause == DLOCKI_EVENT_OVERDUE && !link->refused) {
+    if (cause == DLOCKI_EVENT_OVERDUE && !link->refused && !link->unchecked) {
         dlocki_link_send_last(node);
     }
     dlocki_debts_recall(node, !link->proven);
@@ -176,6 +177,21 @@ static void dlocki_link_fail(dlocki_link *link, int cause, const dlock_error *wh
 {
     dlocki_note_link(link, false, why);
     link->purpose->lose(link, cause, why);
+}
+
+static void dlocki_stranger_note(dlocki_node *node, const dlock_error *why)
+{
+    node->stranger.is_there = true;
+    node->stranger.seen_at = node->factory->now;
+    node->stranger.why = *why;
+}
+
+/* Closes the command connection, because it leads to a wrong server. */
+static void dlocki_stranger_reject(dlocki_node *node, const dlock_error *why)
+{
+    dlocki_stranger_note(node, why);
+    node->link.proven = false;
+    dlocki_link_fail(&node->link, DLOCKI_EVENT_UNCONNECTED, &node->stranger.why);
 }
 
 /* The server has closed the connection. */

@@ -39,18 +39,37 @@ static void dlocki_put_ping(dlocki_link *link)
     dlocki_flight_add(link, DLOCKI_COMMAND_PING);
 }
 
-/* Asks the server about itself. No command about a lock is sent until the reply has come. */
+/* Asks the server about itself. No command about a lock is sent until dlocki_link_admit. */
 static void dlocki_put_greeting(dlocki_link *link, int kind, const char *command,
                                 const char *subcommand)
 {
     dlocki_text *greeting = &link->node->greeting;
     greeting->length = 0;
     greeting->bytes[0] = 0;
-    dlocki_put_frame(&link->out, '*', 2);
+    dlocki_put_frame(&link->out, '*', subcommand != NULL ? 2 : 1);
     dlocki_put_text(&link->out, command);
-    dlocki_put_text(&link->out, subcommand);
+    if (subcommand != NULL) {
+        dlocki_put_text(&link->out, subcommand);
+    }
     dlocki_flight_add(link, kind)->copy = greeting;
     link->barrier = true;
+    link->unchecked = true;
+}
+
+/* Lets commands about locks use the connection. */
+static void dlocki_link_admit(dlocki_link *link)
+{
+    if (link->barrier) {
+        dlocki_debts_await_asks(link->node);
+    }
+    link->barrier = false;
+    link->unchecked = false;
+}
+
+/* Can a short command be added to a connection that is in use? */
+static bool dlocki_link_has_room(dlocki_link *link)
+{
+    return link->flight_count < DLOCKI_FLIGHT_MAX && dlocki_out_reserve(&link->out);
 }
 
 static void dlocki_put_subscribe(dlocki_link *link)

@@ -118,6 +118,7 @@ static void dlocki_link_close(dlocki_link *link)
     link->plain = DLOCKI_PLAIN_NO;
     link->scripts_sent = 0;
     link->scripts_missing = 0;
+    link->unchecked = false;
     link->stale = false;
     link->redirected = false;
     link->unread = false;

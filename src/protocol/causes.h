@@ -22,6 +22,15 @@ static const char dlocki_says_scriptless[] =
     X(ASK, "belongs to a cluster and has moved this key to another server") \
     X(SPLIT, "is moving this key to another server") \
     X(DOWN, "belongs to a cluster that is down") \
+    X(NO_CLUSTER, "is in no cluster: check the URL, and the addresses that the nodes announce") \
+    X(OTHER_CLUSTER, "does not belong to this cluster: it has left, or has a node's address") \
+    X(NO_MAP, "may not belong to this cluster: the URL's server has not given its map") \
+    X(TWO_CLUSTERS, "and another host of the URL belong to different clusters") \
+    X(OTHER_NODE, "redirects to itself: another node of the cluster announces this address") \
+    X(IN_CLUSTER, "is a node of a cluster, and not the master that the sentinels watch") \
+    X(OTHER_MASTER, "is not the master that the sentinels watch: check the address they announce") \
+    X(SENTINEL, "is a sentinel, and stores no locks") \
+    X(TWIN, "is the same server as that of another URL, and must not count twice") \
     X(BAD_ADDRESS, "belongs to a cluster, and redirects to an address that cannot be used") \
     X(NO_MEMORY, "redirects to a server for which no memory is left") \
     X(MANY_MASTERS, "redirects to another master, but 128 are in use already") \

@@ -20,8 +20,8 @@ enum dlocki_command_kind {
     DLOCKI_COMMAND_SUBSCRIBE,
     DLOCKI_COMMAND_EPOCH,    /* SENTINEL MASTER, for the epoch                         */
     DLOCKI_COMMAND_SEEK,     /* SENTINEL GET-MASTER-ADDR-BY-NAME                       */
-    DLOCKI_COMMAND_MAP,      /* CLUSTER SLOTS                                          */
-    DLOCKI_COMMAND_AGE,      /* INFO server, for the id and the uptime                 */
+    DLOCKI_COMMAND_MAP,      /* CLUSTER SLOTS, or HELLO                                */
+    DLOCKI_COMMAND_SELF,     /* what a server says about itself                        */
     DLOCKI_COMMAND_ASKING,
     DLOCKI_COMMAND_WAIT,     /* how many replicas have all that this connection wrote? */
     DLOCKI_COMMAND_SET,      /* acquire: plain SET NX PX; from here on: about a lock   */

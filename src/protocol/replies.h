@@ -56,13 +56,14 @@ static int dlocki_reply_depth(const redisReadTask *task)
 }
 
 /* CLUSTER SLOTS replies with {first, last, {host, port, id, ...}, ...} for each range of slots.
- * Each value becomes a line of the copy, after a letter: f, l, h, p or i. Ids are shortened. */
+ * Each value becomes a line of the copy, after a letter: f, l, h, p or i. Ids are shortened.
+ * The names and values in the reply to HELLO get the letter v. */
 static void *dlocki_reply_map(const redisReadTask *task, const char *bytes, size_t count)
 {
     dlocki_text *copy = ((dlocki_reply *)task->privdata)->copy;
     int depth = dlocki_reply_depth(task);
-    if ((depth == 2 || depth == 3) && task->idx < depth) {
-        char letter = (depth == 2 ? "fl" : "hpi")[task->idx];
+    if (depth == 1 || (depth <= 3 && task->idx < depth)) {
+        char letter = *(depth == 1 ? "v" : &(depth == 2 ? "fl" : "hpi")[task->idx]);
         int kept =
             (int)dlocki_least((int64_t)count, letter == 'i' ? DLOCKI_ID_LENGTH : DLOCKI_PART_MAX);
         if (copy->size - copy->length > DLOCKI_PART_MAX + 2) {

@@ -150,6 +150,12 @@ static void dlocki_classify(const char *text, dlocki_verdict *verdict)
             return;
         }
     }
+    /* With cluster-allow-reads-when-down, a script starts, and its first write fails. */
+    if (strstr(text, "while the cluster is down") != NULL) {
+        verdict->kind = DLOCKI_VERDICT_LATER;
+        verdict->cause = DLOCKI_CAUSE_DOWN;
+        return;
+    }
     verdict->kind = DLOCKI_VERDICT_DOUBT;
     verdict->cause = DLOCKI_CAUSE_OTHER_ERROR;
 }
@@ -270,7 +276,7 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
 static bool dlocki_is_query(int kind)
 {
     return kind == DLOCKI_COMMAND_QUERY || kind == DLOCKI_COMMAND_EPOCH ||
-           kind == DLOCKI_COMMAND_MAP || kind == DLOCKI_COMMAND_AGE;
+           kind == DLOCKI_COMMAND_MAP || kind == DLOCKI_COMMAND_SELF;
 }
 
 /* Any reply but an error is fine. Error texts that speak of locks get a general replacement. */

@@ -23,16 +23,20 @@
 #include "net/link.h"
 #include "net/flights.h"
 #include "net/failure.h"
+#include "net/connect.h"
 #include "net/receive.h"
 #include "net/send.h"
 #include "net/node.h"
+#include "servers/peer.h"
 
 /* An address in a cluster. */
 typedef struct dlocki_member {
     dlocki_place place;
     char id[DLOCKI_ID_LENGTH + 1];   /* "" = unknown                                       */
     bool listed;               /* in the last map or in the URL, or named since            */
-    int64_t named_until;       /* after a redirection to it, it is trusted until then      */
+    bool has_passed;           /* the cluster has answered at this address before          */
+    bool asked_mode;           /* it gave no map, and was sent HELLO                       */
+    int64_t named_until;       /* a redirection to it counts until then                    */
     uint64_t doubt;            /* the number of its last failure; 0 = it is not in doubt   */
     int64_t doubted_at;
     struct dlocki_node *node;  /* NULL = none                                              */
@@ -45,6 +49,11 @@ typedef struct dlocki_cluster {
     bool seed_is_next;         /* the last member that failed is not one of the URL's      */
     uint64_t doubts;           /* the number of failures,                                  */
     uint64_t doubts_mapped;    /* and that number when the last map was accepted           */
+    bool discovering;          /* a plain URL's server has yet to give its map             */
+    bool mapped;               /* a map was accepted                                       */
+    int64_t survey_until;      /* the seeds' maps are being compared; 0 = they are not     */
+    int64_t divided_until;     /* they were of different clusters: no node is used         */
+    int64_t staggered_at;      /* when commands last left the slow members                 */
     int64_t sweep_at;
     int64_t resend_at;         /* the earliest end of a pause in `paused`                  */
     dlocki_list paused;        /* commands, by _in_unsent                                  */
@@ -76,6 +85,24 @@ static dlocki_member *dlocki_member_find_or_add(dlocki_cluster *cluster, const d
     return member;
 }
 
+/* Drops a member from the full table. A cluster may have more nodes than the table holds,
+ * but few of them are connected, and a redirection brings back one that was dropped. */
+static void dlocki_members_make_room(dlocki_cluster *cluster)
+{
+    int last = cluster->count - 1;
+    int slot;
+    while (last > cluster->seeds && cluster->members[last].node != NULL) {
+        last--;
+    }
+    cluster->members[last].listed = false;
+    cluster->outages[last + 1] = 0;
+    for (slot = 0; slot < DLOCKI_SLOTS; slot++) {
+        if (cluster->slots[slot] == last + 1) {
+            cluster->slots[slot] = 0;
+        }
+    }
+}
+
 static void dlocki_cluster_stir(dlock_factory *factory)
 {
     factory->cluster->changed = true;
@@ -91,6 +118,26 @@ static void dlocki_member_doubt(dlock_factory *factory, dlocki_member *member)
     dlocki_cluster_stir(factory);
 }
 
+/* From when on is this node slow to connect or to greet? DLOCKI_NEVER: neither is awaited. */
+static int64_t dlocki_slow_at(const dlocki_node *node)
+{
+    if (node == NULL || node->link.state == DLOCKI_LINK_DOWN) {
+        return DLOCKI_NEVER;
+    }
+    if (node->link.state != DLOCKI_LINK_UP) {
+        return dlocki_plus(node->link.opened_at, DLOCKI_SLOW_MS);
+    }
+    return node->link.unchecked && node->link.flight_count > 0
+               ? dlocki_plus(node->link.flights[node->link.flight_first].sent_at, DLOCKI_SLOW_MS)
+               : DLOCKI_NEVER;
+}
+
+/* The lower, the better a guide. A slow member keeps connecting while the next one is tried. */
+static uint64_t dlocki_member_rank(const dlock_factory *factory, const dlocki_member *member)
+{
+    return 2 * member->doubt + (factory->now >= dlocki_slow_at(member->node));
+}
+
 /* Which member is asked for the way? One that has just replied, or else the one that has failed
  * least recently. All addresses may have changed, so every second try goes to a host of the URL. */
 static dlocki_member *dlocki_guide(const dlock_factory *factory)
@@ -101,16 +148,18 @@ static dlocki_member *dlocki_guide(const dlock_factory *factory)
     int i;
     for (i = 0; i < cluster->count; i++) {
         dlocki_member *member = &cluster->members[i];
-        if (member->listed && member->doubt == 0 && member->node != NULL &&
-            member->node->link.proven &&
+        uint64_t rank = dlocki_member_rank(factory, member);
+        if (member->listed && rank == 0 && member->node != NULL && member->node->link.proven &&
             factory->now - member->node->link.used_at < DLOCKI_MEMBER_MS) {
             return member;
         }
-        best = member->listed && member->doubt < best->doubt ? member : best;
+        best = member->listed && rank < dlocki_member_rank(factory, best) ? member : best;
         seed = i < cluster->seeds ? best : seed;
     }
-    return cluster->seed_is_next && factory->now - seed->doubted_at >= DLOCKI_MEMBER_MS ? seed
-                                                                                        : best;
+    return cluster->seed_is_next && factory->now - seed->doubted_at >= DLOCKI_MEMBER_MS &&
+                   factory->now < dlocki_slow_at(seed->node)
+               ? seed
+               : best;
 }
 
 /* Closes the connections of an idle node, and forgets how they have fared. */
@@ -122,6 +171,7 @@ static void dlocki_node_clear(dlocki_node *node)
         dlocki_link_back_off(node->links[i], true);
     }
     memset(node->dials, 0, sizeof node->dials);
+    node->stranger.is_there = false;
 }
 
 /* Returns the member's node. It reuses that of a member that has left, or at the limit any idle
@@ -181,8 +231,8 @@ static dlocki_node *dlocki_lock_route(const dlocki_record *lock)
     }
     if (lock->_call == DLOCKI_EVENT_QUERY &&
         strcmp(((dlocki_query *)lock->_done_user)->command, "DEL") != 0) {
-        return dlocki_route(home,
-                            home->member->doubt == 0 && home->member->listed ? home->member : NULL);
+        bool stays = home->member->doubt == 0 && home->member->listed && home->member->has_passed;
+        return dlocki_route(home, stays ? home->member : NULL);
     }
     return dlocki_route(home,
                         dlocki_master_of(home->factory->cluster, lock->_key, lock->_key_length));
@@ -234,6 +284,13 @@ static void dlocki_cluster_enter(dlocki_record *lock, const dlocki_event *in, in
         DLOCKI_ACQUIRES(lock->_phase) && !lock->_detour.split) {
         *dlocki_outage_of(lock) = dlocki_plus(lock->_factory->now, DLOCKI_OUTAGE_MS);
     }
+    if (phase == DLOCKI_PHASE_ASK && lock->_options.fail_open) {   /* it may only get to a guide */
+        const dlocki_cluster *cluster = lock->_factory->cluster;
+        int number = cluster->slots[dlocki_key_slot(lock->_key, lock->_key_length)];
+        if (number > 0 && cluster->members[number - 1].node != NULL) {
+            dlocki_stranger_meet(lock, cluster->members[number - 1].node);
+        }
+    }
     if (in->kind != DLOCKI_EVENT_BOUNCED) {
         memset(&lock->_detour, 0, sizeof lock->_detour);
     }
@@ -249,7 +306,9 @@ static void dlocki_unsent_reroute(dlocki_node *node, bool failed)
     dlock_factory *factory = node->factory;
     dlock_error why;
     int i;
-    if (failed) {
+    if (node->stranger.is_there) {
+        why = node->stranger.why;
+    } else if (failed) {
         dlocki_say_server(node, &why, DLOCK_UNREACHABLE, 0, "cannot be reached");
     }
     for (i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
@@ -299,6 +358,12 @@ static void dlocki_locks_reroute(dlock_factory *factory, dlocki_item *item, int 
     }
 }
 
+static void dlocki_outage_end(const dlocki_node *node)
+{
+    dlocki_cluster *cluster = node->factory->cluster;
+    cluster->outages[0] = cluster->outages[node->member - cluster->members + 1] = 0;
+}
+
 /* The command connection has ended. If it had worked and did not time out, dlock reconnects to the
  * same node. Otherwise the member is in doubt. */
 static void dlocki_cluster_doubt(dlocki_node *node, bool served)
@@ -307,6 +372,9 @@ static void dlocki_cluster_doubt(dlocki_node *node, bool served)
         node->link.barrier = false;
         return;
     }
+    if (node->stranger.is_there) {
+        dlocki_outage_end(node);
+    }
     dlocki_member_doubt(node->factory, node->member);
     dlocki_unsent_reroute(node, true);
 }
@@ -314,11 +382,11 @@ static void dlocki_cluster_doubt(dlocki_node *node, bool served)
 static void dlocki_cluster_answered(dlocki_node *node, const dlocki_flight *flight,
                                     const dlocki_verdict *verdict)
 {
-    dlocki_cluster *cluster = node->factory->cluster;
     (void)flight;
     if (verdict->kind <= DLOCKI_VERDICT_FLAGS) {
         node->member->doubt = 0;
-        cluster->outages[0] = cluster->outages[node->member - cluster->members + 1] = 0;
+        node->stranger.is_there = false;
+        dlocki_outage_end(node);
         if (node->factory->now < node->trusted_until) {
             node->trusted_until = dlocki_plus(node->factory->now, DLOCKI_MEMBER_MS);
         }
@@ -328,9 +396,9 @@ static void dlocki_cluster_answered(dlocki_node *node, const dlocki_flight *flig
 /* --- the map */
 
 /* Finds or adds the member for an address in this node's reply. An empty host means the node's own
- * host. NULL: the address is invalid or unknown ("?"), or there is no room. */
+ * host. NULL: the address is invalid or unknown ("?"), or not `needed` and the table is full. */
 static dlocki_member *dlocki_member_parse(const dlocki_node *node, dlocki_part host,
-                                          dlocki_part port)
+                                          dlocki_part port, bool needed)
 {
     dlocki_place place = node->place;
     (void)dlocki_strip(&host, "[", "]");
@@ -342,31 +410,10 @@ static dlocki_member *dlocki_member_parse(const dlocki_node *node, dlocki_part h
         memcpy(place.host, host.from, dlocki_length(host));
         place.host[dlocki_length(host)] = 0;
     }
-    return dlocki_member_find_or_add(node->factory->cluster, &place);
-}
-
-/* Does the node's map describe another cluster? A node that was removed keeps its id and its
- * clients, and may get slots elsewhere. So its map must name at least one other known node. There
- * are two exceptions: the cluster has just redirected to this node, or other known nodes have
- * failed, so that the whole cluster may have been replaced. */
-static bool dlocki_map_is_foreign(const dlocki_node *node)
-{
-    const dlocki_cluster *cluster = node->factory->cluster;
-    const dlocki_member *member;
-    int others = 0;
-    int failed = 0;
-    int shared = node->member->id[0] != 0;   /* without its id, one match may be the node itself */
-    for (member = cluster->members; member < cluster->members + cluster->count && shared < 2;
-         member++) {
-        if (member->listed && member->id[0] != 0 && member != node->member) {
-            bool found = strstr(node->greeting.bytes, member->id) != NULL;
-            shared += found;
-            others += !found;
-            failed += !found && member->doubt > cluster->doubts_mapped;
-        }
+    if (needed && dlocki_member_find_or_add(node->factory->cluster, &place) == NULL) {
+        dlocki_members_make_room(node->factory->cluster);
     }
-    return shared < 2 && failed < dlocki_least(others, DLOCKI_WITNESSES) &&
-           node->factory->now >= node->member->named_until;
+    return dlocki_member_find_or_add(node->factory->cluster, &place);
 }
 
 /* Lists the members in the lines of dlocki_reply_map. The first of each range is its master. */
@@ -389,72 +436,223 @@ static void dlocki_map_read(const dlocki_node *node)
         } else if (letter == 'h') {
             host = value;
         } else if (letter == 'p') {
-            member = dlocki_member_parse(node, host, value);
+            member = dlocki_member_parse(node, host, value, false);
             for (; slot <= last; slot++) {
                 cluster->slots[slot] =
                     (uint16_t)(member != NULL ? member - cluster->members + 1 : 0);
             }
-        } else if (member != NULL && dlocki_length(value) == DLOCKI_ID_LENGTH) {
+        } else if (letter == 'i' && member != NULL && dlocki_length(value) == DLOCKI_ID_LENGTH) {
             memcpy(member->id, value.from, DLOCKI_ID_LENGTH);
         }
     }
 }
 
-/* Handles the reply to CLUSTER SLOTS. If this user may not run it, dlock learns the masters from
- * redirections. Any other error is checked like an empty map: the server may not be part of a
- * cluster, and would then accept every key. */
-static void dlocki_cluster_greeted(dlocki_node *node)
+static void dlocki_map_forget(dlock_factory *factory)
 {
-    dlock_factory *factory = node->factory;
     dlocki_cluster *cluster = factory->cluster;
-    const dlocki_reply *reply = &node->link.reply;
     int i;
-    node->trusted_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
-    if (reply->type == REDIS_REPLY_ERROR && strncmp(reply->text, "NOPERM", 6) == 0) {
-        return;
-    }
-    if (dlocki_map_is_foreign(node)) {
-        dlock_error why;
-        dlocki_say_server(node, &why, DLOCK_UNREACHABLE, 0, "no longer belongs to this cluster");
-        node->link.proven = false;
-        dlocki_link_fail(&node->link, DLOCKI_EVENT_UNCONNECTED, &why);
-        return;
-    }
-    if (reply->type != REDIS_REPLY_ARRAY || node->greeting.length == 0) {
-        return;
-    }
     memset(cluster->slots, 0, sizeof cluster->slots);
     for (i = 0; i < cluster->count; i++) {
         dlocki_member *member = &cluster->members[i];
         member->listed = i < cluster->seeds || factory->now < member->named_until;
         member->id[0] = 0;
     }
-    dlocki_map_read(node);
-    cluster->doubts_mapped = cluster->doubts;
+    cluster->mapped = false;
+}
+
+/* --- who answers at a member's address */
+
+static bool dlocki_is_seed(const dlocki_node *node)
+{
+    return node->member < node->factory->cluster->members + node->factory->cluster->seeds;
+}
+
+static bool dlocki_is_only_master(const dlocki_cluster *cluster, const dlocki_member *member)
+{
+    int slot = 0;
+    while (slot < DLOCKI_SLOTS && cluster->slots[slot] == member - cluster->members + 1) {
+        slot++;
+    }
+    return slot == DLOCKI_SLOTS;
+}
+
+/* Does the node's map describe our cluster? A cluster has no id, so the known node ids decide:
+ *   it has another node's   yes
+ *   only its own            a removed node keeps its id, and may get slots elsewhere. Yes only if
+ *                           it had all slots, the cluster redirects to it, or the rest is gone
+ *   none                    only if the cluster is gone, and was rebuilt at a host of the URL */
+static bool dlocki_map_is_ours(const dlocki_node *node)
+{
+    const dlocki_cluster *cluster = node->factory->cluster;
+    const dlocki_member *self = node->member;
+    const dlocki_member *found = NULL;   /* without its id, one match may be the node itself */
+    const dlocki_member *member;
+    bool named = node->factory->now < self->named_until;
+    bool gone;
+    int missing = 0;
+    int failed = 0;
+    for (member = cluster->members; member < cluster->members + cluster->count; member++) {
+        if (!member->listed || member->id[0] == 0) {
+            continue;
+        }
+        if (strstr(node->greeting.bytes, member->id) == NULL) {
+            missing += member != self;
+            failed += member != self && member->doubt > cluster->doubts_mapped;
+        } else if (found != NULL || (member != self && self->id[0] != 0)) {
+            return true;
+        } else {
+            found = member;
+        }
+    }
+    gone = failed >= dlocki_least(missing, DLOCKI_WITNESSES);
+    if (found != NULL) {
+        return gone || named || dlocki_is_only_master(cluster, found);
+    }
+    return (missing == 0 && self->id[0] == 0) ||
+           (gone && !named && dlocki_is_seed(node) && self->has_passed);
+}
+
+/* The first map has come. If the URL names two clusters, clients would lock in whichever answers
+ * first, so the other hosts are asked too. A silent one must not use up the time of a call. */
+static void dlocki_survey_begin(const dlocki_node *first)
+{
+    dlock_factory *factory = first->factory;
+    int64_t span_ms = DLOCKI_MINORITY_MS + (factory->now - first->link.opened_at);
+    dlocki_item *item;
+    int i;
+    for (item = factory->handles.pending.first; item != NULL; item = item->next) {
+        int64_t left_ms = dlocki_plus(DLOCKI_LOCK(item, _in_phase)->_deadline, -factory->now);
+        span_ms = dlocki_least(span_ms, left_ms / 4);
+    }
+    factory->cluster->survey_until =
+        dlocki_plus(factory->now, dlocki_least(span_ms, DLOCKI_PAUSE_MAX_MS));
+    for (i = 0; i < factory->cluster->seeds; i++) {
+        dlocki_node *node = dlocki_member_node(factory, &factory->cluster->members[i]);
+        if (node != NULL && node->link.state == DLOCKI_LINK_DOWN) {
+            dlocki_node_activate(node);
+            node->link.retry_at = 0;
+            if (factory->now < dlocki_dial_at(&node->link) && node->stranger.is_there &&
+                factory->cluster->divided_until != 0) {   /* its last reply has to stand */
+                factory->cluster->divided_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+            }
+            dlocki_link_dial(&node->link);
+        }
+    }
+}
+
+/* Once all hosts have replied or the time is up, admits the nodes that have passed, or none. */
+static void dlocki_survey_conclude(dlock_factory *factory)
+{
+    dlocki_cluster *cluster = factory->cluster;
+    bool divided = factory->now < cluster->divided_until;
+    int i;
+    for (i = 0; i < cluster->seeds && factory->now < cluster->survey_until; i++) {
+        if (dlocki_slow_at(cluster->members[i].node) < DLOCKI_NEVER) {
+            return;
+        }
+    }
+    cluster->survey_until = 0;
+    if (divided) {
+        dlocki_map_forget(factory);
+    }
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_node *node = factory->nodes[i];
+        dlock_error why;
+        if (divided && node->link.state == DLOCKI_LINK_UP) {
+            dlocki_say_cause(node, &why, DLOCKI_CAUSE_TWO_CLUSTERS);
+            dlocki_stranger_reject(node, &why);
+        } else if (node->link.unchecked && node->trusted_until != 0) {
+            dlocki_link_admit(&node->link);
+        }
+    }
+}
+
+/* Only the single host of a URL may be a plain server: it stands in for no other one. */
+static dlocki_expectation dlocki_cluster_expect(const dlocki_node *node, bool has_map)
+{
+    const dlock_factory *factory = node->factory;
+    dlocki_cluster *cluster = factory->cluster;
+    dlocki_expectation expected = {DLOCKI_MODE_CLUSTER, DLOCKI_CAUSE_NONE, DLOCK_UNREACHABLE};
+    if (!cluster->mapped && dlocki_is_seed(node) && !has_map) {
+        expected.modes |= cluster->seeds == 1 ? DLOCKI_MODE_PLAIN : 0;
+        expected.code = DLOCK_REFUSED;
+    }
+    if (cluster->discovering && !dlocki_is_seed(node)) {
+        expected.mismatch = DLOCKI_CAUSE_NO_MAP;
+    } else if (has_map && !dlocki_map_is_ours(node)) {
+        expected.mismatch = DLOCKI_CAUSE_OTHER_CLUSTER;
+        if (cluster->survey_until != 0 && dlocki_is_seed(node) && node->greeting.length > 0) {
+            cluster->divided_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+        }
+    }
+    if (factory->now < cluster->divided_until) {
+        expected.mismatch = DLOCKI_CAUSE_TWO_CLUSTERS;
+    }
+    return expected;
+}
+
+/* Handles the reply to CLUSTER SLOTS. Without a map, dlock learns the masters from redirections,
+ * and the server's mode from HELLO, which needs no right. */
+static void dlocki_cluster_greeted(dlocki_node *node)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_cluster *cluster = factory->cluster;
+    bool has_map = node->link.reply.type == REDIS_REPLY_ARRAY && !node->member->asked_mode;
+    const dlocki_peer peer = dlocki_peer_read(node);
+    const dlocki_expectation expected = dlocki_cluster_expect(node, has_map);
+    if (!has_map && peer.mode == 0 && expected.modes == DLOCKI_MODE_CLUSTER &&
+        !node->member->asked_mode && !node->link.proven && dlocki_link_has_room(&node->link)) {
+        node->member->asked_mode = true;
+        dlocki_put_greeting(&node->link, DLOCKI_COMMAND_MAP, "HELLO", "2");
+        return;
+    }
+    if (!dlocki_peer_check(node, &peer, &expected)) {
+        int i;
+        for (i = 0; i < factory->node_count; i++) {   /* our map may be out of date */
+            factory->nodes[i]->trusted_until =
+                dlocki_least(factory->nodes[i]->trusted_until, factory->now);
+        }
+        return;
+    }
+    cluster->discovering = false;
+    node->member->has_passed = true;
+    node->trusted_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+    if (has_map && node->greeting.length > 0) {
+        if (!cluster->mapped && cluster->seeds > 1) {
+            dlocki_survey_begin(node);
+        }
+        dlocki_map_forget(factory);
+        dlocki_map_read(node);
+        cluster->mapped = true;
+        cluster->doubts_mapped = cluster->doubts;
+    }
+    if (cluster->survey_until == 0) {
+        dlocki_link_admit(&node->link);
+    }
     dlocki_cluster_stir(factory);
 }
 
 static void dlocki_cluster_greet(dlocki_link *link)
 {
+    link->node->trusted_until = 0;
+    link->node->member->asked_mode = false;
     dlocki_put_greeting(link, DLOCKI_COMMAND_MAP, "CLUSTER", "SLOTS");
 }
 
 /* A node that has served no lock for a while may have left the cluster: ask before an acquire. */
 static void dlocki_cluster_watch(dlocki_node *node)
 {
+    dlocki_cluster *cluster = node->factory->cluster;
     dlocki_link *link = &node->link;
     if (link->state == DLOCKI_LINK_CONNECTING && node->factory->now >= link->connect_ends) {
         dlocki_link_hang_up(link);   /* calls may keep timing out before the connection does */
+        node->stranger.is_there = false;
         dlocki_cluster_doubt(node, false);
     }
-    if (node->factory->now >= node->trusted_until && link->state == DLOCKI_LINK_UP &&
-        !link->barrier && link->flight_count + 2 <= DLOCKI_FLIGHT_MAX &&
-        dlocki_out_reserve(&link->out) &&
-        (node->unsent[DLOCKI_POLLING].first != NULL ||
-         node->unsent[DLOCKI_QUEUEING].first != NULL)) {
+    if (dlocki_peer_is_old(node)) {
         dlocki_cluster_greet(link);
-        dlocki_put_ping(link);
     }
+    node->is_found = !cluster->discovering || !node->factory->node.link.unchecked;
 }
 
 /* --- redirections */
@@ -471,7 +669,7 @@ static dlocki_member *dlocki_redirection_read(dlocki_node *node, bool moved)
     dlocki_member *member;
     int64_t slot;
     if (!dlocki_number(digits, DLOCKI_SLOTS - 1, &slot) || host.from > host.to ||
-        (member = dlocki_member_parse(node, host, port)) == NULL) {
+        (member = dlocki_member_parse(node, host, port, true)) == NULL) {
         return NULL;
     }
     member->doubt = 0;
@@ -551,6 +749,12 @@ static bool dlocki_cluster_redirect(dlocki_node *node, const dlocki_flight *flig
         verdict->kind = DLOCKI_VERDICT_LATER;
         if (member == NULL) {
             verdict->cause = DLOCKI_CAUSE_BAD_ADDRESS;
+        } else if (member == node->member) {
+            dlock_error why;
+            verdict->cause = DLOCKI_CAUSE_OTHER_NODE;
+            dlocki_say_cause(node, &why, verdict->cause);
+            dlocki_stranger_note(node, &why);
+            dlocki_outage_end(node);
         } else if ((target = dlocki_member_node(node->factory, member)) == NULL) {
             verdict->cause = node->factory->node_count < DLOCKI_NODES_MAX
                                  ? DLOCKI_CAUSE_NO_MEMORY
@@ -629,6 +833,18 @@ static void dlocki_nodes_deactivate(dlock_factory *factory)
     }
 }
 
+/* When does the next node become slow? */
+static int64_t dlocki_stagger_due(const dlock_factory *factory)
+{
+    int64_t due = DLOCKI_NEVER;
+    int i;
+    for (i = 0; i < factory->active.node_count; i++) {
+        int64_t at = dlocki_slow_at(factory->active.nodes[i]);
+        due = at > factory->cluster->staggered_at ? dlocki_least(due, at) : due;
+    }
+    return due;
+}
+
 static void dlocki_cluster_step(dlock_factory *factory)
 {
     dlocki_cluster *cluster = factory->cluster;
@@ -640,7 +856,11 @@ static void dlocki_cluster_step(dlock_factory *factory)
     if (factory->now >= cluster->resend_at) {
         dlocki_paused_resend(factory);
     }
-    if (cluster->changed) {
+    if (cluster->survey_until != 0) {
+        dlocki_survey_conclude(factory);
+    }
+    if (cluster->changed || factory->now >= dlocki_stagger_due(factory)) {
+        cluster->staggered_at = factory->now;
         cluster->changed = false;
         dlocki_locks_reroute(factory, handles->pending.first, DLOCKI_PHASE_REST,
                              DLOCKI_EVENT_HINTED);
@@ -658,7 +878,9 @@ static void dlocki_cluster_step(dlock_factory *factory)
 
 static int64_t dlocki_cluster_wake(const dlock_factory *factory)
 {
-    return factory->cluster->resend_at;
+    const dlocki_cluster *cluster = factory->cluster;
+    int64_t at = dlocki_least(cluster->resend_at, dlocki_stagger_due(factory));
+    return cluster->survey_until != 0 ? dlocki_least(at, cluster->survey_until) : at;
 }
 
 /* Makes the factory a client of the cluster that its URL leads into. False: out of memory. */
@@ -714,6 +936,11 @@ static bool dlocki_cluster_discover(dlocki_node *node, const dlocki_flight *flig
         verdict->kind = DLOCKI_VERDICT_LATER;
         verdict->cause = DLOCKI_CAUSE_NO_MEMORY;
         return false;
+    }
+    node->factory->cluster->discovering = true;   /* other nodes are checked against its map */
+    node->member->has_passed = true;
+    if (dlocki_link_has_room(&node->link)) {
+        dlocki_cluster_greet(&node->link);
     }
     return dlocki_cluster_redirect(node, flight, verdict);
 }

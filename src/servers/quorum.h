@@ -17,6 +17,7 @@
 #include "net/failure.h"
 #include "net/send.h"
 #include "net/node.h"
+#include "servers/peer.h"
 #include "servers/quorum_parts.h"
 #include "servers/quorum_acquire.h"
 #include "servers/quorum_hold.h"
@@ -114,6 +115,10 @@ static void dlocki_quorum_decide(dlock_factory *factory, dlocki_quorum *quorum)
     quorum->wake_at = DLOCKI_NEVER;
     dlocki_list_append(&quorums->quiet, &quorum->item);
     if (phase == DLOCKI_PHASE_ASK || phase == DLOCKI_PHASE_REST) {
+        int i;
+        for (i = 0; i < quorums->count; i++) {
+            dlocki_stranger_meet(quorum->parent, factory->nodes[i]);
+        }
         if (quorums->twins.code != DLOCK_OK) {
             dlocki_feed_kind(factory, quorum->parent, DLOCKI_EVENT_UNCONNECTED, &quorums->twins);
         } else {
@@ -187,49 +192,18 @@ static void dlocki_quorum_undo(dlocki_record *parent)
 
 /* --- which servers count */
 
-static void dlocki_quorum_greet(dlocki_link *link)
+/* May this server count towards a majority? Not while a lock that it lost in a restart may still be
+ * held. */
+static bool dlocki_server_may_vote(dlocki_node *node, const dlocki_peer *peer, dlock_error *why)
 {
-    dlocki_put_greeting(link, DLOCKI_COMMAND_AGE, "INFO", "server");
-}
-
-/* Finds a value in the reply to INFO. It is empty if the name is missing. */
-static dlocki_part dlocki_info_value(const char *info, const char *name)
-{
-    const char *at = strstr(info, name);
-    dlocki_part value;
-    value.from = at != NULL ? at + strlen(name) : "";
-    value.to = value.from + strcspn(value.from, "\r\n");
-    return value;
-}
-
-/* May this server count towards a majority? Not if another URL leads to it too, and not while a
- * lock that it lost in a restart may still be held. A duplicate at a URL's first handshake is a
- * mistake in the URLs, and fails all later acquires. A later duplicate may be a temporary DNS
- * fault, and fails only this connection. The reported uptime may be a second too long. */
-static bool dlocki_server_may_vote(dlocki_node *node, dlock_error *why)
-{
-    dlocki_quorums *quorums = node->factory->quorums;
-    dlocki_part id = dlocki_info_value(node->greeting.bytes, "run_id:");
-    int64_t uptime = 0;
-    int i;
-    if (dlocki_length(id) < DLOCKI_ID_LENGTH ||
-        !dlocki_number(dlocki_info_value(node->greeting.bytes, "uptime_in_seconds:"), INT32_MAX,
-                       &uptime)) {
+    const dlocki_quorums *quorums = node->factory->quorums;
+    int64_t uptime = peer->uptime;
+    if (peer->run_id == NULL || uptime < 0) {
         dlocki_say_server(node, why, DLOCK_REFUSED, 0,
                           "does not give its run_id and uptime: a quorum needs the command INFO");
         return false;
     }
-    for (i = 0; i < quorums->count; i++) {
-        if (i != node->index &&
-            memcmp(node->factory->nodes[i]->id, id.from, DLOCKI_ID_LENGTH) == 0) {
-            dlocki_say_server(
-                node, why, DLOCK_REFUSED, 0,
-                "is the same server as that of another URL, and must not count twice");
-            quorums->twins = node->id[0] == 0 ? *why : quorums->twins;
-            return false;
-        }
-    }
-    memcpy(node->id, id.from, DLOCKI_ID_LENGTH);
+    memcpy(node->id, peer->run_id, DLOCKI_ID_LENGTH);
     if (quorums->abstain_ms > 0 && (uptime - 1) * 1000 < quorums->abstain_ms) {
         dlocki_say_server(node, why, DLOCK_UNREACHABLE, 0,
                           "has just started, and may have forgotten locks");
@@ -240,11 +214,41 @@ static bool dlocki_server_may_vote(dlocki_node *node, dlock_error *why)
     return true;
 }
 
+/* A quorum expects a master that no other URL leads to. A duplicate at a URL's first handshake is a
+ * mistake in the URLs, and fails all later acquires. A later duplicate may be a temporary DNS
+ * fault, and fails only this connection. */
 static void dlocki_quorum_greeted(dlocki_node *node)
 {
+    dlocki_quorums *quorums = node->factory->quorums;
+    const dlocki_peer peer = dlocki_peer_read(node);
+    dlocki_expectation expected = {DLOCKI_MODE_PLAIN | DLOCKI_MODE_CLUSTER, DLOCKI_CAUSE_NONE,
+                                   peer.is_replica ? DLOCK_UNREACHABLE : DLOCK_REFUSED};
     dlock_error why;
-    if (!dlocki_server_may_vote(node, &why)) {
+    int i;
+    for (i = 0; i < quorums->count && !peer.is_replica; i++) {
+        if (i != node->index && dlocki_has_run_id(&peer, node->factory->nodes[i]->id)) {
+            expected.mismatch = DLOCKI_CAUSE_TWIN;
+        }
+    }
+    if (!dlocki_peer_check(node, &peer, &expected)) {
+        if (expected.mismatch == DLOCKI_CAUSE_TWIN && node->id[0] == 0) {
+            quorums->twins = node->stranger.why;
+        }
+    } else if (dlocki_server_may_vote(node, &peer, &why)) {
+        node->trusted_until = dlocki_plus(node->factory->now, DLOCKI_ROLE_MS);
+        dlocki_link_admit(&node->link);
+    } else {
         dlocki_link_fail(&node->link, DLOCKI_EVENT_UNCONNECTED, &why);
+    }
+}
+
+/* A server that becomes a replica keeps its clients, and would report its master's grant as its
+ * own. The question travels with the acquire, and costs no round trip. */
+static void dlocki_quorum_watch(dlocki_node *node)
+{
+    if (dlocki_peer_is_old(node)) {
+        node->trusted_until = dlocki_plus(node->factory->now, DLOCKI_ROLE_MS);
+        dlocki_put_role(&node->link);
     }
 }
 
@@ -255,10 +259,10 @@ static bool dlocki_quorums_start(dlock_factory *factory)
                                          dlocki_quorums_enter, dlocki_quorum_notice, NULL};
     /* All parts queue with one score. A part that has left is still needed if other parts fail. */
     static const dlocki_topology topology = {DLOCKI_TRAIT_NEEDS_SCORE | DLOCKI_TRAIT_LEAVE_HOLDS,
+                                             dlocki_quorum_watch,
                                              NULL,
                                              NULL,
-                                             NULL,
-                                             dlocki_quorum_greet,
+                                             dlocki_peer_ask,
                                              NULL,
                                              dlocki_quorum_greeted,
                                              NULL,

@@ -28,6 +28,9 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_LOOKUP) {
         return true;
     }
+    if (fault == FAULT_STRANGER) {
+        return world->cluster.stands || world->fleet.stands;
+    }
     if (fault >= FAULT_SWITCH) {
         return fault >= FAULT_RESHARD ? world->cluster.stands : world->fleet.stands;
     }
@@ -463,6 +466,8 @@ static void strike(struct world *world, int fault)
     world->counts->faults[fault]++;
     if (fault == FAULT_LOOKUP) {
         resolver_strike(world);
+    } else if (fault == FAULT_STRANGER) {
+        stranger_strike(world);
     } else if (fault >= FAULT_RESHARD) {
         cluster_strike(world, fault);
     } else if (fault >= FAULT_SWITCH) {

@@ -183,6 +183,7 @@ static void switch_for(struct world *world, struct server *server, const struct 
 {
     switch_all(server, world->now);
     model_switches(server->model)->no_epoch = world->clients[socket->client].no_epoch;
+    model_switches(server->model)->master_id = "0000000000000000000000000000000000000000";
     if (socket->model.machine != MODEL_SERVER) {
         model_switches(server->model)->read_only = true;
     }
@@ -200,6 +201,9 @@ static void server_execute(struct world *world, struct server *server, struct so
     struct model_reply *reply = &server->reply;
     int64_t clock = server_clock(server, world->now);
     struct scene scene;
+    if (stranger_executes(world, socket, order)) {
+        return;
+    }
     reply->length = 0;
     switch_for(world, server, socket);
     if (world->now < server->away_until) {

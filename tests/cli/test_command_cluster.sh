@@ -48,6 +48,29 @@ check 'doctor, a plain URL: recommends redis+cluster://' eval 'finds warning url
 run 120 "$dlock" doctor '{tag}'
 check 'doctor, a prefix with a hash tag: one test lock' is "$(grep -c ' acquired and ' "$out")" 1
 
+nodes_know() {
+    for node in 1 2 3 4 5; do
+        until_true 30 eval "ask $node cluster nodes | grep -q $1@"
+    done
+}
+
+# A node announces the address of an unrelated server, which grants only a single server's rights.
+for port in $(shuf -i 20000-29999 -n 20); do
+    launch_server stranger --bind 127.0.0.1 --port "$port" --save '' --requirepass hunter2 && break
+done
+children="$children $server_pid"
+REDISCLI_AUTH=hunter2 redis-cli -s "$work/stranger.sock" acl setuser default -cluster >/dev/null
+run 120 "$dlock" doctor -u "redis+cluster://:hunter2@127.0.0.1:$port,$(address_of 0)"
+check 'doctor: a stranger in the URL' eval 'finds problem identity && says "in no cluster"'
+ask 0 config set cluster-announce-port "$port" >/dev/null
+nodes_know "127.0.0.1:$port"
+run 60 "$dlock" -u "redis+cluster://:hunter2@$(address_of 1)" -n b true
+check 'a stranger grants no lock' eval 'is "$status" 69 && says "in no cluster"'
+run 120 "$dlock" doctor -u "redis+cluster://:hunter2@$(address_of 0)"
+check "doctor: a stranger at a master's address" finds problem identity
+ask 0 config set cluster-announce-port 0 >/dev/null
+nodes_know "$(address_of 0)"
+
 ask 1 config set maxmemory 1gb maxmemory-policy volatile-lru >/dev/null
 ask 2 acl setuser default -evalsha -eval >/dev/null
 run 120 "$dlock" doctor

@@ -151,6 +151,9 @@ struct model_switches {
     bool has_delifeq;               /* DELIFEQ, as in Valkey 9.0                            */
     bool has_delex;                 /* DELEX with IFEQ, as in Redis 8.4                     */
     const char *run_id;             /* for INFO; NULL = 40 zeros                            */
+    const char *master_id;          /* a sentinel has seen this run id; NULL = none,        */
+    int master_seen_ms;             /* this long ago,                                       */
+    bool master_lost;               /* and is not connected to that master now              */
     int64_t started_us;             /* INFO counts the uptime from here                     */
     const struct model_cluster *cluster;   /* NULL, unless it is a node of that cluster     */
     int databases;                  /* 0 = 16                                               */

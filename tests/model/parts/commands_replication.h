@@ -60,17 +60,25 @@ static bool knows_master(const struct call *call)
     return name != NULL && same_bytes(call->argv[2], call->lengths[2], name, strlen(name));
 }
 
-/* Five of the twenty fields that a real sentinel has. */
+/* Eight of the twenty fields that a real sentinel has. */
 static void run_master(struct call *call)
 {
     const struct model_master *master = call->model->switches.master;
     char epoch[DIGITS_MAX];
-    const char *fields[] = {"name",   master->name,   "ip",  master->host, "flags",
-                            "master", "config-epoch", epoch, "quorum",     "2"};
+    char port[DIGITS_MAX];
+    char seen[DIGITS_MAX];
+    const struct model_switches *switches = &call->model->switches;
+    const char *id = switches->master_id != NULL ? switches->master_id : "";
+    const char *flags = switches->master_lost ? "master,disconnected" : "master";
+    const char *fields[] = {
+        "name",  master->name, "ip",           master->host, "port",         port,  "runid",  id,
+        "flags", flags,        "info-refresh", seen,         "config-epoch", epoch, "quorum", "2"};
     if (!knows_master(call)) {
         put_error(call, "ERR No such master with that name");
         return;
     }
+    (void)snprintf(port, sizeof port, "%d", master->port);
+    (void)snprintf(seen, sizeof seen, "%d", switches->master_seen_ms);
     (void)snprintf(epoch, sizeof epoch, "%d", master->epoch);
     put_number(call->out, '*', sizeof fields / sizeof *fields);
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {

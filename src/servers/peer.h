@@ -1,0 +1,109 @@
+/* Checks who answers at an address, before a command about a lock is sent there.
+ *
+ * A set-up asks the server about itself, and says what it expects. A server that differs is a
+ * stranger: its connection fails, and no acquire that meets it continues under fail_open, because
+ * the right server may be alive and have a holder. What a server does not say counts for it, so
+ * that a user with few rights can still lock. */
+#pragma once
+#include "base/config.h"
+#include "base/scan.h"
+#include "protocol/commands.h"
+#include "protocol/causes.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "net/flights.h"
+#include "net/failure.h"
+
+enum { DLOCKI_MODE_PLAIN = 1, DLOCKI_MODE_CLUSTER = 2, DLOCKI_MODE_SENTINEL = 4 };
+
+/* What a server says about itself. */
+typedef struct dlocki_peer {
+    int mode;            /* 0 = unknown                                        */
+    bool is_replica;
+    const char *run_id;  /* DLOCKI_ID_LENGTH bytes; NULL = unknown             */
+    int64_t uptime;      /* in seconds, and up to one too many; -1 = unknown   */
+} dlocki_peer;
+
+/* What a set-up expects of a server. */
+typedef struct dlocki_expectation {
+    int modes;           /* those that it can use                              */
+    int mismatch;        /* the cause, if its ids contradict the server's      */
+    int code;            /* REFUSED if only another URL can help               */
+} dlocki_expectation;
+
+/* Finds the rest of the line after `name`. It is empty if the name is missing. */
+static dlocki_part dlocki_info_value(const char *info, const char *name)
+{
+    const char *at = strstr(info, name);
+    dlocki_part value;
+    value.from = at != NULL ? at + strlen(name) : "";
+    value.to = value.from + strcspn(value.from, "\r\n");
+    return value;
+}
+
+/* Redis 6.2 cannot be asked for two sections at once. */
+static void dlocki_peer_ask(dlocki_link *link)
+{
+    dlocki_put_greeting(link, DLOCKI_COMMAND_SELF, "INFO", NULL);
+}
+
+/* Is an acquire about to use a connection whose check is out of date? */
+static bool dlocki_peer_is_old(dlocki_node *node)
+{
+    return node->factory->now >= node->trusted_until && node->link.state == DLOCKI_LINK_UP &&
+           !node->link.barrier &&
+           (node->unsent[DLOCKI_POLLING].first != NULL ||
+            node->unsent[DLOCKI_QUEUEING].first != NULL) &&
+           dlocki_link_has_room(&node->link);
+}
+
+/* Reads the node's greeting: a reply to INFO, HELLO or CLUSTER SLOTS. */
+static dlocki_peer dlocki_peer_read(const dlocki_node *node)
+{
+    static const struct {
+        const char *words;
+        int mode;
+    } signs[] = {
+        {"cluster support disabled", DLOCKI_MODE_PLAIN}, {"vmode\nvstandalone", DLOCKI_MODE_PLAIN},
+        {"vmode\nvcluster", DLOCKI_MODE_CLUSTER},        {"vmode\nvsentinel", DLOCKI_MODE_SENTINEL},
+        {"_mode:cluster", DLOCKI_MODE_CLUSTER},          {"_mode:sentinel", DLOCKI_MODE_SENTINEL}};
+    const char *text = node->greeting.bytes;
+    dlocki_part id = dlocki_info_value(text, "run_id:");
+    dlocki_peer peer = DLOCK_INIT;
+    size_t i;
+    for (i = 0; i < sizeof signs / sizeof *signs; i++) {
+        peer.mode = strstr(text, signs[i].words) != NULL ? signs[i].mode : peer.mode;
+    }
+    peer.is_replica = strstr(text, "role:slave") != NULL;
+    peer.run_id = dlocki_length(id) >= DLOCKI_ID_LENGTH ? id.from : NULL;
+    if (!dlocki_number(dlocki_info_value(text, "uptime_in_seconds:"), INT32_MAX, &peer.uptime)) {
+        peer.uptime = -1;
+    }
+    return peer;
+}
+
+static bool dlocki_has_run_id(const dlocki_peer *peer, const char *id)
+{
+    return peer->run_id != NULL && memcmp(peer->run_id, id, DLOCKI_ID_LENGTH) == 0;
+}
+
+/* False: the server is a stranger, and its connection has been closed. */
+static bool dlocki_peer_check(dlocki_node *node, const dlocki_peer *peer,
+                              const dlocki_expectation *expected)
+{
+    int cause = expected->mismatch;
+    dlock_error why;
+    if ((peer->mode & ~expected->modes) != 0) {
+        cause = peer->mode == DLOCKI_MODE_PLAIN     ? DLOCKI_CAUSE_NO_CLUSTER
+                : peer->mode == DLOCKI_MODE_CLUSTER ? DLOCKI_CAUSE_IN_CLUSTER
+                                                    : DLOCKI_CAUSE_SENTINEL;
+    } else if (peer->is_replica) {
+        cause = DLOCKI_CAUSE_REPLICA;
+    }
+    node->stranger.is_there = false;
+    if (cause != DLOCKI_CAUSE_NONE) {
+        dlocki_say_server(node, &why, expected->code, 0, dlocki_cause_says(cause));
+        dlocki_stranger_reject(node, &why);
+    }
+    return cause == DLOCKI_CAUSE_NONE;
+}
