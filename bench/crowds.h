@@ -103,7 +103,7 @@ private:
         }
     }
 
-    std::deque<dlock_lock> locks_; /* a handle in use must not move */
+    std::deque<dlock_lock> locks_; /* a handle with a pending call must not move */
     int32_t count_;
     int32_t seats_; /* a single seat would be an exclusive lock */
     dlock_factory *factory_;

@@ -304,6 +304,8 @@ bool measure(const scene &with, const char *what, const std::vector<size_t> &cou
 int answer(const scene &with)
 {
     bool good = true;
+    printf("\na handle has %zu bytes, and its record in the factory %zu\n", sizeof(dlock_lock),
+           sizeof(dlocki_record));
     bool measured = measure<held>(with, "locks, renewed", {1000, 10000, 50000}, &good) &&
                     measure<line>(with, "waiting, a turn", {2, 1000, 10000, 50000}, &good);
     with.shown->clear();

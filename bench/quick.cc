@@ -20,6 +20,7 @@
 #include "dlock.h"
 
 #include "crowds.h"
+#include "questions.h"
 
 #include <climits>
 #include <cmath>
@@ -59,6 +60,7 @@ enum {
     SERVER_TIME_CONTENDED,
     SHARED_INSTRUCTIONS, /* one figure for each of SHARINGS */
     READERS_SERVED = SHARED_INSTRUCTIONS + SHARINGS,
+    QUESTION_TIME,
     FIGURES
 };
 
@@ -86,6 +88,7 @@ figure figures[FIGURES] = {
     {"server_instructions_seat", 2, NAN, "", "", ""},
     {"server_instructions_gap", 2, NAN, "", "", ""},
     {"readers_served", 0, NAN, "", "", ""},
+    {"question_time", 2, NAN, "", "", ""},
 };
 
 bool is_number(const char *text)
@@ -651,6 +654,7 @@ bool measure_all()
     return all.warm_up() && count_allocations(all.factory()) && measure_server(&all) &&
            count_client(server) && count_server(server.directory()) &&
            count_readers_served(server.url().c_str(), &figures[READERS_SERVED].now) &&
+           bench::time_questions(all.factory(), &figures[QUESTION_TIME].now) &&
            print_sharing_times();
 }
 

@@ -144,7 +144,7 @@ static int run(const struct setting *setting)
         status = tally_report(&crowd.tally, setting, crowd.factory);
         status = crowd.ended_by != 0 ? SIGNALLED + crowd.ended_by : status;
     }
-    /* Those who still wait are told CANCELLED by this, and what is held is given back, so the
+    /* This releases the held locks, and calls `done` with CANCELLED for the waiters, so their
      * handles must still be there. The descriptor ends here, too: libevent let go of it before. */
     dlock_close(crowd.factory);
     free(crowd.waiters);

@@ -164,7 +164,7 @@ static int run(const struct setting *setting)
     } else {
         status = loop(&crowd);
     }
-    /* Those who still wait are told CANCELLED by this, and what is held is given back, so the
+    /* This releases the held locks, and calls `done` with CANCELLED for the waiters, so their
      * handles must still be there. The descriptor ends here, too: libuv let go of it before. */
     dlock_close(crowd.factory);
     free(crowd.waiters);

@@ -155,7 +155,7 @@ static int run(const struct setting *setting)
             status = ended_by > 0 ? SIGNALLED + ended_by : COULD_NOT_RUN;
         }
     }
-    /* Those who still wait are told CANCELLED by this, and what is held is given back, so the
+    /* This releases the held locks, and calls `done` with CANCELLED for the waiters, so their
      * handles must still be there. */
     dlock_close(factory);
     free(crowd.waiters);

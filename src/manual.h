@@ -251,7 +251,7 @@ THREADS
     from a callback, blocks the factory for all threads. To end a wait, use dlock_cancel().
 
     In a callback, dlock_close() stops renewals and defers the rest: the call that ran the callback
-    closes the factory before it returns. Handles and `user` pointers must stay valid until then.
+    closes the factory before it returns. What callbacks are to receive must stay valid until then.
 
     A factory belongs to the process that opened it. After fork(), the child holds no locks, and its
     calls fail with ARGUMENT. The child should call dlock_close(), which sends nothing there, and

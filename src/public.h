@@ -210,6 +210,7 @@ struct dlock_lock {
     int64_t _generation;              /* of _record                                               */
     struct dlocki_gate *_gate;
     struct dlocki_record *_record;
+    int64_t _lost_seal;               /* the last _seal that a question has found lost            */
     /* What the program may read, or point to, even when the record is gone. */
     struct {
         uint64_t fence;

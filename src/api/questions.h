@@ -62,7 +62,7 @@ static const dlock_error *dlocki_loss_fetch(const dlock_lock *handle)
     const dlocki_record *lock = dlocki_record_lock(handle, &names);
     if (lock != NULL) {
         if (handle->_loss.code == DLOCK_OK && lock->_lost_why.code == DLOCK_LOST) {
-            ((dlock_lock *)(uintptr_t)handle)->_loss = lock->_lost_why;
+            dlocki_writable(handle)->_loss = lock->_lost_why;
         }
         dlocki_factory_unlock(lock->_factory);
     }

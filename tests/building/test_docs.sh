@@ -166,6 +166,13 @@ said=$(cd "$work" && sh -e ./command 2>&1)
 same "README.md's command compiles its first block" "$?$said$(wc -l <"$work/command")" 01
 run 20 "$work/a.out"
 check 'the first program of README.md acquires' says 'acquired, fence 1'
+for first in README-1 preamble; do
+    sed 's|127.0.0.1:6379|127.0.0.1:port|' "$work/$first.c" >"$work/program.c"
+    (cd "$work" && sh -e ./command)
+    run 20 "$work/a.out"
+    check "$first: a wrong URL gives status 1" is "$status" 1
+    check "$first: and the error of dlock_open" says port
+done
 
 # Each of these prints a line once it holds its lock.
 for program in "$work"/holders-*.program; do

@@ -39,15 +39,15 @@ static inline int live_setup(void **state)
     return 0;
 }
 
-/* The last line of a test: while its handles, which live on its stack, are still there. */
+/* The last line of a test: while the handles on its stack are still there for callbacks. */
 static inline void live_end(struct live *live)
 {
     dlock_close(live->factory);
     live->factory = NULL;
 }
 
-/* A factory that is still there belongs to a test that failed: closing it would touch the handles
- * that went with the test's stack. */
+/* A factory that is still there belongs to a test that failed: closing it could run callbacks on
+ * handles that went with the test's stack. */
 static inline int live_teardown(void **state)
 {
     struct live *live = live_of(state);
