@@ -369,7 +369,7 @@ mutate() {
     error) verdict="FAULT: $words" ;;
     *) verdict="$(echo "$by" | sed 's/,/, /g') ($words)" ;;
     esac
-    printf '%3d/%d %-24s %-32s %3d s  %s\n' "$nth" "$count" "$path" "$name" "$seconds" "$verdict"
+    printf '%3d/%d %-35s %-32s %3d s  %s\n' "$nth" "$count" "$path" "$name" "$seconds" "$verdict"
 }
 
 # Takes one mutant after the other that nobody has taken yet.
