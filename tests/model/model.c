@@ -73,7 +73,7 @@ void model_forget_scripts(struct model *model)
 void model_load_script(struct model *model, const char *text, size_t length)
 {
     char sha1[41];
-    model_sha1(text, length, sha1);
+    script_sha1(model->lua->state, text, length, sha1);
     if (!push_chunk(model->lua, sha1, text, length)) {
         fprintf(stderr, "model: %s\n", lua_tostring(model->lua->state, -1));
         abort();

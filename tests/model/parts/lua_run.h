@@ -123,6 +123,22 @@ static bool push_chunk(struct model_lua *lua, const char *sha1, const char *text
     return true;
 }
 
+/* Tests load the same scripts into thousands of servers, so the registry keeps their SHA-1s. */
+static void script_sha1(lua_State *state, const char *text, size_t length, char *sha1)
+{
+    lua_pushlstring(state, text, length);
+    lua_rawget(state, LUA_REGISTRYINDEX);
+    if (lua_type(state, -1) == LUA_TSTRING) {
+        memcpy(sha1, lua_tostring(state, -1), 41);
+    } else {
+        model_sha1(text, length, sha1);
+        lua_pushlstring(state, text, length);
+        lua_pushstring(state, sha1);
+        lua_rawset(state, LUA_REGISTRYINDEX);
+    }
+    lua_pop(state, 1);
+}
+
 /* The script that a call names, pushed, and remembered; else false, and the error is the reply. */
 static bool push_script(struct call *call, int at, bool by_sha1, char *sha1)
 {
@@ -134,7 +150,7 @@ static bool push_script(struct call *call, int at, bool by_sha1, char *sha1)
         }
         return push_chunk(lua, sha1, "", 0);
     }
-    model_sha1(call->argv[at], call->lengths[at], sha1);
+    script_sha1(lua->state, call->argv[at], call->lengths[at], sha1);
     if (!push_chunk(lua, sha1, call->argv[at], call->lengths[at])) {
         put_error(call, "ERR Error compiling script (new function): %s",
                   lua_tostring(lua->state, -1));
