@@ -112,8 +112,8 @@ static bool dlocki_lookup_collect(void *context, void *begun, dlocki_found *foun
 
 #ifdef __GLIBC__
 /* Weak, because before glibc 2.34 these need -ldl. dladdr is also hidden without _GNU_SOURCE. */
-extern int dlocki_dladdr(const void *, void *) __asm__("dladdr") __attribute__((weak));
-extern void *dlocki_dlopen(const char *, int) __asm__("dlopen") __attribute__((weak));
+static int dlocki_dladdr(const void *, void *) __attribute__((weakref("dladdr")));
+static void *dlocki_dlopen(const char *, int) __attribute__((weakref("dlopen")));
 #endif
 
 /* If this code is in a shared library, dlclose() must not unmap it under a running thread. */

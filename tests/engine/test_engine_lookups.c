@@ -305,6 +305,17 @@ static void one_attempt_suffices_if_all_names_of_a_cluster_are_slow(void **state
     servers_end();
 }
 
+static void a_slow_host_of_a_cluster_delays_only_itself(void **state)
+{
+    (void)state;
+    cluster_begin(0);
+    factory_join("redis+cluster://s0,s1,s2");
+    dns.name = "s0";
+    dns.takes_ms = HOUR;
+    assert_true(within(1000, ask_for(0, &once)));
+    servers_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -320,6 +331,7 @@ int main(void)
         cmocka_unit_test(a_dead_master_with_a_slow_name_is_left),
         cmocka_unit_test(a_tie_ends_when_a_slow_alias_is_found),
         cmocka_unit_test(one_attempt_suffices_if_all_names_of_a_cluster_are_slow),
+        cmocka_unit_test(a_slow_host_of_a_cluster_delays_only_itself),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

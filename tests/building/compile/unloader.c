@@ -1,4 +1,4 @@
-/* Unloads plugin.c during its lookup. With an argument it then exits, else the lookup ends first. */
+/* Unloads plugin.c during its lookup. With an argument, it exits before the lookup ends. */
 #include <dlfcn.h>
 #include <netdb.h>
 #include <pthread.h>
