@@ -61,7 +61,9 @@ static void verdict_check(const struct mode *mode, const dlocki_verdict *verdict
     FUZZ_CHECK((may_be >> verdict->kind & 1u) != 0);
     FUZZ_CHECK(verdict->fence < (uint64_t)DLOCKI_NUMBER_MAX);
     FUZZ_CHECK(verdict->score >= 0 && verdict->score < DLOCKI_NUMBER_MAX && verdict->place >= 0);
-    FUZZ_CHECK(verdict->lease_ms >= (verdict->kind == DLOCKI_VERDICT_SEEN ? -2 : -1));
+    bool has_mark = verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->score != 0;
+    int64_t least_ms = verdict->kind == DLOCKI_VERDICT_SEEN ? -2 : -1;
+    FUZZ_CHECK(verdict->lease_ms >= (has_mark ? -DLOCKI_MARK_MS : least_ms));
     FUZZ_CHECK(verdict->now_us >= 0);
     FUZZ_CHECK(verdict->seat >= -1 && verdict->seat < DLOCKI_SEATS && verdict->holders >= 0);
     bool is_data =
@@ -116,6 +118,17 @@ static bool is_held(const struct mode *mode, const struct fuzz_reply *reply,
            verdict->foreign == ((n[5] & 1) != 0);
 }
 
+static bool has_flags(const struct mode *mode, const struct fuzz_reply *reply,
+                      const dlocki_verdict *verdict)
+{
+    const int64_t *n = reply->numbers;
+    if (verdict->score == 0) {
+        return reply->type == ':' && verdict->flags == n[0];
+    }
+    return mode->kind == DLOCKI_COMMAND_EXTEND && reply->type == '*' && reply->count == 3 &&
+           n[0] == 4 && verdict->flags == 1 && verdict->score == n[1] && verdict->lease_ms == n[2];
+}
+
 /* The verdict against the reply as it is read here. */
 static void verdict_compare(const struct mode *mode, const char *bytes, size_t count,
                             const dlocki_verdict *verdict)
@@ -131,7 +144,7 @@ static void verdict_compare(const struct mode *mode, const char *bytes, size_t c
         FUZZ_CHECK(fits && is_held(mode, &reply, verdict));
         break;
     case DLOCKI_VERDICT_FLAGS:
-        FUZZ_CHECK(fits && reply.type == ':' && verdict->flags == reply.numbers[0]);
+        FUZZ_CHECK(fits && has_flags(mode, &reply, verdict));
         break;
     case DLOCKI_VERDICT_SEEN:
         FUZZ_CHECK(fits && reply.type == '*' && reply.count >= 5 && reply.count <= 7 &&

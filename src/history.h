@@ -3,7 +3,6 @@ REVISION HISTORY
     0.5.0  The factory keeps the state of a lock, so a handle may be dropped, copied, moved, or kept
            after dlock_close. New: dlock_move and config.reserve_locks. Beyond 64 locks an acquire
            can allocate. BUSY and TIMEOUT say so if the same factory holds the lock.
-           On a quorum, dlock_release_after may exceed abstain_ms.
            dlock_acquire_all asks for many keys together, and releases all of them after a cancel.
            New: dlock_release_all.
            The fence keys of a factory that acquires more than once a second expire after about a
@@ -13,6 +12,8 @@ REVISION HISTORY
            With Sentinel, a cluster or a quorum, a wrong server at an address grants no lock, and
            does not trigger fail_open. A cluster may have silent hosts and any number of nodes, and
            a master whose cluster is down is left even if it allows reads.
+           On a quorum, dlock_release_after may exceed abstain_ms, a renewed lock survives a rolling
+           restart, a holder gets its missing servers from waiters, and no extend undoes a break.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

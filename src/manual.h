@@ -120,6 +120,7 @@ SET-UPS
     That does not help against FLUSHALL, eviction or a failover; and if a lock has only three of
     five servers, one such loss is enough. Waiters are served in order as far as the servers' clocks
     agree. If the clocks differ by more than abstain_ms, a fence can fall after a restart.
+    A renewed lock survives if servers restart one at a time, abstain_ms plus 2 s apart.
     The delay of dlock_release_after() may exceed abstain_ms, but ends if a majority loses its data.
     A quorum needs the right to INFO, and has no shared locks and no dlock_adopt().
     List the servers in the same order everywhere: the first decides between single attempts that

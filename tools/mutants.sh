@@ -161,7 +161,7 @@ trap tidy EXIT
 # The suites that there are, from the cheapest to the dearest.
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
-        sentinels sim_shared sim_cluster sim_quorum "$here"/tests/live/*.c \
+        sentinels sim_shared sim_cluster sim_quorum sim_healing "$here"/tests/live/*.c \
         unload kqueue replay mutex compile standards; do
         suite=$(basename "$file" .c)
         echo "${suite#test_}"
@@ -242,6 +242,7 @@ build() (
         case $2 in
         sim) setup='--seeds 1000' ;;
         sentinels) setup='--seeds 1000 --sentinels' ;;
+        sim_healing) setup='--seeds 300 --quorum 3 --faults rolling-restart,break,clog,restart' ;;
         sim_quorum) setup='--seeds 200 --quorum 5' ;;
         *) setup="--seeds 200 --${2#sim_}" ;;
         esac

@@ -87,6 +87,7 @@ struct dlocki_record {
     int64_t _fence_kept_for;          /* the end of the last lease that renewed the fence key     */
     uint64_t _lift;                   /* a part: the fence that its server must learn             */
     int32_t _seat;                    /* of a sharer; -1 = none                                   */
+    uint32_t _mark;                   /* BREAK: the number of the mark to leave; 0 = none         */
     int64_t _held_since;
     int64_t _valid_before_release;
     int64_t _expired_by;              /* the server has dropped the lock by then                  */

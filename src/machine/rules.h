@@ -59,6 +59,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
     } else {
         command.seated = lock->_seat >= 0;
         command.seat = lock->_seat;
+        command.mark = lock->_mark;
     }
     command.holders = lock->_options.holders;
     command.plain = lock->_plain;

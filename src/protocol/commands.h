@@ -68,6 +68,7 @@ typedef struct dlocki_command {
     int32_t holders;    /* as in the options; 0 = alone                           */
     bool seated;        /* EXTEND, INSPECT: it is about `seat`                    */
     int32_t seat;
+    uint32_t mark;      /* BREAK: the number of the mark to leave; 0 = none       */
     int64_t score;      /* of the caller's earlier ticket; 0 = none               */
     const char *owner;
     const char *label;  /* EXTEND; NULL: none                                     */
@@ -75,6 +76,7 @@ typedef struct dlocki_command {
     uint64_t lift;      /* EXTEND: a fence for the server to remember; 0 = none   */
     int plain;          /* EXTEND, RELEASE: enum dlocki_plain                     */
     bool exactly;       /* EXTEND: may shorten                                    */
+    bool reads_mark;    /* EXTEND: the reply has the mark of a break              */
     struct dlocki_detour detour;
     bool crowded;       /* RELEASE: there may be waiters                          */
     int64_t expiry_ms;
@@ -308,7 +310,7 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
     const char *label = command->label != NULL && !command->detour.split ? command->label : "";
     const char kind[2] = {command->letter, 0};
     bool adopts = command->kind == DLOCKI_COMMAND_ADOPT;
-    bool lifts = command->lift != 0;
+    bool lifts = command->lift != 0 || command->reads_mark;
     size_t count = command->keep_ms != 0        ? 6
                    : command->seated || lifts   ? 5
                    : command->exactly || adopts ? 4
@@ -425,7 +427,11 @@ static bool dlocki_put_command(dlocki_out *out, const dlocki_command *command)
         dlocki_put_query(out, command);
         break;
     case DLOCKI_COMMAND_BREAK:
-        dlocki_put_script(out, command, 3, 0);
+        dlocki_put_script(out, command, 3, command->mark != 0 ? 2 : 0);
+        if (command->mark != 0) {
+            dlocki_put_number(out, command->mark);
+            dlocki_put_number(out, command->expiry_ms);
+        }
         break;
     default:
         DLOCK_ASSERT(command->kind == DLOCKI_COMMAND_EXTEND ||

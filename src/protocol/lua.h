@@ -11,6 +11,9 @@
 #define DLOCKI_LUA_ASK_AGAIN 2
 #define DLOCKI_LUA_FENCE_EXHAUSTED 3
 
+/* The first value in a reply of extend that has the mark of a break. */
+#define DLOCKI_LUA_MARKED 4
+
 /* Flags in a BUSY reply. */
 #define DLOCKI_LUA_FOREIGN_HOLDER 1   /* the holder uses another library */
 #define DLOCKI_LUA_NOT_SUBSCRIBED 2   /* the caller's inbox is not subscribed on this server */
@@ -40,6 +43,7 @@
     /* queue_key  A sorted set of tickets; see parse_ticket.lua. */ \
     /* fence_key  A sorted set. Negative scores count only while the lock is shared: */ \
     /*              f                        the last fence */ \
+    /*              b, s                     the mark of a break; see leave_mark.lua */ \
     /*              a sharer's owner         minus the end of its lease: longest first */ \
     /*              that owner without dl1-  its seat minus DLOCKI_SEATS */ \
     /* */ \
@@ -469,10 +473,11 @@
 #define DLOCKI_LUA_EXTEND \
     DLOCKI_LUA_PRELUDE \
     /* Makes the lease at least `expiry`, or exactly that. Never recreates the lock. */ \
-    /* KEYS: lock; queue and fence if the fence key gets an expiry; label if there is one. */ \
-    /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember or '', */ \
-    /* and the expiry of the fence key. */ \
+    /* KEYS: lock; queue and fence if the fence key is used; label if there is one. */ \
+    /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember */ \
+    /* (0: none; '': no quorum), and the expiry of the fence key. */ \
     /* Replies 1, or 0 if not held. Fails if the lock cannot be read or written. */ \
+    /* In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time}. */ \
     "local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''\n" \
     "local exactly = ARGV[4] == 'exactly'\n" \
     "local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]\n" \
@@ -497,7 +502,7 @@
     "if label ~= '' then\n" \
       "try('SET', KEYS[#KEYS], owner .. ' ' .. label, 'PX', math.max(left, expiry))\n" \
     "end\n" \
-    "if quorum_fence then\n" \
+    "if quorum_fence and quorum_fence ~= '0' then\n" \
       "local ahead = math.max(0, math.ceil(quorum_fence / 1000 - call('TIME')[1] * 1000))\n" \
       "call('ZADD', fence_key, 'GT', quorum_fence, 'f')\n" \
       "fence_span = fence_span + ahead\n" \
@@ -506,7 +511,13 @@
       DLOCKI_LUA_KEEP_FENCE \
       "keep_fence(fence_span)\n" \
     "end\n" \
-    "return 1\n"
+    \
+    "local ends = quorum_fence and tonumber(try('ZSCORE', fence_key, 'b'))\n" \
+    "if not ends then return 1 end\n" \
+    "local time = call('TIME')\n" \
+    "local ends_in = ends - time[1] * 1000 - math.floor(time[2] / 1000)\n" \
+    "if ends_in < -86400000 then return 1 end\n"  /* DLOCKI_MARK_MS */ \
+    "return {4, call('ZSCORE', fence_key, 's') + 0, ends_in}\n"  /* MARKED */
 
 /* src/scripts/prolong.lua */
 #define DLOCKI_LUA_PROLONG \
@@ -606,16 +617,43 @@
       "return stop == 'refused' and 8 or 0\n"  /* NOT_NOTIFIED */ \
     "end\n"
 
+/* src/scripts/shared/leave_mark.lua */
+#define DLOCKI_LUA_LEAVE_MARK \
+    /* Records a quorum's break, which has this `number` on all servers, and succeeds within */ \
+    /* `span` or not at all. Returns an error reply if that fails. The mark has two scores: */ \
+    /*   b  the latest time, in milliseconds, at which a break of this key can succeed */ \
+    /*   s  the sum of those breaks' numbers, from 1 to 2^32 */ \
+    "local function leave_mark(number, span, now)\n" \
+      "local now_ms = math.ceil(now / 1000)\n" \
+      "local ends = tonumber(try('ZSCORE', fence_key, 'b')) or 0\n" \
+      "local is_recent = now_ms - ends < 86400000\n"  /* DLOCKI_MARK_MS */ \
+      "local sum = is_recent and tonumber(try('ZSCORE', fence_key, 's')) or 0\n" \
+      "ends = math.max(ends, now_ms + span)\n" \
+      "sum = (sum + number - 1) % 4294967296 + 1\n" \
+    \
+      /* Removes nothing: a server that is out of memory allows it, and then also the ZADD. */ \
+      "try('ZREM', fence_key, '')\n" \
+      "local added = try('ZADD', fence_key, ends, 'b', sum, 's')\n" \
+      "if type(added) == 'table' then return added end\n" \
+      DLOCKI_LUA_KEEP_FENCE \
+      "keep_fence(ends - now_ms + 86400000)\n"  /* DLOCKI_MARK_MS */ \
+    "end\n"
+
 /* src/scripts/break.lua */
 #define DLOCKI_LUA_BREAK \
     DLOCKI_LUA_PRELUDE \
     /* Releases the lock, whoever holds it, and notifies the holders. One script does it all, */ \
     /* so they cannot change midway. KEYS: lock, queue, fence. */ \
     /* Replies as release does, or NOT_A_LOCK if the key has no expiry and may be data. */ \
+    /* A quorum passes the number and the span of a mark. If the mark cannot be stored, the */ \
+    /* lock is still released, but the reply is that error. */ \
+    "local mark, span = ARGV[1], ARGV[2]\n" \
+    \
     DLOCKI_LUA_READ_CLOCK \
     DLOCKI_LUA_COMMON_FENCE \
     DLOCKI_LUA_SERVE_QUEUE \
     DLOCKI_LUA_FINISH_RELEASE \
+    DLOCKI_LUA_LEAVE_MARK \
     \
     /* A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes. */ \
     "local function looks_like_lock(value)\n" \
@@ -626,12 +664,15 @@
     "end\n" \
     \
     "local holder = call('GET', lock_key)\n" \
-    "if not holder then return 0 end\n" \
-    "if call('PTTL', lock_key) == (-1) and not looks_like_lock(holder) then\n"  /* NO_EXPIRY */ \
+    /* NO_EXPIRY */ \
+    "if holder and call('PTTL', lock_key) == (-1) and not looks_like_lock(holder) then\n" \
       "return 16\n"  /* NOT_A_LOCK */ \
     "end\n" \
     \
-    "local now = read_clock()\n" \
+    "local now, no_clock = read_clock()\n" \
+    "local unmarked = mark and (no_clock or leave_mark(mark, span, now))\n" \
+    "if not holder then return unmarked or 0 end\n" \
+    \
     "local owners = {holder}\n" \
     "if common_fence(holder) then\n" \
       "owners = try('ZRANGEBYSCORE', fence_key, '-inf', '(-1048576')\n"  /* DLOCKI_SEATS */ \
@@ -646,7 +687,7 @@
         "try('PUBLISH', 'dlock:' .. string.sub(owner, 5, 20), 'b ' .. owner)\n" \
       "end\n" \
     "end\n" \
-    "return 1 + flag\n"  /* WAS_HELD */
+    "return unmarked or 1 + flag\n"  /* WAS_HELD */
 
 /* src/scripts/inspect.lua */
 #define DLOCKI_LUA_INSPECT \
@@ -915,9 +956,9 @@
     "return flags + finish_release(stop, before, count, inbox)\n"
 
 #define DLOCKI_LUA_ACQUIRE_SHA1 "9eb3e8e1c36349be97500ab14071b87b8e7053f6"
-#define DLOCKI_LUA_ADOPT_SHA1 "3833c3c920ec1cac9e84a631557156e07d48e487"
-#define DLOCKI_LUA_BREAK_SHA1 "960d622de18f88c78125317155eda64400a2b2e6"
-#define DLOCKI_LUA_EXTEND_SHA1 "4cafb7a57e08c8e6ac9916e6816e67c66ab758bb"
+#define DLOCKI_LUA_ADOPT_SHA1 "bc51cd1b8bfba41f5f50a35f0ab0b7d466dd3896"
+#define DLOCKI_LUA_BREAK_SHA1 "ce06af34e8cc00dd01590dc43906767ef1f0470a"
+#define DLOCKI_LUA_EXTEND_SHA1 "d22acf7b132127e63f3c329c7406f2daa4096717"
 #define DLOCKI_LUA_INSPECT_SHA1 "39345babace2384abe42b9d145b041d731bd2cf6"
 #define DLOCKI_LUA_JOIN_SHA1 "9668da74e19c6bdec1f36aef16a21e8bf19547ab"
 #define DLOCKI_LUA_PROLONG_SHA1 "2e9462c1f1b9ec74702f4975dbea3d0d557c7678"

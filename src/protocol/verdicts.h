@@ -272,6 +272,20 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
         v[0] != -2 && reply->count != 6 && !dlocki_is_owner(verdict->owner, verdict->owner_length);
 }
 
+/* An extend has succeeded on a server with the mark of a break. `score` receives the mark's sum,
+ * and `lease_ms` the time until its end, which is negative if that has passed. */
+static void dlocki_judge_mark(const dlocki_reply *reply, dlocki_verdict *verdict)
+{
+    const int64_t *v = reply->values;
+    if (reply->count == 3 && reply->texts == 0 && v[0] == DLOCKI_LUA_MARKED && v[1] > 0 &&
+        v[1] < DLOCKI_NUMBER_MAX && v[2] >= -DLOCKI_MARK_MS && v[2] < DLOCKI_NUMBER_MAX) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;
+        verdict->flags = 1;
+        verdict->score = v[1];
+        verdict->lease_ms = v[2];
+    }
+}
+
 /* Is the reply to this command wanted as text, whatever its shape? */
 static bool dlocki_is_query(int kind)
 {
@@ -377,6 +391,8 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
                    dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
             verdict.kind = DLOCKI_VERDICT_FLAGS;
             verdict.flags = reply->values[0];
+        } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
+            dlocki_judge_mark(reply, &verdict);
         }
         break;
     }

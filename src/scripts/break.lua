@@ -1,10 +1,15 @@
 -- Releases the lock, whoever holds it, and notifies the holders. One script does it all,
 -- so they cannot change midway. KEYS: lock, queue, fence.
 -- Replies as release does, or NOT_A_LOCK if the key has no expiry and may be data.
+-- A quorum passes the number and the span of a mark. If the mark cannot be stored, the
+-- lock is still released, but the reply is that error.
+local mark, span = ARGV[1], ARGV[2]
+
 local read_clock = include 'shared/read_clock'
 local common_fence = include 'shared/common_fence'
 local serve_queue = include 'shared/serve_queue'
 local finish_release = include 'shared/finish_release'
+local leave_mark = include 'shared/leave_mark'
 
 -- A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes.
 local function looks_like_lock(value)
@@ -15,12 +20,14 @@ local function looks_like_lock(value)
 end
 
 local holder = call('GET', lock_key)
-if not holder then return 0 end
-if call('PTTL', lock_key) == NO_EXPIRY and not looks_like_lock(holder) then
+if holder and call('PTTL', lock_key) == NO_EXPIRY and not looks_like_lock(holder) then
   return NOT_A_LOCK
 end
 
-local now = read_clock()
+local now, no_clock = read_clock()
+local unmarked = mark and (no_clock or leave_mark(mark, span, now))
+if not holder then return unmarked or 0 end
+
 local owners = {holder}
 if common_fence(holder) then
   owners = try('ZRANGEBYSCORE', fence_key, '-inf', '(-${DLOCKI_SEATS}')
@@ -33,4 +40,4 @@ for _, owner in ipairs(owners) do
     try('PUBLISH', 'dlock:' .. string.sub(owner, 5, 20), 'b ' .. owner)
   end
 end
-return WAS_HELD + flag
+return unmarked or WAS_HELD + flag

@@ -7,6 +7,9 @@ GRANTED = 1
 ASK_AGAIN = 2
 FENCE_EXHAUSTED = 3
 
+-- The first value in a reply of extend that has the mark of a break.
+MARKED = 4
+
 -- Flags in a BUSY reply.
 FOREIGN_HOLDER = 1   -- the holder uses another library
 NOT_SUBSCRIBED = 2   -- the caller's inbox is not subscribed on this server

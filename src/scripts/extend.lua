@@ -1,8 +1,9 @@
 -- Makes the lease at least `expiry`, or exactly that. Never recreates the lock.
--- KEYS: lock; queue and fence if the fence key gets an expiry; label if there is one.
--- ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember or '',
--- and the expiry of the fence key.
+-- KEYS: lock; queue and fence if the fence key is used; label if there is one.
+-- ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember
+-- (0: none; '': no quorum), and the expiry of the fence key.
 -- Replies 1, or 0 if not held. Fails if the lock cannot be read or written.
+-- In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time}.
 local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''
 local exactly = ARGV[4] == 'exactly'
 local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]
@@ -27,7 +28,7 @@ end
 if label ~= '' then
   try('SET', KEYS[#KEYS], owner .. ' ' .. label, 'PX', math.max(left, expiry))
 end
-if quorum_fence then
+if quorum_fence and quorum_fence ~= '0' then
   local ahead = math.max(0, math.ceil(quorum_fence / 1000 - call('TIME')[1] * 1000))
   call('ZADD', fence_key, 'GT', quorum_fence, 'f')
   fence_span = fence_span + ahead
@@ -36,4 +37,10 @@ if fence_span then
   local keep_fence = include 'shared/keep_fence'
   keep_fence(fence_span)
 end
-return 1
+
+local ends = quorum_fence and tonumber(try('ZSCORE', fence_key, 'b'))
+if not ends then return 1 end
+local time = call('TIME')
+local ends_in = ends - time[1] * 1000 - math.floor(time[2] / 1000)
+if ends_in < -DLOCKI_MARK_MS then return 1 end
+return {MARKED, call('ZSCORE', fence_key, 's') + 0, ends_in}

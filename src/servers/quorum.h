@@ -20,6 +20,7 @@
 #include "servers/peer.h"
 #include "servers/quorum_parts.h"
 #include "servers/quorum_acquire.h"
+#include "servers/quorum_marks.h"
 #include "servers/quorum_hold.h"
 
 /* --- what is due */
@@ -173,15 +174,17 @@ static int64_t dlocki_quorums_wake(const dlock_factory *factory)
     return factory->quorums->timed.first != NULL ? factory->quorums->wake_at : DLOCKI_NEVER;
 }
 
-/* A parent's call goes to the hub. A part's successful extend has raised its server's fence. */
+/* A parent's call goes to the hub. A part's successful extend has raised its server's fence, and
+ * has read its mark. */
 static void dlocki_quorums_enter(dlocki_record *lock, const dlocki_event *in, int phase)
 {
     bool extended = phase == DLOCKI_PHASE_HELD && in->verdict != NULL &&
                     in->verdict->kind == DLOCKI_VERDICT_FLAGS;
     if (in->kind < DLOCKI_EVENT_QUERY && !lock->_is_part) {
         lock->_home = &lock->_factory->quorums->hub;
-    } else if (extended && lock->_lift > lock->_fence) {
-        lock->_fence = lock->_lift;
+    } else if (extended && lock->_is_part) {
+        lock->_fence = lock->_lift > lock->_fence ? lock->_lift : lock->_fence;
+        dlocki_mark_note(lock, in);
     }
 }
 

@@ -74,7 +74,10 @@ static void dlocki_quorum_grant(dlock_factory *factory, dlocki_quorum *quorum)
     }
     for (i = 0; i < factory->node_count; i++) {
         verdict.now_us = dlocki_most(verdict.now_us, quorum->parts[i]._given_us);
+        quorum->trusted |= (unsigned)DLOCKI_HOLDS(quorum->parts[i]._phase) << i;
     }
+    quorum->doubted = 0;
+    quorum->unbroken_at = factory->now;
     (void)dlocki_parts_count(factory, quorum);
     verdict.kind = DLOCKI_VERDICT_GRANTED;
     verdict.lease_ms = parent->_lease_ms;

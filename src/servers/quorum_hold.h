@@ -3,6 +3,7 @@
 #include "base/config.h"
 #include "base/threads.h"
 #include "base/numbers.h"
+#include "protocol/keys.h"
 #include "protocol/commands.h"
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
@@ -11,6 +12,7 @@
 #include "factory/debts.h"
 #include "factory/calls.h"
 #include "servers/quorum_parts.h"
+#include "servers/quorum_marks.h"
 
 /* --- holding and releasing */
 
@@ -22,13 +24,30 @@ static dlocki_tally dlocki_command_tally(const dlock_factory *factory, const dlo
     for (i = 0; i < factory->node_count; i++) {
         const dlocki_record *part = &quorum->parts[i];
         if ((quorum->asked >> i & 1) != 0 || dlocki_part_awaits_reply(part)) {
-            dlocki_tally_add(&tally, part, dlocki_part_awaits_reply(part),
+            bool doubted = (quorum->doubted >> i & 1) != 0 && part->_phase == DLOCKI_PHASE_HELD;
+            dlocki_tally_add(&tally, part, dlocki_part_awaits_reply(part) || doubted,
                              part->_answer && part->_phase != DLOCKI_PHASE_LOST);
         } else {
             tally.no++;
         }
     }
     return tally;
+}
+
+/* Should a caller's extend wait for parts that queue? A waiter that has their server gives it up
+ * within its longest pause. A renewal is repeated anyway. */
+static bool dlocki_quorum_awaits_yield(const dlock_factory *factory, dlocki_quorum *quorum,
+                                       int missing)
+{
+    int phase = quorum->parent->_phase;
+    int64_t span_ms = DLOCKI_PAUSE_MAX_MS + DLOCKI_MINORITY_MS + 4 * dlocki_quorum_trip(factory);
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        missing -= quorum->parts[i]._phase == DLOCKI_PHASE_REST;
+    }
+    return missing <= 0 && (phase == DLOCKI_PHASE_EXTEND || phase == DLOCKI_PHASE_LEAVE) &&
+           dlocki_quorum_waits(factory, quorum, &quorum->replies_until,
+                               dlocki_least(span_ms, (quorum->until - factory->now) / 2));
 }
 
 /* Replies to an extend or a release, once the missing replies cannot change the result. A repeated
@@ -43,30 +62,38 @@ static void dlocki_quorum_conclude(dlock_factory *factory, dlocki_quorum *quorum
     } else if (tally.no > factory->node_count - need) {
         quorum->undoes = true;
         dlocki_parent_flags(parent, false);
-    } else if (tally.yes + tally.open < need && tally.yes + tally.failed >= need) {
+    } else if (tally.yes + tally.open < need && tally.yes + tally.failed >= need &&
+               !dlocki_quorum_awaits_yield(factory, quorum, need - tally.yes - tally.open)) {
         dlocki_parent_fail(factory, parent, &tally);
     }
 }
 
-/* Each extend also asks for the missing parts, because other servers may fail next. The holder
+/* Each extend also asks for the missing parts, because other servers may fail next. Every holder
  * queues ahead of all waiters, which would otherwise pass those parts around for ever. A part that
- * was removed waits for a successful extend, or a broken lock could be rebuilt part by part. */
+ * was removed during its lease waits for a successful extend: DEL, and a break by version 0.4,
+ * leave no mark. A restart is no such removal, because the server abstains beyond that lease. */
 static void dlocki_quorum_heal(dlock_factory *factory, dlocki_quorum *quorum)
 {
-    const dlocki_record *parent = quorum->parent;
-    bool waits =
-        dlocki_queues(parent) || (parent->_options.auto_renew && !parent->_options.no_queue);
+    int64_t front = quorum->parent->_score;
+    bool waits = true;
     bool extended = dlocki_command_tally(factory, quorum).yes >= factory->quorums->need;
     int i;
     for (i = 0; i < factory->node_count; i++) {   /* without scripts there is no queue */
         waits = waits && quorum->parts[i]._plain == DLOCKI_PLAIN_NO;
     }
     for (i = 0; i < factory->node_count && factory->now < quorum->until; i++) {
-        const dlocki_record *part = &quorum->parts[i];
-        if ((quorum->healed >> i & 1) == 0 &&
-            (extended ? dlocki_part_is_idle(part) : part->_phase == DLOCKI_PHASE_UNUSED)) {
+        dlocki_record *part = &quorum->parts[i];
+        bool removed = part->_phase != DLOCKI_PHASE_UNUSED && factory->now < part->_valid_until;
+        if ((quorum->healed >> i & 1) != 0) {
+            continue;
+        }
+        if (dlocki_part_is_idle(part) && (extended || !removed)) {
             quorum->healed |= 1u << i;
             dlocki_part_acquire(factory, quorum, i, waits);
+        } else if (part->_phase == DLOCKI_PHASE_REST && part->_score > front) {
+            quorum->healed |= 1u << i;   /* it still has its place from the acquire */
+            part->_score = front;
+            dlocki_feed_kind(factory, part, DLOCKI_EVENT_HINTED, NULL);
         }
     }
 }
@@ -106,6 +133,11 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
             dlocki_part_end(part, true);
         }
     }
+    if (parent->_flight != NULL &&
+        dlocki_command_tally(factory, quorum).yes >= factory->quorums->need) {
+        quorum->unbroken_at = parent->_sent_at;
+    }
+    dlocki_marks_judge(factory, quorum);
     if (!dlocki_parts_count(factory, quorum)) {
         dlocki_feed_kind(factory, parent, DLOCKI_EVENT_BROKEN, &few);
         return;
@@ -174,12 +206,15 @@ static void dlocki_quorum_release_again(dlock_factory *factory, dlocki_quorum *q
 
 static void dlocki_inquiry_send(dlock_factory *factory, dlocki_quorum *quorum)
 {
+    uint32_t mark = dlocki_mark_draw(factory);
     int i;
     memset(quorum->seen, 0, sizeof quorum->seen);
     for (i = 0; i < factory->node_count; i++) {
         dlocki_record *part = dlocki_part_start(factory, quorum, i, false);
         quorum->asked |= 1u << i;
         part->_seat = quorum->parent->_seat;
+        part->_mark = mark;
+        part->_lease_ms = dlocki_break_ms(factory) + dlocki_drift_ms(dlocki_break_ms(factory));
         part->_done_user = &quorum->seen[i];
         dlocki_part_call(part, quorum->parent->_call, 0);
     }
@@ -234,6 +269,9 @@ static void dlocki_inquiry_conclude(dlock_factory *factory, dlocki_quorum *quoru
     }
     if (tally.yes + tally.no < factory->quorums->need) {
         dlocki_parent_fail(factory, parent, &tally);
+    } else if (parent->_phase == DLOCKI_PHASE_BREAK &&
+               factory->now - parent->_sent_at > dlocki_break_ms(factory)) {
+        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_TIME, NULL);   /* this process was paused */
     } else if (parent->_phase == DLOCKI_PHASE_BREAK) {
         dlocki_parent_flags(parent, tally.yes > 0);
     } else {

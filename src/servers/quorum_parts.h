@@ -14,6 +14,12 @@
 #include "factory/state.h"
 #include "factory/calls.h"
 
+/* What a server has reported about the breaks of a key. */
+typedef struct dlocki_mark {
+    int64_t sum;               /* of their numbers; 0 = none                             */
+    int64_t ends_at;           /* none of them can succeed after this instant            */
+} dlocki_mark;
+
 /* A lock on several servers. Masks have a bit for each part. */
 typedef struct dlocki_quorum {
     dlocki_item item;          /* due, timed, quiet or spare                             */
@@ -26,12 +32,16 @@ typedef struct dlocki_quorum {
     unsigned healed;           /* parts that were asked for during the parent's extend   */
     unsigned counted;          /* parts that were granted before the validity ended      */
     int64_t until;             /* a majority of those is valid until then                */
+    unsigned trusted;          /* parts that do not replace what a break has removed     */
+    unsigned doubted;          /* other parts, once their server's mark has been read    */
+    int64_t unbroken_at;       /* no break of this lock had succeeded by then            */
     int yields;                /* how often it has released a minority                   */
     bool hinted;               /* the missing parts have asked again before a yield      */
     int64_t replies_until;     /* the ends of three waits; 0 = that wait has not begun   */
     int64_t fence_until;
     int64_t minority_until;
     int64_t wake_at;
+    dlocki_mark marks[DLOCKI_QUORUM_MAX];
     dlock_info seen[DLOCKI_QUORUM_MAX];   /* INSPECT                                     */
 } dlocki_quorum;
 
@@ -135,11 +145,14 @@ static dlocki_record *dlocki_part_start(dlock_factory *factory, dlocki_quorum *q
     part->_hears_breaks = parent->_hears_breaks;
     part->_score = parent->_score;
     part->_fence_keep_ms = parent->_fence_keep_ms;
+    part->_wants_full_lease = DLOCKI_HOLDS(parent->_phase);   /* no call may be there to confirm */
     part->_key_length = parent->_key_length;
     memcpy(part->_key, parent->_key, parent->_key_length);
     quorum->asked &= ~(1u << i);
     quorum->settled &= ~(1u << i);
     quorum->counted &= ~(1u << i);
+    quorum->trusted &= ~(1u << i);
+    quorum->doubted &= ~(1u << i);
     return part;
 }
 

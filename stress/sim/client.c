@@ -239,6 +239,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     memset(hand->struck_on, 0, sizeof hand->struck_on);
     hand->forgotten = false;
     hand->ousted = false;
+    hand->broken_at = 0;
     hand_begin(hand, ASKING);
     hand->cancel_at = asks == ASKS_ONE && one_in(world, 8)
                           ? world->now + pick(world, client->expiry_scale_ms * MS * 2)
@@ -434,7 +435,8 @@ static void client_break(struct client *client)
     dlock_factory *factory = client->factories[client->number % world->factory_count];
     dlock_info info;
     dlock_error error;
-    const char *key = lock_name(client->breaks - 1);
+    int lock = client->breaks - 1;
+    const char *key = lock_name(lock);
     client->breaks = 0;
     client->broken = 0;
     client->busy++;
@@ -444,7 +446,11 @@ static void client_break(struct client *client)
     }
     handles_lapse(client);
     if (dlock_inspect(factory, key, 0, &info, &error)) {
+        int64_t began_at = world->now;
         bool broken = dlock_break(factory, key, 0, &error);
+        if (broken) {
+            quorum_broken(world, lock, began_at);
+        }
         tell(world, "client %d: break %s: %s %s", client->number, key, broken ? "yes" : "no",
              error.text);
     }

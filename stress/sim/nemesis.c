@@ -31,6 +31,9 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_STRANGER) {
         return world->cluster.stands || world->fleet.stands;
     }
+    if (fault == FAULT_ROLLING) {
+        return world->quorum.need > 0;
+    }
     if (fault >= FAULT_SWITCH) {
         return fault >= FAULT_RESHARD ? world->cluster.stands : world->fleet.stands;
     }
@@ -468,6 +471,8 @@ static void strike(struct world *world, int fault)
         resolver_strike(world);
     } else if (fault == FAULT_STRANGER) {
         stranger_strike(world);
+    } else if (fault == FAULT_ROLLING) {
+        rolling_strike(world);
     } else if (fault >= FAULT_RESHARD) {
         cluster_strike(world, fault);
     } else if (fault >= FAULT_SWITCH) {

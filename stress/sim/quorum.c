@@ -35,7 +35,8 @@ void quorum_begin(struct world *world, int scale_ms)
         server->latency_us += quorum->is_far ? pick(world, FAR_US) : 0;
         quorum_restart(world, server, -1000 * SECOND);
     }
-    while (gone-- > 0 && world->is_allowed[FAULT_MINORITY]) {
+    rolling_begin(world);
+    while (gone-- > 0 && world->is_allowed[FAULT_MINORITY] && !quorum->only_rolls) {
         struct server *server = &world->servers[pick(world, world->server_count)];
         server->gone = one_in(world, 2) ? GONE_REFUSING : GONE_SILENT;
         world->counts->faults[FAULT_MINORITY]++;
@@ -69,7 +70,26 @@ void quorum_strike(struct world *world, const struct server *server, int lock)
     }
 }
 
-/* A fault outside the promise excuses only the server that it has hit. */
+/* Faults outside the promise can remove a break's mark, or make it look old. */
+void quorum_broken(struct world *world, int lock, int64_t began_at)
+{
+    const int64_t *pace_us = world->pace_us;
+    if (world->quorum.need == 0 ||
+        pace_us[FAULT_LOSE] + pace_us[FAULT_FAILOVER] + pace_us[FAULT_CLOCK_AHEAD] > 0) {
+        return;
+    }
+    for (int i = 0; i < world->client_count * HANDS; i++) {
+        struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
+        if ((hand->doing == HOLDING || hand->doing == EXTENDING) && hand->client->alive &&
+            hand->key == lock && hand->held_at < began_at && hand->broken_at == 0) {
+            hand->broken_at = world->now;
+            hand->broken_until = lock_asked_until(hand);
+        }
+    }
+}
+
+/* A fault outside the promise excuses only the server that it has hit. A server that abstains is as
+ * good as one that keeps the lock. */
 void judge_majority(struct world *world, struct hand *hand, int64_t until)
 {
     int keep = 0;
@@ -78,10 +98,14 @@ void judge_majority(struct world *world, struct hand *hand, int64_t until)
         bool keeps =
             kept_until(world, &world->servers[i], hand->key, lock_owner_on(hand, i)) >= until;
         hand->kept_on[i] = keeps;
+        keeps = keeps || world->servers[i].abstains_until >= until;
         keep += keeps;
         excused += !keeps && hand->struck_on[i];
     }
-    if (keep + excused < world->quorum.need) {
+    if (hand->broken_at != 0 && until > hand->broken_until) {
+        find(world, "client %d.%d has extended lock%d, which was broken at %lld ms",
+             hand->client->number, hand->number, hand->key, (long long)(hand->broken_at / MS));
+    } else if (keep + excused < world->quorum.need) {
         find(world, "client %d.%d believes that lock%d is its own, and only %d of %d servers agree",
              hand->client->number, hand->number, hand->key, keep, world->server_count);
     } else if (keep < world->quorum.need && !hand->excused) {

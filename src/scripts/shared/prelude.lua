@@ -6,6 +6,7 @@
 -- queue_key  A sorted set of tickets; see parse_ticket.lua.
 -- fence_key  A sorted set. Negative scores count only while the lock is shared:
 --              f                        the last fence
+--              b, s                     the mark of a break; see leave_mark.lua
 --              a sharer's owner         minus the end of its lease: longest first
 --              that owner without dl1-  its seat minus DLOCKI_SEATS
 --

@@ -23,6 +23,11 @@ static inline void word_copy(const struct request *request, int i, char *text, s
 static inline void request_look_script(const struct request *request, int at, struct seen *seen)
 {
     bool asks = seen->kind == DLOCKI_COMMAND_ASK;
+    if (seen->kind == DLOCKI_COMMAND_BREAK && request->count == at + 2) {   /* with a mark */
+        assert_in_range(number_at(request, at), 1, UINT32_MAX);
+        assert_true(number_at(request, at + 1) > 0);
+        return;
+    }
     if (seen->kind == DLOCKI_COMMAND_INSPECT || seen->kind == DLOCKI_COMMAND_BREAK) {
         assert_in_range(request->count, at, at + (seen->kind == DLOCKI_COMMAND_INSPECT));
         return;

@@ -1,0 +1,21 @@
+-- Records a quorum's break, which has this `number` on all servers, and succeeds within
+-- `span` or not at all. Returns an error reply if that fails. The mark has two scores:
+--   b  the latest time, in milliseconds, at which a break of this key can succeed
+--   s  the sum of those breaks' numbers, from 1 to 2^32
+local function leave_mark(number, span, now)
+  local now_ms = math.ceil(now / 1000)
+  local ends = tonumber(try('ZSCORE', fence_key, 'b')) or 0
+  local is_recent = now_ms - ends < DLOCKI_MARK_MS
+  local sum = is_recent and tonumber(try('ZSCORE', fence_key, 's')) or 0
+  ends = math.max(ends, now_ms + span)
+  sum = (sum + number - 1) % 4294967296 + 1
+
+  -- Removes nothing: a server that is out of memory allows it, and then also the ZADD.
+  try('ZREM', fence_key, '')
+  local added = try('ZADD', fence_key, ends, 'b', sum, 's')
+  if type(added) == 'table' then return added end
+  local keep_fence = include 'shared/keep_fence'
+  keep_fence(ends - now_ms + DLOCKI_MARK_MS)
+end
+
+return leave_mark

@@ -1,0 +1,76 @@
+/* Keeps a broken lock broken on a quorum. A break removes the lock from a majority, and leaves a
+ * mark on each of those servers. The holder could acquire them again. So a part that was granted
+ * after the lock counts for an extend only once it is trusted: its server has no mark of a break
+ * that can have hit this lock. docs/protocol.md has the reasoning. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "protocol/keys.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/calls.h"
+#include "servers/quorum_parts.h"
+
+/* A break succeeds only within this time, and its mark says when that ends. */
+static int64_t dlocki_break_ms(const dlock_factory *factory)
+{
+    return dlocki_least(factory->connect_timeout_ms + factory->reply_timeout_ms, DLOCKI_MARK_MS);
+}
+
+/* Returns the number that identifies a break on all servers. It is never 0. */
+static uint32_t dlocki_mark_draw(dlock_factory *factory)
+{
+    uint32_t random[2] = {0, 0};
+    random[0] = (uint32_t)factory->now;   /* if the system has no random numbers */
+    (void)dlocki_random_draw(factory, (unsigned char *)random);
+    return random[0] != 0 ? random[0] : 1;
+}
+
+/* Keeps the mark from a part's successful extend. If there is none, one may just have expired. */
+static void dlocki_mark_note(const dlocki_record *part, const dlocki_event *in)
+{
+    dlocki_quorum *quorum = part->_quorum;
+    int i = part->_home->index;
+    int64_t ends_in = in->verdict->score != 0 ? in->verdict->lease_ms : -DLOCKI_MARK_MS;
+    quorum->marks[i].sum = in->verdict->score;
+    quorum->marks[i].ends_at =
+        dlocki_plus(in->now, ends_in + dlocki_drift_ms(dlocki_most(ends_in, -ends_in)));
+    quorum->doubted |= (1u << i) & ~quorum->trusted;
+}
+
+/* The lock has outlived the mark's breaks, or a trusted part was granted after the same breaks. */
+static bool dlocki_mark_is_harmless(const dlock_factory *factory, const dlocki_quorum *quorum,
+                                    const dlocki_mark *mark)
+{
+    int i;
+    for (i = 0; i < factory->node_count && mark->sum != 0; i++) {
+        if ((quorum->trusted >> i & 1) != 0 && quorum->marks[i].sum == mark->sum) {
+            return true;
+        }
+    }
+    return mark->ends_at < quorum->unbroken_at;
+}
+
+/* Trusts each doubted part, or releases it once no reply of a trusted part can remove the doubt. */
+static void dlocki_marks_judge(dlock_factory *factory, dlocki_quorum *quorum)
+{
+    bool open = false;
+    int i;
+    for (i = 0; i < factory->node_count && quorum->parent->_flight != NULL; i++) {
+        open = open ||
+               ((quorum->trusted >> i & 1) != 0 && dlocki_part_awaits_reply(&quorum->parts[i]));
+    }
+    for (i = 0; i < factory->node_count; i++) {
+        if ((quorum->doubted >> i & 1) == 0 || !DLOCKI_HOLDS(quorum->parts[i]._phase)) {
+            continue;
+        }
+        if (dlocki_mark_is_harmless(factory, quorum, &quorum->marks[i])) {
+            quorum->trusted |= 1u << i;
+            quorum->doubted &= ~(1u << i);
+        } else if (!open) {
+            dlocki_feed_kind(factory, &quorum->parts[i], DLOCKI_EVENT_BROKEN, NULL);
+        }
+    }
+}
