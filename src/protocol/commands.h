@@ -158,10 +158,12 @@ static inline void dlocki_put_owner(dlocki_out *out, const char *owner)
 static inline void dlocki_put_helper(dlocki_out *out, const dlocki_command *command,
                                      const char *head, const char *tail)
 {
-    size_t before = strlen(head);
+    size_t before = head[0] != 0;   /* "{" or nothing */
     size_t behind = strlen(tail);
     dlocki_put_frame(out, '$', before + command->key_length + behind);
-    dlocki_put(out, head, before);
+    if (before > 0) {
+        dlocki_put(out, head, 1);
+    }
     dlocki_put(out, command->key, command->key_length);
     dlocki_put(out, tail, behind);
     dlocki_put_end(out, 0);
