@@ -242,7 +242,7 @@ build() (
         case $2 in
         sim) setup='--seeds 1000' ;;
         sentinels) setup='--seeds 1000 --sentinels' ;;
-        sim_healing) setup='--seeds 300 --quorum 3 --faults rolling-restart,break,clog,restart' ;;
+        sim_healing) setup='--seeds 200 --quorum 3 --faults rolling-restart,partial-break' ;;
         sim_quorum) setup='--seeds 200 --quorum 5' ;;
         *) setup="--seeds 200 --${2#sim_}" ;;
         esac

@@ -355,6 +355,9 @@ static void hand_act(struct hand *hand)
         hand_rest(hand, MS, client->expiry_scale_ms * MS);
     } else if (hand->doing == IDLE) {
         hand_ask(hand);
+    } else if (world->now < least(hand->stays_until, world->calm_at) && hand->renews &&
+               dlock_is_acquired(hand->lock)) {
+        hand->acts_at = least(hand->stays_until, world->calm_at);
     } else if (world->now < hand->leave_at && dlock_is_acquired(hand->lock)) {
         hand_extend(hand);
     } else {

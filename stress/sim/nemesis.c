@@ -31,7 +31,7 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_STRANGER) {
         return world->cluster.stands || world->fleet.stands;
     }
-    if (fault == FAULT_ROLLING) {
+    if (fault == FAULT_ROLLING || fault == FAULT_PARTIAL_BREAK) {
         return world->quorum.need > 0;
     }
     if (fault >= FAULT_SWITCH) {
@@ -134,7 +134,7 @@ static void strike_socket(struct world *world, struct socket *socket, int fault)
          pipe == &socket->up ? "what is asked" : "what is answered");
 }
 
-static void clog_up(struct world *world, struct client *client, int server, int64_t until)
+void clog_up(struct world *world, struct client *client, int server, int64_t until)
 {
     client->clogged_until[server] = until;
     hinder(world, client->number, server, until);
@@ -473,6 +473,8 @@ static void strike(struct world *world, int fault)
         stranger_strike(world);
     } else if (fault == FAULT_ROLLING) {
         rolling_strike(world);
+    } else if (fault == FAULT_PARTIAL_BREAK) {
+        partial_break_strike(world);
     } else if (fault >= FAULT_RESHARD) {
         cluster_strike(world, fault);
     } else if (fault >= FAULT_SWITCH) {

@@ -39,10 +39,7 @@ void rolling_strike(struct world *world)
     for (int i = 0; i < world->client_count * HANDS; i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
         hand->struck = true;   /* this server has forgotten its fence */
-        if (must_survive(hand) && dlock_is_acquired(hand->lock)) {   /* it stays for the next one */
-            hand->leave_at = most(hand->leave_at, least(next_at + abstain_us, world->calm_at));
-            hand->acts_at = hand->leave_at;
-        }
+        hand->stays_until = next_at + abstain_us;
     }
 }
 

@@ -232,9 +232,9 @@ static void a_mark_does_not_hinder_the_next_holder(void **state)
 {
     (void)state;
     for (int missed = 0; missed <= 1; missed++) {
-        begin_abstaining(missed ? "khh" : "hhh", 0);
-        operator_breaks();
-        strike("+.k");
+        begin_abstaining(missed ? "kkh" : "hhh", 0);
+        assert_int_equal(dlock_break(the_crowd.factories[1], "k", 0, NULL), !missed);
+        strike("++k");
         struct call *holder = holder_in(0, ONCE);
         if (missed) {
             run(BOUND + PAUSE);
