@@ -94,7 +94,7 @@ int net_connect(struct client *client, int server, bool counts)
     socket->client = client->number;
     socket->server = server;
     socket->host = -1;
-    socket->stranger_at = world->now < client->stranger_until ? client->stranger_at : -1;
+    socket->stranger_at = stranger_host(client);
     socket->dialled_at = world->now;
     socket->model.user = socket;
     socket->ends_at = NEVER;

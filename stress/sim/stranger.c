@@ -5,14 +5,13 @@
 
 #define ID "ffffffffffffffffffffffffffffffffffffffff"
 
-/* Only strangers that a client can recognize. Nodes 2 to 4 are in no URL. Sentinels must be allowed
- * to give the master's run id, and have none for a server that they do not call the master. */
+/* Only strangers that a client can recognize. Nodes 2 to 4 are in no URL. Sentinels have no run id
+ * for a server that they do not call the master. */
 void stranger_strike(struct world *world)
 {
     struct client *client = &world->clients[pick(world, world->client_count)];
     const int64_t *pace = world->pace_us;
-    if (world->fleet.stands &&
-        (client->no_epoch || pace[FAULT_SWITCH] + pace[FAULT_OUTVOTE] + pace[FAULT_LIE] > 0)) {
+    if (world->fleet.stands && pace[FAULT_SWITCH] + pace[FAULT_OUTVOTE] + pace[FAULT_LIE] > 0) {
         return;
     }
     client->stranger_at = world->fleet.stands ? world->fleet.master : (int)between(world, 2, 4);
@@ -27,6 +26,13 @@ void stranger_strike(struct world *world)
             net_hang_up(world, socket, true);
         }
     }
+}
+
+/* A client that may not ask the sentinels for the run id cannot recognize a stranger. */
+int stranger_host(const struct client *client)
+{
+    bool is_blind = client->world->fleet.stands && client->no_epoch;
+    return client->world->now < client->stranger_until && !is_blind ? client->stranger_at : -1;
 }
 
 /* It is a plain server, or a cluster of one node. */

@@ -189,7 +189,9 @@ static void silent_hosts_cost_a_moment_each(void **state)
         join("redis+cluster://s0,s3", NULL);
         struct call *call = ask_for(1, &(dlock_options){.wait_ms = 90});
         assert_succeeds(90, call);
+        int64_t began = the_world.now;
         servers_end();
+        assert_in_range(the_world.now - began, 0, PAUSE);
     }
 }
 
