@@ -87,6 +87,7 @@ void server_recall(struct world *world, struct server *server)
     judge_strike(world, server);
     judge_recall(world, server);
     copy_keys(server->model, server->memory, server_clock(server, world->now));
+    judge_returned(world, server);
     judge_fences(world, server);
 }
 

@@ -75,6 +75,28 @@ void judge_recall(struct world *world, struct server *server)
     }
 }
 
+static void note_returned(struct world *world, int server, const char *bytes, size_t length)
+{
+    const struct undone *undone = length >= OWNER_LENGTH ? undone_find(world, server, bytes) : NULL;
+    if (undone != NULL) {
+        memcpy(world->left[world->left_count++ % UNDONE], undone->owner, OWNER_LENGTH + 1);
+    }
+}
+
+void judge_returned(struct world *world, struct server *server)
+{
+    for (int i = 0; i < LOCKS && world->quorum.need > 0; i++) {
+        const struct model_key *lock = server_key(world, server, i, NULL);
+        const struct model_key *queue = server_key(world, server, i, "queue");
+        if (lock != NULL) {
+            note_returned(world, server->number, lock->bytes, lock->length);
+        }
+        for (size_t j = 0; queue != NULL && queue->sorted && j < queue->count; j++) {
+            note_returned(world, server->number, queue->members[j].bytes, queue->members[j].length);
+        }
+    }
+}
+
 void judge_forgotten(struct hand *hand)
 {
     struct world *world = hand->client->world;
