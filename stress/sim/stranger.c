@@ -65,6 +65,9 @@ bool stranger_executes(struct world *world, struct socket *socket, const struct 
              order->key);
     } else if (word_is(&order->request, 0, "SUBSCRIBE")) {
         net_hang_up(world, socket, true);   /* the fault "stray" is about such inboxes */
+    } else if (word_is(&order->request, 0, "PUBSUB")) {   /* other sentinels watch it */
+        static const char watched[] = "*2\r\n$18\r\n__sentinel__:hello\r\n:3\r\n";
+        net_reply(world, socket, watched, sizeof watched - 1);
     } else {
         reply_to(world, socket, &order->request);
     }
