@@ -125,7 +125,6 @@ SET-UPS
     A quorum needs the right to INFO, and has no shared locks and no dlock_adopt().
     List the servers in the same order everywhere: the first decides between single attempts that
     split the servers, which can delay BUSY by about 200 ms plus eight round trips.
-    If dlock_break() does not reach all servers, the holder's next extend may restore a majority.
 
     If a server forbids scripts but has DELEX (Redis 8.4) or DELIFEQ (Valkey 9), dlock uses plain
     commands. That works for a single holder with no_fence and no label, and with one attempt or

@@ -480,7 +480,6 @@
     /* In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time}. */ \
     "local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''\n" \
     "local exactly = ARGV[4] == 'exactly'\n" \
-    "local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]\n" \
     \
     "local holder = try('GET', lock_key)\n" \
     "if holder ~= owner then\n" \
@@ -502,6 +501,9 @@
     "if label ~= '' then\n" \
       "try('SET', KEYS[#KEYS], owner .. ' ' .. label, 'PX', math.max(left, expiry))\n" \
     "end\n" \
+    "if not ARGV[5] then return 1 end\n" \
+    \
+    "local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]\n" \
     "if quorum_fence and quorum_fence ~= '0' then\n" \
       "local ahead = math.max(0, math.ceil(quorum_fence / 1000 - call('TIME')[1] * 1000))\n" \
       "call('ZADD', fence_key, 'GT', quorum_fence, 'f')\n" \
@@ -589,7 +591,7 @@
       DLOCKI_LUA_PROLONG \
     "end\n" \
     \
-    "local owner, expiry, kind = ARGV[1], ARGV[2], ARGV[4]\n" \
+    "local owner, kind, fence_span = ARGV[1], ARGV[4], ARGV[6]\n" \
     "local now, failure = read_clock()\n" \
     "if not now then return failure end\n" \
     "if common_fence(owner) then return 0 end\n"  /* a shared lock's value is no owner */ \
@@ -602,7 +604,7 @@
       "return {1, common_fence(holder) + 0, lease, now + 0, seat_of(owner)}\n"  /* GRANTED */ \
     "end\n" \
     "local fence = kind == 'n' and 0 or call('ZSCORE', fence_key, 'f')\n" \
-    "if not fence then fence, failure = next_fence(now, ARGV[6]) end\n" \
+    "if not fence then fence, failure = next_fence(now, fence_span) end\n" \
     "return failure or {1, fence + 0, lease, now + 0}\n"  /* GRANTED */
 
 /* src/scripts/shared/finish_release.lua */
@@ -647,7 +649,7 @@
     /* Replies as release does, or NOT_A_LOCK if the key has no expiry and may be data. */ \
     /* A quorum passes the number and the span of a mark. If the mark cannot be stored, the */ \
     /* lock is still released, but the reply is that error. */ \
-    "local mark, span = ARGV[1], ARGV[2]\n" \
+    "local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]\n" \
     \
     DLOCKI_LUA_READ_CLOCK \
     DLOCKI_LUA_COMMON_FENCE \
@@ -956,9 +958,9 @@
     "return flags + finish_release(stop, before, count, inbox)\n"
 
 #define DLOCKI_LUA_ACQUIRE_SHA1 "9eb3e8e1c36349be97500ab14071b87b8e7053f6"
-#define DLOCKI_LUA_ADOPT_SHA1 "bc51cd1b8bfba41f5f50a35f0ab0b7d466dd3896"
-#define DLOCKI_LUA_BREAK_SHA1 "ce06af34e8cc00dd01590dc43906767ef1f0470a"
-#define DLOCKI_LUA_EXTEND_SHA1 "d22acf7b132127e63f3c329c7406f2daa4096717"
+#define DLOCKI_LUA_ADOPT_SHA1 "7adf4f24b93e6048f865106f76252f6a5c6599e7"
+#define DLOCKI_LUA_BREAK_SHA1 "45f99ca287c5dda3cbd3927a03d3800c40f59f05"
+#define DLOCKI_LUA_EXTEND_SHA1 "26994ea1d65bf135803e2f7385b2ee5a790a9222"
 #define DLOCKI_LUA_INSPECT_SHA1 "39345babace2384abe42b9d145b041d731bd2cf6"
 #define DLOCKI_LUA_JOIN_SHA1 "9668da74e19c6bdec1f36aef16a21e8bf19547ab"
 #define DLOCKI_LUA_PROLONG_SHA1 "2e9462c1f1b9ec74702f4975dbea3d0d557c7678"

@@ -3,7 +3,7 @@
 -- Replies as release does, or NOT_A_LOCK if the key has no expiry and may be data.
 -- A quorum passes the number and the span of a mark. If the mark cannot be stored, the
 -- lock is still released, but the reply is that error.
-local mark, span = ARGV[1], ARGV[2]
+local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]
 
 local read_clock = include 'shared/read_clock'
 local common_fence = include 'shared/common_fence'

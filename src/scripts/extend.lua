@@ -6,7 +6,6 @@
 -- In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time}.
 local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''
 local exactly = ARGV[4] == 'exactly'
-local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]
 
 local holder = try('GET', lock_key)
 if holder ~= owner then
@@ -28,6 +27,9 @@ end
 if label ~= '' then
   try('SET', KEYS[#KEYS], owner .. ' ' .. label, 'PX', math.max(left, expiry))
 end
+if not ARGV[5] then return 1 end
+
+local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]
 if quorum_fence and quorum_fence ~= '0' then
   local ahead = math.max(0, math.ceil(quorum_fence / 1000 - call('TIME')[1] * 1000))
   call('ZADD', fence_key, 'GT', quorum_fence, 'f')

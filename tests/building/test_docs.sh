@@ -221,7 +221,7 @@ shown() { # LANGUAGE [PAGE]: the block of code in this language
 shown cmake >"$work/user/CMakeLists.txt"
 shown meson >"$work/user/meson.build"
 shown ini >"$work/user/subprojects/dlock.wrap"
-cp "$work/program.c" "$work/user"
+here "$work/README-1.c" >"$work/user/program.c"
 run 200 sh -ec "cd '$work/user'; cmake -S . -B by_cmake; cmake --build by_cmake; by_cmake/program"
 check "$building: CMake fetches dlock and builds a program" says 'acquired, fence 1'
 run 200 sh -ec "cd '$work/user'; meson setup by_meson; meson compile -C by_meson; by_meson/program"

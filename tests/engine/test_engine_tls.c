@@ -68,6 +68,8 @@ static void hand_off_however_bytes_come(int version, enum demand demand)
     for (int way = AT_ONCE; way < WAYS; way++) {
         for (size_t phase = 0; phase < (way == WITH_PAUSES ? STRIDE : 2); phase++) {
             struct crowd *crowd = two_begin(version);
+            /* With a pause after every few bytes, two whole scripts take over a second. */
+            crowd->factories[0]->reply_timeout_ms = crowd->factories[1]->reply_timeout_ms = 2000;
             the_secured.stutters = phase % 2 != 0;
             the_secured.most = way == ONE_BYTE ? 1 : 0;
             the_secured.stride = way == WITH_PAUSES ? STRIDE : 0;

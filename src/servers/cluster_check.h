@@ -1,0 +1,196 @@
+/* Decides whether a server belongs to our cluster. */
+#pragma once
+#include "servers/cluster_map.h"
+
+static bool dlocki_is_seed(const dlocki_node *node)
+{
+    return node->member < node->factory->cluster->members + node->factory->cluster->seeds;
+}
+
+static bool dlocki_is_only_master(const dlocki_cluster *cluster, const dlocki_member *member)
+{
+    int slot = 0;
+    while (slot < DLOCKI_SLOTS && cluster->slots[slot] == member - cluster->members + 1) {
+        slot++;
+    }
+    return slot == DLOCKI_SLOTS;
+}
+
+/* Does the node's map describe our cluster? A cluster has no id, so the known node ids decide:
+ *   it has another node's   yes
+ *   only its own            a removed node keeps its id, and may get slots elsewhere. Yes only if
+ *                           it had all slots, the cluster redirects to it, or the rest is gone
+ *   none                    only if the cluster is gone, and was rebuilt at a host of the URL */
+static bool dlocki_map_is_ours(const dlocki_node *node)
+{
+    const dlocki_cluster *cluster = node->factory->cluster;
+    const dlocki_member *self = node->member;
+    const dlocki_member *found = NULL;   /* without its id, one match may be the node itself */
+    const dlocki_member *member;
+    bool named = node->factory->now < self->named_until;
+    bool gone;
+    int missing = 0;
+    int failed = 0;
+    for (member = cluster->members; member < cluster->members + cluster->count; member++) {
+        if (!member->listed || member->id[0] == 0) {
+            continue;
+        }
+        if (strstr(node->greeting.bytes, member->id) == NULL) {
+            missing += member != self;
+            failed += member != self && member->doubt > cluster->doubts_mapped;
+        } else if (found != NULL || (member != self && self->id[0] != 0)) {
+            return true;
+        } else {
+            found = member;
+        }
+    }
+    gone = failed >= dlocki_least(missing, DLOCKI_WITNESSES);
+    if (found != NULL) {
+        return gone || named || dlocki_is_only_master(cluster, found);
+    }
+    return (missing == 0 && self->id[0] == 0) ||
+           (gone && !named && dlocki_is_seed(node) && self->has_passed);
+}
+
+/* The first map has come. If the URL names two clusters, clients would lock in whichever answers
+ * first, so the other hosts are asked too. A silent one must not use up the time of a call. */
+static void dlocki_survey_begin(const dlocki_node *first)
+{
+    dlock_factory *factory = first->factory;
+    int64_t span_ms = DLOCKI_MINORITY_MS + (factory->now - first->link.opened_at);
+    dlocki_item *item;
+    int i;
+    for (item = factory->handles.pending.first; item != NULL; item = item->next) {
+        int64_t left_ms = dlocki_plus(DLOCKI_LOCK(item, _in_phase)->_deadline, -factory->now);
+        span_ms = dlocki_least(span_ms, left_ms / 4);
+    }
+    factory->cluster->survey_until =
+        dlocki_plus(factory->now, dlocki_least(span_ms, DLOCKI_PAUSE_MAX_MS));
+    for (i = 0; i < factory->cluster->seeds; i++) {
+        dlocki_node *node = dlocki_member_node(factory, &factory->cluster->members[i]);
+        if (node != NULL && node->link.state == DLOCKI_LINK_DOWN) {
+            dlocki_node_activate(node);
+            node->link.retry_at = 0;
+            if (factory->now < dlocki_dial_at(&node->link) && node->stranger.is_there &&
+                factory->cluster->divided_until != 0) {   /* its last reply has to stand */
+                factory->cluster->divided_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+            }
+            dlocki_link_dial(&node->link);
+        }
+    }
+}
+
+/* Once all hosts have replied or the time is up, admits the nodes that have passed, or none. */
+static void dlocki_survey_conclude(dlock_factory *factory)
+{
+    dlocki_cluster *cluster = factory->cluster;
+    bool divided = factory->now < cluster->divided_until;
+    int i;
+    for (i = 0; i < cluster->seeds && factory->now < cluster->survey_until; i++) {
+        if (dlocki_slow_at(cluster->members[i].node) < DLOCKI_NEVER) {
+            return;
+        }
+    }
+    cluster->survey_until = 0;
+    if (divided) {
+        dlocki_map_forget(factory);
+    }
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_node *node = factory->nodes[i];
+        dlock_error why;
+        if (divided && node->link.state == DLOCKI_LINK_UP) {
+            dlocki_say_cause(node, &why, DLOCKI_CAUSE_TWO_CLUSTERS);
+            dlocki_stranger_reject(node, &why);
+        } else if (node->link.unchecked && node->trusted_until != 0) {
+            dlocki_link_admit(&node->link);
+        }
+    }
+}
+
+/* Only the single host of a URL may be a plain server: it stands in for no other one. */
+static dlocki_expectation dlocki_cluster_expect(const dlocki_node *node, bool has_map)
+{
+    const dlock_factory *factory = node->factory;
+    dlocki_cluster *cluster = factory->cluster;
+    dlocki_expectation expected = {DLOCKI_MODE_CLUSTER, DLOCKI_CAUSE_NONE, DLOCK_UNREACHABLE};
+    if (!cluster->mapped && dlocki_is_seed(node) && !has_map) {
+        expected.modes |= cluster->seeds == 1 ? DLOCKI_MODE_PLAIN : 0;
+        expected.code = DLOCK_REFUSED;
+    }
+    if (cluster->discovering && !dlocki_is_seed(node)) {
+        expected.mismatch = DLOCKI_CAUSE_NO_MAP;
+    } else if (has_map && !dlocki_map_is_ours(node)) {
+        expected.mismatch = DLOCKI_CAUSE_OTHER_CLUSTER;
+        if (cluster->survey_until != 0 && dlocki_is_seed(node) && node->greeting.length > 0) {
+            cluster->divided_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+        }
+    }
+    if (factory->now < cluster->divided_until) {
+        expected.mismatch = DLOCKI_CAUSE_TWO_CLUSTERS;
+    }
+    return expected;
+}
+
+/* Handles the reply to CLUSTER SLOTS. Without a map, dlock learns the masters from redirections,
+ * and the server's mode from HELLO, which needs no right. */
+static void dlocki_cluster_greeted(dlocki_node *node)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_cluster *cluster = factory->cluster;
+    bool has_map = node->link.reply.type == REDIS_REPLY_ARRAY && !node->member->asked_mode;
+    const dlocki_peer peer = dlocki_peer_read(node);
+    const dlocki_expectation expected = dlocki_cluster_expect(node, has_map);
+    if (!has_map && peer.mode == 0 && expected.modes == DLOCKI_MODE_CLUSTER &&
+        !node->member->asked_mode && !node->link.proven && dlocki_link_has_room(&node->link)) {
+        node->member->asked_mode = true;
+        dlocki_put_greeting(&node->link, DLOCKI_COMMAND_MAP, "HELLO", "2");
+        return;
+    }
+    if (!dlocki_peer_check(node, &peer, &expected)) {
+        int i;
+        for (i = 0; i < factory->node_count; i++) {   /* our map may be out of date */
+            factory->nodes[i]->trusted_until =
+                dlocki_least(factory->nodes[i]->trusted_until, factory->now);
+        }
+        return;
+    }
+    cluster->discovering = false;
+    node->member->has_passed = true;
+    node->trusted_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+    if (has_map && node->greeting.length > 0) {
+        if (!cluster->mapped && cluster->seeds > 1) {
+            dlocki_survey_begin(node);
+        }
+        dlocki_map_forget(factory);
+        dlocki_map_read(node);
+        cluster->mapped = true;
+        cluster->doubts_mapped = cluster->doubts;
+    }
+    if (cluster->survey_until == 0) {
+        dlocki_link_admit(&node->link);
+    }
+    dlocki_cluster_stir(factory);
+}
+
+static void dlocki_cluster_greet(dlocki_link *link)
+{
+    link->node->trusted_until = 0;
+    link->node->member->asked_mode = false;
+    dlocki_put_greeting(link, DLOCKI_COMMAND_MAP, "CLUSTER", "SLOTS");
+}
+
+/* A node that has served no lock for a while may have left the cluster: ask before an acquire. */
+static void dlocki_cluster_watch(dlocki_node *node)
+{
+    dlocki_cluster *cluster = node->factory->cluster;
+    dlocki_link *link = &node->link;
+    if (link->state == DLOCKI_LINK_CONNECTING && node->factory->now >= link->connect_ends) {
+        dlocki_link_hang_up(link);   /* calls may keep timing out before the connection does */
+        node->stranger.is_there = false;
+        dlocki_cluster_doubt(node, false);
+    }
+    if (dlocki_peer_is_old(node)) {
+        dlocki_cluster_greet(link);
+    }
+    node->is_found = !cluster->discovering || !node->factory->node.link.unchecked;
+}

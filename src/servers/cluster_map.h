@@ -1,0 +1,68 @@
+/* Reads the map of slots that a node has sent. */
+#pragma once
+#include "servers/cluster_routes.h"
+
+/* Finds or adds the member for an address in this node's reply. An empty host means the node's own
+ * host. NULL: the address is invalid or unknown ("?"), or not `needed` and the table is full. */
+static dlocki_member *dlocki_member_parse(const dlocki_node *node, dlocki_part host,
+                                          dlocki_part port, bool needed)
+{
+    dlocki_place place = node->place;
+    (void)dlocki_strip(&host, "[", "]");
+    if (dlocki_skip(host, ":._-%") != host.to || dlocki_length(host) > DLOCKI_HOST_MAX ||
+        !dlocki_number(port, 65535, &place.port) || place.port == 0) {
+        return NULL;
+    }
+    if (host.from < host.to) {
+        memcpy(place.host, host.from, dlocki_length(host));
+        place.host[dlocki_length(host)] = 0;
+    }
+    if (needed && dlocki_member_find_or_add(node->factory->cluster, &place) == NULL) {
+        dlocki_members_make_room(node->factory->cluster);
+    }
+    return dlocki_member_find_or_add(node->factory->cluster, &place);
+}
+
+/* Lists the members in the lines of dlocki_reply_map. The first of each range is its master. */
+static void dlocki_map_read(const dlocki_node *node)
+{
+    dlocki_cluster *cluster = node->factory->cluster;
+    dlocki_part rest = {node->greeting.bytes, node->greeting.bytes + node->greeting.length};
+    dlocki_part host = {rest.from, rest.from};
+    dlocki_member *member = NULL;
+    int64_t slot = 0;
+    int64_t last = -1;
+    while (dlocki_length(rest) > 1) {
+        char letter = *rest.from++;
+        dlocki_part value = {rest.from, dlocki_find(rest, '\n', false)};
+        rest.from = value.to + (value.to < rest.to);
+        if (letter == 'f' || letter == 'l') {
+            last = -1;   /* an invalid number leaves the range empty */
+            slot = letter == 'f' ? DLOCKI_SLOTS : slot;
+            (void)dlocki_number(value, DLOCKI_SLOTS - 1, letter == 'f' ? &slot : &last);
+        } else if (letter == 'h') {
+            host = value;
+        } else if (letter == 'p') {
+            member = dlocki_member_parse(node, host, value, false);
+            for (; slot <= last; slot++) {
+                cluster->slots[slot] =
+                    (uint16_t)(member != NULL ? member - cluster->members + 1 : 0);
+            }
+        } else if (letter == 'i' && member != NULL && dlocki_length(value) == DLOCKI_ID_LENGTH) {
+            memcpy(member->id, value.from, DLOCKI_ID_LENGTH);
+        }
+    }
+}
+
+static void dlocki_map_forget(dlock_factory *factory)
+{
+    dlocki_cluster *cluster = factory->cluster;
+    int i;
+    memset(cluster->slots, 0, sizeof cluster->slots);
+    for (i = 0; i < cluster->count; i++) {
+        dlocki_member *member = &cluster->members[i];
+        member->listed = i < cluster->seeds || factory->now < member->named_until;
+        member->id[0] = 0;
+    }
+    cluster->mapped = false;
+}
