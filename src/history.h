@@ -4,7 +4,7 @@ REVISION HISTORY
            after dlock_close. New: dlock_move and config.reserve_locks. Beyond 64 locks an acquire
            can allocate. BUSY and TIMEOUT say so if the same factory holds the lock.
            dlock_acquire_all asks for many keys together, and releases all of them after a cancel.
-           New: dlock_release_all.
+           New: dlock_release_all. A release deletes the label.
            The fence keys of a factory that acquires more than once a second expire after about a
            minute, not a day. New: config.fence_keep_ms and ?fence_keep_ms=.
            Host names are looked up in a short-lived thread, so a slow name delays only its own

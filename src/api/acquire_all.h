@@ -60,23 +60,32 @@ static dlock_lock *dlocki_batch_prepare(dlock_factory *factory, dlocki_batch *ba
     return faulty;
 }
 
+static bool dlocki_batch_holds(const dlocki_record *lock)
+{
+    return DLOCKI_HOLDS(lock->_phase);
+}
+
+static bool dlocki_is_half_over(const dlocki_record *lock)
+{
+    int64_t half = (lock->_options.expiry_ms - lock->_options.margin_ms) / 2;
+    return DLOCKI_HOLDS(lock->_phase) && lock->_valid_until - lock->_factory->now < half;
+}
+
 /* Releases the keys at these places. Unless it `waits` for the replies, they become debts. */
 static void dlocki_batch_release(dlock_factory *factory, const dlocki_batch *batch, size_t from,
                                  size_t to, bool waits)
 {
     size_t i;
+    if (waits) {
+        dlocki_batch_call(factory, batch, from, to, DLOCKI_EVENT_RELEASE, dlocki_batch_holds);
+    }
     for (i = to; i-- > from;) {   /* the first key last, or the next batch would wait again */
         dlocki_record *lock = dlocki_batch_at(batch, i);
-        if (DLOCKI_HOLDS(lock->_phase) && waits) {
-            dlocki_batch_begin(factory, lock, DLOCKI_EVENT_RELEASE);
-        } else if (DLOCKI_HOLDS(lock->_phase)) {
+        if (DLOCKI_HOLDS(lock->_phase)) {
             (void)dlocki_release_later(factory, lock);
         }
-    }
-    dlocki_batch_await(factory, batch, from, to);
-    for (i = from; i < to; i++) {
-        dlocki_batch_at(batch, i)->_batch = NULL;
-        dlocki_phase_enter(factory, dlocki_batch_at(batch, i), DLOCKI_PHASE_UNUSED);
+        lock->_batch = NULL;
+        dlocki_phase_enter(factory, lock, DLOCKI_PHASE_UNUSED);
     }
     dlocki_pump(factory);
 }
@@ -142,6 +151,13 @@ static bool dlocki_batch_look_again(dlock_factory *factory, const dlocki_batch *
     return false;
 }
 
+/* Did the time run out before a distant server could reply? That is no outage. */
+static bool dlocki_probe_was_cut_short(const dlock_factory *factory, const dlocki_record *lock)
+{
+    return factory->now >= lock->_deadline &&
+           (lock->_deadline - lock->_sent_at) / 2 < dlocki_batch_trip(factory);
+}
+
 /* Probes the keys from `*at` up to `to`, and acquires the first one whose probe fails. Advances
  * `*at` over the keys that are then held. False: the call has failed at that place. */
 static bool dlocki_batch_probe(dlock_factory *factory, dlocki_batch *batch, size_t *at, size_t to)
@@ -153,13 +169,17 @@ static bool dlocki_batch_probe(dlock_factory *factory, dlocki_batch *batch, size
     bool held;
     once.retry_count = 0;
     once.wait_ms = 0;
-    once.fail_open = once.fail_open && !retries;
+    once.fail_open = once.fail_open && (!retries || !batch->heard);
+    if (!batch->heard) {   /* a quorum's remaining servers need time to say that a key is busy */
+        batch->began_at = factory->now;
+    }
     *at = dlocki_batch_ask(factory, batch, *at, to, &once);
     if (*at == to) {
         return true;
     }
     lock = dlocki_batch_at(batch, *at);
-    batch->heard = lock->_why.code != DLOCK_UNREACHABLE || lock->_heard;
+    batch->heard = lock->_why.code != DLOCK_UNREACHABLE || lock->_heard ||
+                   dlocki_probe_was_cut_short(factory, lock);
     dlocki_batch_release(factory, batch, *at + 1, to, lock->_why.code == DLOCK_BUSY);
     held = retries ? dlocki_batch_wait_for(factory, batch, *at)
                    : dlocki_batch_look_again(factory, batch, *at, factory->now - began_at);
@@ -167,15 +187,17 @@ static bool dlocki_batch_probe(dlock_factory *factory, dlocki_batch *batch, size
     return held;
 }
 
-/* Acquires all keys. After a failed probe it goes on with few keys at a time, and after fail_open
- * has applied with one. Returns the handle that failed, or NULL. */
+/* Acquires all keys. After a failed probe it goes on with few keys at a time. After fail_open has
+ * applied it takes one at a time, except in a quorum, where each would wait for the silent servers.
+ * Returns the handle that failed, or NULL. */
 static dlocki_record *dlocki_batch_gather(dlock_factory *factory, dlocki_batch *batch)
 {
     size_t width = DLOCKI_PROBES_MAX;
     size_t at = 0;
     bool degraded = false;
     while (at < batch->count) {
-        size_t to = at + width < batch->count ? at + width : batch->count;
+        size_t to = at + (size_t)dlocki_least((int64_t)width, (int64_t)dlocki_batch_width(factory));
+        to = to < batch->count ? to : batch->count;
         if (at == 0 || degraded) {
             if (!dlocki_batch_wait_for(factory, batch, at++)) {
                 return dlocki_batch_at(batch, at - 1);
@@ -185,7 +207,7 @@ static dlocki_record *dlocki_batch_gather(dlock_factory *factory, dlocki_batch *
         } else {
             return dlocki_batch_at(batch, at);
         }
-        degraded = degraded || !batch->heard;
+        degraded = degraded || (!batch->heard && factory->quorums == NULL);
     }
     return NULL;
 }
@@ -194,19 +216,12 @@ static dlocki_record *dlocki_batch_gather(dlock_factory *factory, dlocki_batch *
  * that failed, or NULL. Its code is TIMEOUT if its lock was lost meanwhile. */
 static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch *batch)
 {
-    int64_t half = (dlocki_expiry_of(batch->options) - batch->options->margin_ms) / 2;
     dlocki_record *lock = dlocki_batch_gather(factory, batch);
     size_t i;
     if (lock != NULL) {
         return lock;
     }
-    for (i = 0; i < batch->count; i++) {
-        lock = batch->locks[i]._record;
-        if (DLOCKI_HOLDS(lock->_phase) && lock->_valid_until - factory->now < half) {
-            dlocki_batch_begin(factory, lock, DLOCKI_EVENT_EXTEND);
-        }
-    }
-    dlocki_batch_await(factory, batch, 0, batch->count);
+    dlocki_batch_call(factory, batch, 0, batch->count, DLOCKI_EVENT_EXTEND, dlocki_is_half_over);
     for (i = 0; i < batch->count; i++) {
         lock = batch->locks[i]._record;
         if (!lock->_answer && lock->_why.code != DLOCK_LOST) {
@@ -221,13 +236,14 @@ static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch 
     return NULL;
 }
 
-/* Is a debt waiting for room on a working connection? */
-static bool dlocki_debts_are_stuck(const dlock_factory *factory)
+/* Is a debt waiting for room on a working connection? `silent` is known not to work. */
+static bool dlocki_debts_are_stuck(const dlock_factory *factory, const dlocki_node *silent)
 {
     int i;
     for (i = 0; i < factory->active.node_count; i++) {
         const dlocki_node *node = factory->active.nodes[i];
-        if (node->link.proven && dlocki_debts_due(&node->debts, factory->now) <= factory->now) {
+        if (node != silent && (node->link.proven || node->link.failures == 0) &&
+            dlocki_debts_lack_room(node)) {
             return true;
         }
     }
@@ -236,12 +252,12 @@ static bool dlocki_debts_are_stuck(const dlock_factory *factory)
 
 /* A connection takes only DLOCKI_FLIGHT_MAX commands at once. The keys of further debts would stay
  * locked until the program's next call. This polls, because another thread may be the leader. */
-static void dlocki_debts_flush(dlock_factory *factory)
+static void dlocki_debts_flush(dlock_factory *factory, const dlocki_node *silent)
 {
     int64_t until =
         dlocki_plus(factory->now, factory->connect_timeout_ms + factory->reply_timeout_ms);
     struct pollfd none = {-1, 0, 0};
-    while (factory->now < until && dlocki_debts_are_stuck(factory)) {
+    while (factory->now < until && dlocki_debts_are_stuck(factory, silent)) {
         dlocki_factory_unlock(factory);
         (void)factory->kernel->wait(factory->context, &none, 1, 1);
         dlocki_factory_lock(factory);
@@ -260,11 +276,13 @@ static dlocki_record *dlocki_batch_run(dlock_factory *factory, dlocki_batch *bat
     batch->began_at = factory->now;
     while ((lock = dlocki_batch_acquire(factory, batch)) != NULL) {
         const dlock_error why = lock->_why;
+        const dlocki_node *silent =
+            why.code == DLOCK_UNREACHABLE && !batch->heard ? lock->_home : NULL;
         uint64_t seen = factory->callbacks.risen;
         dlocki_batch_release(factory, batch, 0, batch->count,
                              why.code == DLOCK_BUSY || why.code == DLOCK_TIMEOUT);
         if (why.code != DLOCK_TIMEOUT || (!endless && factory->now - batch->began_at >= wait_ms)) {
-            dlocki_debts_flush(factory);
+            dlocki_debts_flush(factory, silent);
             dlocki_callbacks_run(factory, &seen);
             lock->_why = why;
             return lock;

@@ -33,6 +33,48 @@ static void dlocki_batch_await(dlock_factory *factory, const dlocki_batch *batch
     }
 }
 
+/* The time that the slowest server took for its last reply. */
+static int64_t dlocki_batch_trip(const dlock_factory *factory)
+{
+    int64_t trip_ms = 0;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        trip_ms = dlocki_most(trip_ms, factory->nodes[i]->link.last_ms);
+    }
+    return trip_ms;
+}
+
+/* How many calls may begin together? Their time runs while they wait for room on a connection. */
+static size_t dlocki_batch_width(const dlock_factory *factory)
+{
+    int64_t bound_ms = (int64_t)factory->connect_timeout_ms + factory->reply_timeout_ms;
+    return dlocki_batch_trip(factory) > bound_ms / 8 ? DLOCKI_FLIGHT_MAX - 1 : DLOCKI_PROBES_MAX;
+}
+
+/* Makes a call on each lock at these places that `needs` it; NULL = on all. The first place goes
+ * last, because the next batch waits for that key. Once a server is unreachable the remaining
+ * calls begin together, so that they share one timeout. */
+static void dlocki_batch_call(dlock_factory *factory, const dlocki_batch *batch, size_t from,
+                              size_t to, int call, bool (*needs)(const dlocki_record *))
+{
+    bool unreachable = false;
+    while (to > from) {
+        size_t room = unreachable ? batch->count : dlocki_batch_width(factory);
+        size_t at = to;
+        while (at > from && room > 0) {
+            dlocki_record *lock = dlocki_batch_at(batch, --at);
+            if (needs == NULL || needs(lock)) {
+                dlocki_batch_begin(factory, lock, call);
+                room--;
+            }
+        }
+        dlocki_batch_await(factory, batch, at, to);
+        for (; to > at; to--) {
+            unreachable |= dlocki_batch_at(batch, to - 1)->_why.code == DLOCK_UNREACHABLE;
+        }
+    }
+}
+
 /* The factory of a handle's lock, only to be compared; NULL = none. */
 static const dlock_factory *dlocki_factory_of(const dlock_lock *handle)
 {
@@ -79,17 +121,14 @@ static bool dlocki_release_add(dlocki_batch *batch, size_t index)
     return true;
 }
 
-/* Releases the batch's locks. The smallest key goes last, because the next batch waits for it. */
+/* Releases the batch's locks. */
 static bool dlocki_releases_run(const dlocki_batch *batch)
 {
     dlock_factory *factory = dlocki_batch_at(batch, 0)->_factory;
     bool all = true;
     size_t i;
     dlocki_factory_lock(factory);
-    for (i = batch->count; i-- > 0;) {
-        dlocki_batch_begin(factory, dlocki_batch_at(batch, i), DLOCKI_EVENT_RELEASE);
-    }
-    dlocki_batch_await(factory, batch, 0, batch->count);
+    dlocki_batch_call(factory, batch, 0, batch->count, DLOCKI_EVENT_RELEASE, NULL);
     for (i = 0; i < batch->count; i++) {
         dlocki_record *lock = dlocki_batch_at(batch, i);
         all = all && lock->_why.code == DLOCK_OK;

@@ -85,6 +85,9 @@ static dlocki_debt *dlocki_owe(const dlocki_record *lock, unsigned bound_to)
         debt->holders = lock->_options.holders;
         debt->plain = lock->_plain;
         debt->keep_ms = dlocki_fence_trim(lock);
+        /* An acquire may have failed because this user has no right to the label's key. */
+        debt->labelled = lock->_label[0] != 0 && !DLOCKI_ACQUIRES(lock->_phase) &&
+                         (!lock->_is_part || lock->_answer);
         debt->crowded = lock->_place > 0;
         debt->expiry_ms = lock->_options.expiry_ms;
         debt->lease_ms = DLOCKI_ACQUIRES(lock->_phase)

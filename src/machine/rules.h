@@ -45,6 +45,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
     if (lock->_phase == DLOCKI_PHASE_RELEASE) {
         command.letter = dlocki_letter(lock, lock->_ticket != DLOCKI_TICKET_NONE);
         command.expiry_ms = lock->_options.expiry_ms;   /* as in the ticket */
+        command.labelled = lock->_label[0] != 0;
         command.crowded = lock->_place > 0;
     } else if (lock->_phase == DLOCKI_PHASE_QUERY) {
         command.query = (dlocki_query *)lock->_done_user;

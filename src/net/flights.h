@@ -230,6 +230,7 @@ static bool dlocki_debt_send(dlocki_node *node, dlocki_debt *debt)
     command.plain = debt->plain;
     command.keep_ms = debt->keep_ms;
     command.detour = debt->detour;
+    command.labelled = debt->labelled;
     command.crowded = debt->crowded;
     command.expiry_ms = debt->expiry_ms;
     command.owner = debt->owner;

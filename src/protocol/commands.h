@@ -78,6 +78,7 @@ typedef struct dlocki_command {
     bool exactly;       /* EXTEND: may shorten                                    */
     bool reads_mark;    /* EXTEND: the reply has the mark of a break              */
     struct dlocki_detour detour;
+    bool labelled;      /* RELEASE: there is a label to remove                    */
     bool crowded;       /* RELEASE: there may be waiters                          */
     int64_t expiry_ms;
     int64_t keep_ms;    /* the expiry of the fence key; 0 = the script's default  */
@@ -284,7 +285,7 @@ static void dlocki_put_release(dlocki_out *out, const dlocki_command *command)
         dlocki_put_text(out, "exactly");
         return;
     }
-    dlocki_put_script(out, command, 3, count);
+    dlocki_put_script(out, command, 3 + command->labelled, count);
     dlocki_put_owner(out, command->owner);
     if (command->letter != 0) {   /* the ticket, as the acquire script wrote it */
         char rest[48] = " ";

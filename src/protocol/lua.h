@@ -877,7 +877,7 @@
 /* src/scripts/release.lua */
 #define DLOCKI_LUA_RELEASE \
     DLOCKI_LUA_PRELUDE \
-    /* Gives up the caller's lock and ticket. KEYS: lock, queue, fence. */ \
+    /* Gives up the caller's lock and ticket. KEYS: lock, queue, fence; label if it has one. */ \
     /* Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED. */ \
     /* Fails if the lock cannot be read, or if the owner did not hold it and the ticket */ \
     /* cannot be removed. If the owner holds the lock, it is always handed over or deleted. */ \
@@ -927,6 +927,8 @@
       "end\n" \
     "end\n" \
     \
+    "if KEYS[4] and not others_hold then try('DEL', KEYS[4]) end\n" \
+    \
     /* ZPOPMIN comes first: a server that is out of memory allows it, and allows the SET too */ \
     /* once the script has written. */ \
     "local popped = may_have_queue and try('ZPOPMIN', queue_key)\n" \
@@ -964,6 +966,6 @@
 #define DLOCKI_LUA_INSPECT_SHA1 "39345babace2384abe42b9d145b041d731bd2cf6"
 #define DLOCKI_LUA_JOIN_SHA1 "9668da74e19c6bdec1f36aef16a21e8bf19547ab"
 #define DLOCKI_LUA_PROLONG_SHA1 "2e9462c1f1b9ec74702f4975dbea3d0d557c7678"
-#define DLOCKI_LUA_RELEASE_SHA1 "b1853e5cb9f8ea7f157bf42f471fb23b572699c3"
+#define DLOCKI_LUA_RELEASE_SHA1 "d68f357056ba01870c9d68ab32bd4f3c187a6b8b"
 #define DLOCKI_SCRIPT_MAX ((size_t)13538)   /* bytes of the longest script */
 /* clang-format on */

@@ -1,4 +1,4 @@
--- Gives up the caller's lock and ticket. KEYS: lock, queue, fence.
+-- Gives up the caller's lock and ticket. KEYS: lock, queue, fence; label if it has one.
 -- Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED.
 -- Fails if the lock cannot be read, or if the owner did not hold it and the ticket
 -- cannot be removed. If the owner holds the lock, it is always handed over or deleted.
@@ -46,6 +46,8 @@ else
     return flags
   end
 end
+
+if KEYS[4] and not others_hold then try('DEL', KEYS[4]) end
 
 -- ZPOPMIN comes first: a server that is out of memory allows it, and allows the SET too
 -- once the script has written.

@@ -324,7 +324,9 @@ static void hand_leave(struct hand *hand)
         dlock_forget(hand->lock);
         hand_told(hand->lock, true, hand);
     } else if (client->blocks) {
-        hand_told(hand->lock, dlock_release(hand->lock), hand);
+        bool released =
+            hand->key % 2 == 0 ? dlock_release(hand->lock) : dlock_release_all(hand->lock, 1);
+        hand_told(hand->lock, released, hand);
     } else if (one_in(world, 4)) {   /* it is handed in, and the handle is free */
         (void)dlock_release_start(hand->lock, NULL, NULL);
         hand->doing = IDLE;

@@ -62,10 +62,10 @@ static inline void request_look(const struct request *request, struct seen *seen
     seen->kind = request_kind(request);
     assert_int_not_equal(seen->kind, -1);
     if (script != NULL) {
-        int keys = (int)number_at(request, 2);   /* an extend may have one more, for the label */
+        int keys = (int)number_at(request, 2);   /* there may be one more, for the label */
         bool extends = seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_ADOPT;
         int least = extends && request->count >= 3 + keys + 5 ? 3 : script->keys;   /* a fence */
-        assert_in_range(keys, least, least + extends);
+        assert_in_range(keys, least, least + (extends || seen->kind == DLOCKI_COMMAND_RELEASE));
         seen->whole = word_is(request, 0, "EVAL");
         request_look_script(request, 3 + keys, seen);
     } else if (seen->kind == DLOCKI_COMMAND_SET) {

@@ -1,0 +1,196 @@
+/* Many keys on one server, a cluster and a quorum: batches, and what released locks leave. */
+#include "tests/engine/cluster.h"
+#include "tests/engine/quorum.h"
+
+enum { ONE_SERVER, A_CLUSTER, A_QUORUM, SET_UPS };
+
+static const char *keys[DLOCK_KEYS_MAX];
+static dlock_lock locks[DLOCK_KEYS_MAX];
+
+/* The keys are m0000, m0001 and so on. */
+static dlock_factory *set_up(int kind, int64_t trip_ms)
+{
+    static char names[DLOCK_KEYS_MAX][8];
+    dlock_factory *factory =
+        kind == A_CLUSTER ? cluster_begin(2) : quorum_begin(kind == A_QUORUM ? "..." : ".", 2);
+    for (int i = 0; i < DLOCK_KEYS_MAX; i++) {
+        (void)snprintf(names[i], sizeof names[i], "m%04d", i);
+        keys[i] = names[i];
+    }
+    memset(locks, 0, sizeof locks);
+    the_world.latency_ms = trip_ms / 2;
+    return factory;
+}
+
+/* On all servers, once the commands under way have arrived. The program makes no call. */
+static int keys_locked(void)
+{
+    int count = 0;
+    world_sleep(&the_world, 500);
+    for (int i = 0; i < the_world.server_count; i++) {
+        count += world_key_count(on(i));
+    }
+    return count;
+}
+
+static void cancel_the_call(struct world *world)
+{
+    world_cancel(world, locks);
+}
+
+static void a_hundred_keys_take_three_round_trips(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < SET_UPS; kind++) {
+        dlock_factory *factory = set_up(kind, 100);
+        assert_true(dlock_acquire_all(factory, locks, keys, 9, NULL));
+        assert_true(dlock_release_all(locks, 9));
+        int64_t began = the_world.now;
+        assert_yes(dlock_acquire_all(factory, locks, keys, 100, NULL), locks);
+        assert_in_range(the_world.now - began, 0, 300);
+        assert_true(dlock_release_all(locks, 100));
+        assert_in_range(the_world.now - began, 0, 500);
+    }
+}
+
+static void a_cancel_during_the_probes_leaves_no_key_locked(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < SET_UPS; kind++) {
+        dlock_factory *factory = set_up(kind, 100);
+        world_at(&the_world, 450, cancel_the_call);
+        assert_no(dlock_acquire_all(factory, locks, keys, 400, NULL), locks, DLOCK_CANCELLED);
+        assert_int_equal(keys_locked(), 0);
+    }
+}
+
+static void a_reply_that_is_under_way_at_the_timeout_is_no_outage(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < SET_UPS; kind++) {
+        const dlock_options options = {.wait_ms = 590, .fail_open = true};
+        assert_no(dlock_acquire_all(set_up(kind, 100), locks, keys, 600, &options), locks,
+                  DLOCK_TIMEOUT);
+        assert_int_equal(keys_locked(), 0);
+        const dlock_options far = {.wait_ms = 1790, .fail_open = true};
+        assert_no(dlock_acquire_all(set_up(kind, 300), locks, keys, 600, &far), locks,
+                  DLOCK_TIMEOUT);
+    }
+}
+
+static void probes_do_not_time_out_while_they_wait_for_their_turn(void **state)
+{
+    (void)state;
+    const dlock_options options = {.label = "far", .fail_open = true};
+    assert_yes(dlock_acquire_all(set_up(ONE_SERVER, 700), locks, keys, 130, &options), locks);
+    for (int i = 0; i < 130; i++) {
+        assert_false(dlock_is_degraded(&locks[i]));
+    }
+}
+
+static void releases_do_not_time_out_while_they_wait_for_their_turn(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < SET_UPS; kind++) {
+        assert_yes(dlock_acquire_all(set_up(kind, 200), locks, keys, DLOCK_KEYS_MAX, NULL), locks);
+        assert_true(dlock_release_all(locks, DLOCK_KEYS_MAX));
+        assert_int_equal(keys_locked(), 0);
+    }
+}
+
+static void releases_do_not_wait_for_a_silent_server_in_turn(void **state)
+{
+    (void)state;
+    assert_yes(dlock_acquire_all(set_up(ONE_SERVER, 10), locks, keys, 600, NULL), locks);
+    int64_t began = the_world.now;
+    several_stop(0);
+    assert_no(dlock_release_all(locks, 600), locks, DLOCK_UNREACHABLE);
+    assert_in_range(the_world.now - began, 0, 2 * BOUND);
+}
+
+static void a_silent_master_does_not_delay_the_failure(void **state)
+{
+    (void)state;
+    dlock_factory *factory = set_up(A_CLUSTER, 10);
+    assert_true(dlock_acquire_all(factory, locks, keys, 9, NULL));
+    assert_true(dlock_release_all(locks, 9));
+    several_stop((master_of(keys[0]) + 1) % MASTERS);
+    int64_t began = the_world.now;
+    assert_no(dlock_acquire_all(factory, locks, keys, 300, WITH(.wait_ms = 500)), locks,
+              DLOCK_UNREACHABLE);
+    assert_in_range(the_world.now - began, 500, 550);
+}
+
+static void fail_open_does_not_cover_a_key_that_is_busy_on_a_minority(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        const dlock_options options = {.wait_ms = i < 2 ? 500 : 0, .fail_open = true};
+        dlock_factory *factory = set_up(A_QUORUM, 10);
+        int64_t began = the_world.now;
+        ghost_hold(on(2), keys[150], AGES);
+        strike(i % 2 == 0 ? "kk." : "ss.");
+        assert_false(dlock_acquire_all(factory, locks, keys, 160, &options));
+        assert_in_range(the_world.now - began, 0, 3 * BOUND);
+        assert_yes(dlock_acquire_all(factory, locks, keys, 10, &options), locks);
+    }
+}
+
+static void a_release_removes_the_label(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < SET_UPS; kind++) {
+        assert_yes(dlock_acquire_all(set_up(kind, 10), locks, keys, 2, WITH(.label = "x")), locks);
+        assert_true(dlock_release(&locks[0]));
+        assert_true(dlock_release_start(&locks[1], NULL, NULL));
+        assert_int_equal(keys_locked(), 0);
+    }
+}
+
+static void a_seat_keeps_its_label_when_another_is_released(void **state)
+{
+    (void)state;
+    dlock_factory *factory = set_up(ONE_SERVER, 10);
+    dlock_info info;
+    assert_true(dlock_acquire(factory, &locks[0], "k", WITH(.holders = 2, .label = "stays")));
+    assert_true(dlock_acquire(factory, &locks[1], "k", WITH(.holders = 2, .label = "goes")));
+    assert_true(dlock_release(&locks[1]));
+    assert_true(dlock_inspect_seat(factory, "k", 0, 0, &info, NULL));
+    assert_string_equal(info.label, "stays");
+    assert_true(dlock_release(&locks[0]));
+    assert_null(world_find(on(0), "{k}:label"));
+}
+
+static void an_acquire_draws_once_on_the_budget_of_fences(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < SET_UPS; kind++) {
+        dlock_factory *factory = set_up(kind, 2);
+        for (int i = 0; i < 110; i++) {
+            char name[32];
+            (void)snprintf(name, sizeof name, "{%s}:fence", keys[i]);
+            assert_true(dlock_acquire(factory, locks, keys[i], NULL));
+            assert_true(dlock_extend(locks, 0) && dlock_release(locks));
+            int64_t stays = world_lease(kind == A_CLUSTER ? at_key(name) : on(0), name);
+            assert_in_range(stays, i < 100 ? 23 * HOUR : 60000, i < 105 ? 24 * HOUR : 105001);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_hundred_keys_take_three_round_trips),
+        cmocka_unit_test(a_cancel_during_the_probes_leaves_no_key_locked),
+        cmocka_unit_test(a_reply_that_is_under_way_at_the_timeout_is_no_outage),
+        cmocka_unit_test(probes_do_not_time_out_while_they_wait_for_their_turn),
+        cmocka_unit_test(releases_do_not_time_out_while_they_wait_for_their_turn),
+        cmocka_unit_test(releases_do_not_wait_for_a_silent_server_in_turn),
+        cmocka_unit_test(a_silent_master_does_not_delay_the_failure),
+        cmocka_unit_test(fail_open_does_not_cover_a_key_that_is_busy_on_a_minority),
+        cmocka_unit_test(a_release_removes_the_label),
+        cmocka_unit_test(a_seat_keeps_its_label_when_another_is_released),
+        cmocka_unit_test(an_acquire_draws_once_on_the_budget_of_fences),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
