@@ -5,6 +5,7 @@
 /* A wrong server at the address of a node. */
 typedef struct dlocki_stranger {
     bool is_there;     /* no connection has had another result since */
+    bool is_spare;     /* it has taken the place of no right server  */
     int64_t seen_at;
     dlock_error why;
 } dlocki_stranger;

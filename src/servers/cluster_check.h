@@ -131,6 +131,14 @@ static dlocki_expectation dlocki_cluster_expect(const dlocki_node *node, bool ha
     return expected;
 }
 
+/* A host of the URL may have yet to join the cluster, or have been reset. If its map is empty and
+ * the cluster does not announce its address, it is no reason to doubt an outage. */
+static bool dlocki_is_spare(const dlocki_node *node)
+{
+    return node->greeting.length == 0 && node->factory->cluster->mapped && dlocki_is_seed(node) &&
+           node->member->id[0] == 0 && node->factory->now >= node->member->named_until;
+}
+
 /* Handles the reply to CLUSTER SLOTS. Without a map, dlock learns the masters from redirections,
  * and the server's mode from HELLO, which needs no right. */
 static void dlocki_cluster_greeted(dlocki_node *node)
@@ -146,6 +154,7 @@ static void dlocki_cluster_greeted(dlocki_node *node)
         dlocki_put_greeting(&node->link, DLOCKI_COMMAND_MAP, "HELLO", "2");
         return;
     }
+    node->stranger.is_spare = has_map && dlocki_is_spare(node);
     if (!dlocki_peer_check(node, &peer, &expected)) {
         int i;
         for (i = 0; i < factory->node_count; i++) {   /* our map may be out of date */

@@ -184,6 +184,7 @@ static void switch_for(struct world *world, struct server *server, const struct 
 {
     switch_all(server, world->now);
     model_switches(server->model)->no_epoch = world->clients[socket->client].no_epoch;
+    model_switches(server->model)->watched = true;
     model_switches(server->model)->master_id = "0000000000000000000000000000000000000000";
     if (socket->model.machine != MODEL_SERVER) {
         model_switches(server->model)->read_only = true;

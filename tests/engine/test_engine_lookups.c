@@ -285,6 +285,7 @@ static void a_tie_ends_when_a_slow_alias_is_found(void **state)
     int64_t began = the_world.now;
     (void)state;
     world_answer(crowd->world, DLOCKI_COMMAND_EPOCH, "-NOPERM no\r\n")->times = 0;
+    world_switches(crowd->world)->watched = true;
     dns.name = masters[1].host = "alias";
     dns.takes_ms = 1000;
     the_world.addresses[OLD].name = NULL;

@@ -163,6 +163,22 @@ static void a_host_that_never_belonged_does_not_replace_a_dead_cluster(void **st
     servers_end();
 }
 
+static void an_empty_node_in_the_url_does_not_hide_an_outage(void **state)
+{
+    (void)state;
+    for (int announced = 0; announced < 2; announced++) {
+        cluster_build(1, announced, 2);
+        several_answer(1, REQUEST_SLOTS, "*0\r\n")->times = 0;
+        works_again(join("redis+cluster://s0,s1", NULL), "k");
+        several_kill(0);
+        struct call *call = ask_for(0, &(dlock_options){.fail_open = true, .wait_ms = BOUND});
+        run(LEASE);
+        assert_int_equal(dlock_is_degraded(&call->lock), !announced);
+        assert_int_equal(several_seen(1, ASK), 0);
+        servers_end();
+    }
+}
+
 static void the_only_master_may_lose_its_replica(void **state)
 {
     (void)state;
@@ -262,6 +278,18 @@ static void a_master_that_the_sentinels_do_not_watch_is_rejected(void **state)
     }
 }
 
+static void the_fewest_rights_suffice_to_recognize_an_unwatched_master(void **state)
+{
+    (void)state;
+    sentinel_begin(false)->no_epoch = true;
+    world_switches(on(0))->no_info = true;
+    assert_rejected(0, DLOCK_UNREACHABLE, "sentinels watch");
+    world_switches(on(0))->watched = true;
+    struct call *call = ask_for(0, PATIENT);
+    assert_succeeds(BOUND, call);
+    servers_end();
+}
+
 static void the_watched_master_is_accepted(void **state)
 {
     (void)state;
@@ -325,11 +353,13 @@ int main(void)
         cmocka_unit_test(a_node_at_the_address_of_another_is_no_outage),
         cmocka_unit_test(hosts_of_two_clusters_grant_nothing_until_they_are_one),
         cmocka_unit_test(a_host_that_never_belonged_does_not_replace_a_dead_cluster),
+        cmocka_unit_test(an_empty_node_in_the_url_does_not_hide_an_outage),
         cmocka_unit_test(the_only_master_may_lose_its_replica),
         cmocka_unit_test(silent_hosts_cost_a_moment_each),
         cmocka_unit_test(a_master_is_reached_although_the_table_of_members_is_full),
         cmocka_unit_test(a_master_that_only_reads_because_its_cluster_is_down_is_left),
         cmocka_unit_test(a_master_that_the_sentinels_do_not_watch_is_rejected),
+        cmocka_unit_test(the_fewest_rights_suffice_to_recognize_an_unwatched_master),
         cmocka_unit_test(the_watched_master_is_accepted),
         cmocka_unit_test(a_replica_has_no_vote),
         cmocka_unit_test(a_server_that_becomes_a_replica_loses_its_vote),

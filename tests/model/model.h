@@ -154,6 +154,7 @@ struct model_switches {
     const char *master_id;          /* a sentinel has seen this run id; NULL = none,        */
     int master_seen_ms;             /* this long ago,                                       */
     bool master_lost;               /* and is not connected to that master now              */
+    bool watched;                   /* a sentinel subscribes to its channel here            */
     int64_t started_us;             /* INFO counts the uptime from here                     */
     const struct model_cluster *cluster;   /* NULL, unless it is a node of that cluster     */
     int databases;                  /* 0 = 16                                               */

@@ -107,6 +107,7 @@ static void run_numsub(struct call *call)
     for (int i = 2; i < call->argc; i++) {
         put_bulk(call->out, call->argv[i], call->lengths[i]);
         int count = count_subscribers(call->model, machine, call->argv[i], call->lengths[i]);
+        count += call->model->switches.watched && word_is_like(call, i, "__sentinel__:hello");
         put_number(call->out, ':', count);
     }
 }
