@@ -22,7 +22,8 @@ static void dlocki_say_gone(dlocki_record *lock, int64_t lease_ms, bool expired)
 
 /* The lock is lost: its validity has ended, the server denies it, or it was broken. It is released
  * all the same if the server may have something: its lease ends later than our validity, and a
- * replica that took over may have the old ticket. But a margin has to pass first. */
+ * replica that took over may have the old ticket. But a margin has to pass first, and a delayed
+ * release may have worked although its call failed. */
 static unsigned dlocki_lose(dlocki_record *lock, const dlocki_event *in)
 {
     bool expired = in->now >= lock->_valid_until;
@@ -30,7 +31,8 @@ static unsigned dlocki_lose(dlocki_record *lock, const dlocki_event *in)
         in->verdict != NULL && in->verdict->kind == DLOCKI_VERDICT_FLAGS && in->verdict->flags == 0;
     bool in_margin = expired && in->now - lock->_options.margin_ms < lock->_valid_until;
     bool left = lock->_phase == DLOCKI_PHASE_DEGRADED || (denied ? lock->_score == 0 : in_margin);
-    unsigned undo = left ? 0u : DLOCKI_DO_UNDO;
+    bool delayed = lock->_leaves && !denied && in->kind != DLOCKI_EVENT_BROKEN;
+    unsigned undo = left || delayed ? 0u : DLOCKI_DO_UNDO;
     dlock_error cause = lock->_lost_why;   /* OK: the last renewal did not fail */
     lock->_ticket = lock->_score > 0 ? DLOCKI_TICKET_PERHAPS : lock->_ticket;
     if (dlocki_phases[lock->_phase].listing == DLOCKI_IN_PENDING) {
@@ -257,6 +259,7 @@ static unsigned dlocki_call_begin(dlocki_record *lock, const dlocki_event *in)
         lock->_began_at = in->now;
         return DLOCKI_GO(ADOPT);
     case DLOCKI_EVENT_EXTEND:
+        lock->_leaves = false;
         lock->_lease_ms = in->lease_ms > 0 ? in->lease_ms : lock->_options.expiry_ms;
         if (degraded) {
             dlocki_lengthen(lock, in->now);
@@ -264,6 +267,7 @@ static unsigned dlocki_call_begin(dlocki_record *lock, const dlocki_event *in)
         }
         return DLOCKI_GO(EXTEND);
     case DLOCKI_EVENT_LEAVE:   /* the shorter lease may apply from now on */
+        lock->_leaves = true;
         lock->_lease_ms = in->lease_ms;
         dlocki_store_instant(
             &lock->_valid_until,

@@ -47,6 +47,7 @@ struct dlocki_record {
     const dlocki_record *_whole;      /* the program's lock: itself, a part's parent, or NULL     */
     bool _is_part;                    /* it works for another record, hidden from the program     */
     bool _hears_breaks;               /* it needs the inbox while it is held                      */
+    bool _leaves;                     /* its last call was a delayed release                      */
     uint64_t _arrival;                /* orders the asks                                          */
     bool _listens;                    /* it is counted among the handles that need the inbox      */
     /* The call. */

@@ -84,13 +84,15 @@ static void dlocki_quorum_heal(dlock_factory *factory, dlocki_quorum *quorum)
     for (i = 0; i < factory->node_count && factory->now < quorum->until; i++) {
         dlocki_record *part = &quorum->parts[i];
         bool removed = part->_phase != DLOCKI_PHASE_UNUSED && factory->now < part->_valid_until;
-        if ((quorum->healed >> i & 1) != 0) {
-            continue;
-        }
-        if (dlocki_part_is_idle(part) && (extended || !removed)) {
+        bool is_due = (quorum->healed >> i & 1) == 0;
+        if (part->_phase == DLOCKI_PHASE_UNUSED && part->_why.code == DLOCK_REFUSED &&
+            (is_due || dlocki_queues(part))) {
+            quorum->healed |= 1u << i;   /* a single attempt needs neither channels nor scripts */
+            dlocki_part_acquire(factory, quorum, i, false);
+        } else if (is_due && dlocki_part_is_idle(part) && (extended || !removed)) {
             quorum->healed |= 1u << i;
             dlocki_part_acquire(factory, quorum, i, waits);
-        } else if (part->_phase == DLOCKI_PHASE_REST && part->_score > front) {
+        } else if (is_due && part->_phase == DLOCKI_PHASE_REST && part->_score > front) {
             quorum->healed |= 1u << i;   /* it still has its place from the acquire */
             part->_score = front;
             dlocki_feed_kind(factory, part, DLOCKI_EVENT_HINTED, NULL);
@@ -124,6 +126,7 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
     static const dlock_error few = {
         DLOCK_LOST, -1, 0, "The lock was removed, or released by force, on too many servers."};
     dlocki_record *parent = quorum->parent;
+    bool extended;
     int i;
     for (i = 0; i < factory->node_count; i++) {
         dlocki_record *part = &quorum->parts[i];
@@ -133,8 +136,9 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
             dlocki_part_end(part, true);
         }
     }
-    if (parent->_flight != NULL &&
-        dlocki_command_tally(factory, quorum).yes >= factory->quorums->need) {
+    extended = parent->_flight != NULL &&
+               dlocki_command_tally(factory, quorum).yes >= factory->quorums->need;
+    if (extended) {
         quorum->unbroken_at = parent->_sent_at;
     }
     dlocki_marks_judge(factory, quorum);
@@ -151,6 +155,8 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
                 dlocki_renewal_plan(parent);
                 dlocki_phase_enter(factory, parent, DLOCKI_PHASE_HELD);
             }
+        } else if (!extended) {   /* or new parts could outlast a server that has lost its mark */
+            quorum->until = parent->_valid_until + parent->_options.margin_ms;
         }
     }
     if (parent->_flight != NULL) {

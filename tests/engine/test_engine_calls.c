@@ -65,6 +65,23 @@ static void a_delayed_release_that_fails_shortens_the_validity(void **state)
     scene_end();
 }
 
+/* Its reply is lost. Only an extend says that the program wants to go on holding the lock. */
+static void a_delayed_release_outlasts_the_validity(void **state)
+{
+    (void)state;
+    for (int extends = 0; extends <= 1; extends++) {
+        struct call *call = scene_holder(&once);
+        world_fault(&the_world, FAULT_ANSWER_AFTER, EXTEND)->text = SAYS_UNKNOWN;
+        assert_false(dlock_release_after(&call->lock, 3 * (int64_t)LEASE));
+        assert_true(!extends || dlock_extend(&call->lock, 0));
+        run(2 * (int64_t)LEASE);
+        assert_int_equal(call->lost, 1);
+        assert_int_equal(world_find(&the_world, "k") == NULL, extends);
+        run(2 * (int64_t)LEASE);
+        scene_end();
+    }
+}
+
 static void a_release_that_is_called_again_remembers_the_first(void **state)
 {
     struct call *call = scene_holder(&renews);
@@ -246,6 +263,7 @@ int main(void)
         cmocka_unit_test(renewals_go_on_after_an_extend_that_failed),
         cmocka_unit_test(an_extend_outlasts_the_time_for_a_renewal),
         cmocka_unit_test(a_delayed_release_that_fails_shortens_the_validity),
+        cmocka_unit_test(a_delayed_release_outlasts_the_validity),
         cmocka_unit_test(a_release_that_is_called_again_remembers_the_first),
         cmocka_unit_test(a_release_believes_its_reply_and_no_message),
         cmocka_unit_test(a_lock_that_is_called_broken_is_lost_once_and_released),

@@ -102,6 +102,21 @@ static void a_missing_server_is_handed_over_for_a_full_lease(void **state)
     quorum_end();
 }
 
+static void a_holder_that_may_not_queue_gets_its_missing_server(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        struct call *holder = quorum_holder("..k", WITH(.no_queue = true, .no_fence = true));
+        strike(".k+");
+        struct model_switches *server = world_switches(on(2));
+        server->no_channels = i == 0;
+        server->no_scripts = server->has_set_ifeq = server->has_delifeq = i == 1;
+        run(RECONNECT);
+        assert_true(extends(holder));
+        quorum_end();
+    }
+}
+
 /* ------------------------------------------------------------------------------- a broken lock */
 
 /* The holder lacks the servers with a letter, and the break misses as many at the other end. Each
@@ -214,6 +229,25 @@ static void a_mark_expires_and_the_lock_stays_broken(void **state)
     quorum_end();
 }
 
+/* Server 1 loses its mark. Server 2 is handed over between two extends, so its mark is not read. */
+static void a_broken_lock_does_not_outlast_a_server_that_abstains(void **state)
+{
+    (void)state;
+    begin_abstaining("..k", LEASE);
+    dlock_lock *lock = new_handle();   /* without on_lost, so it can extend late */
+    assert_true(dlock_acquire(the_crowd.factories[0], lock, "k", ONCE));
+    strike("k.+");
+    operator_breaks();
+    strike("+yh");
+    run(LEASE / 2);
+    assert_false(dlock_extend(lock, 0));
+    strike("..f");
+    run(LEASE / 2 + ROUNDED);
+    strike("..k");
+    assert_false(dlock_extend(lock, 0));
+    quorum_end();
+}
+
 static void a_release_does_not_shorten_the_life_of_a_mark(void **state)
 {
     (void)state;
@@ -270,11 +304,13 @@ int main(void)
         cmocka_unit_test(any_holder_gets_its_missing_server_from_a_waiter),
         cmocka_unit_test(a_holder_that_has_waited_moves_ahead_of_earlier_waiters),
         cmocka_unit_test(a_missing_server_is_handed_over_for_a_full_lease),
+        cmocka_unit_test(a_holder_that_may_not_queue_gets_its_missing_server),
         cmocka_unit_test(a_break_is_never_undone),
         cmocka_unit_test(extends_during_a_break_do_not_undo_it),
         cmocka_unit_test(a_break_that_outlasts_its_mark_fails),
         cmocka_unit_test(a_server_counts_for_a_break_only_if_it_stores_the_mark),
         cmocka_unit_test(a_mark_expires_and_the_lock_stays_broken),
+        cmocka_unit_test(a_broken_lock_does_not_outlast_a_server_that_abstains),
         cmocka_unit_test(a_release_does_not_shorten_the_life_of_a_mark),
         cmocka_unit_test(a_mark_does_not_hinder_the_next_holder),
         cmocka_unit_test(an_earlier_break_does_not_hide_a_later_one),
