@@ -3,15 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Locks work in spite of a wrong host in a cluster's URL, so no test lock would show it. */
-void check_strangers(struct report *report)
-{
-    const char *why;
-    for (int i = 0; (why = library_next_stranger(report->server.factory, &i)) != NULL;) {
-        say(report, LEVEL_PROBLEM, "identity", "%s", why);
-    }
-}
-
 /* False: nothing was printed, and report->server.error says why. */
 static bool check_all(struct report *report)
 {

@@ -141,6 +141,15 @@ static void check_master_slots(struct report *report, struct node *node)
     }
 }
 
+/* Locks work in spite of a wrong host in a cluster's URL, so no test lock would show it. */
+void check_strangers(struct report *report)
+{
+    const char *why;
+    for (int i = 0; (why = library_next_stranger(report->server.factory, &i)) != NULL;) {
+        say(report, LEVEL_PROBLEM, "identity", "%s", why);
+    }
+}
+
 /* Does the server at the master's address say that it is another one? */
 static bool is_stranger(struct server *server, const struct node *node)
 {

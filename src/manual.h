@@ -175,8 +175,8 @@ WAITING
     fail_open applies if the server does not reply, accepts no connection, or is not ready. It does
     not apply to a refusal or an unknown reply. During an outage, one call per second waits to see
     whether the server is back. Other single-attempt calls with fail_open return at once, except in
-    a quorum. In a cluster each master has its own outage. With Sentinel, a cluster or a quorum,
-    fail_open does not apply if an address leads to a wrong server, such as a replica.
+    a quorum. In a cluster each master has its own outage. fail_open does not apply if an
+    address leads to a wrong server, such as a replica.
 
 SEVERAL HOLDERS
     options.holders says how many clients may hold the lock together: 0 for a writer, DLOCK_SHARED

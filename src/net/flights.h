@@ -136,6 +136,9 @@ static void dlocki_put_handshake(dlocki_link *link)
 static void dlocki_commands_greet(dlocki_link *link)
 {
     dlocki_put_handshake(link);
+    if (link->node->topology->greeted == NULL) {   /* only its replies can show a replica */
+        link->node->stranger.is_there = false;
+    }
     if (link->node->topology->greet != NULL) {
         link->node->topology->greet(link);
     } else if ((link->address_count > 1 || link->naming == DLOCKI_NAMING_ASKED) &&

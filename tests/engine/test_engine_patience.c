@@ -561,13 +561,14 @@ static void is_answered(size_t i, size_t how, bool fail_open)
     dlock_options options = tries[how].options;
     dlock_lock lock = DLOCK_INIT;
     enum meaning meaning = answers[i].meaning;
+    bool is_replica = strstr(answers[i].text, "READONLY") != NULL;   /* a wrong server */
     char text[300];
     bool answer;
     options.fail_open = fail_open;
     (void)snprintf(text, sizeof text, "-%s\r\n", answers[i].text);
     world_answer(world, DLOCKI_COMMAND_ASK, text)->times = 0;
     answer = dlock_acquire(factory, &lock, "k", &options);
-    if (answer != (meaning == LATER && fail_open) ||
+    if (answer != (meaning == LATER && fail_open && !is_replica) ||
         (!answer &&
          dlock_why(&lock)->code != (meaning == NEVER ? DLOCK_REFUSED : DLOCK_UNREACHABLE))) {
         fail_msg("\"%s\", fail_open %d, way %d: %s, %s", answers[i].text, fail_open, (int)how,
@@ -590,6 +591,10 @@ static void is_answered(size_t i, size_t how, bool fail_open)
     world->fault_count = 0;
     world_sleep(world, 1000);
     works_again(factory, "k");
+    if (is_replica && fail_open) {   /* a master has answered since */
+        world_answer(world, DLOCKI_COMMAND_ASK, "-LOADING\r\n")->times = 0;
+        assert_yes(dlock_acquire(factory, &lock, "k", &options), &lock);
+    }
     world_close_clean(world, factory);
 }
 
@@ -628,7 +633,8 @@ static void a_plain_set_is_refused_in_the_same_words(void **state)
             (void)snprintf(text, sizeof text, "-%s\r\n", answers[i].text);
             world_answer(world, DLOCKI_COMMAND_SET, text)->times = 0;
             assert_int_equal(dlock_acquire(factory, &lock, "k", &options),
-                             fail_open && answers[i].meaning == LATER);
+                             fail_open && answers[i].meaning == LATER &&
+                                 strstr(answers[i].text, "READONLY") == NULL);
             assert_int_equal(world_seen(world, DLOCKI_COMMAND_SET), 1);
             assert_true(dlock_is_degraded(&lock) ||
                         dlock_why(&lock)->code ==

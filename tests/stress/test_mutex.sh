@@ -204,15 +204,15 @@ for source in stress/shared/*/*.c stress/mutex/*.c tests/servers/*.c; do
         check "$source: compiles" compile -c -o "$work/objects/$(basename "$source").o" "$source"
 done
 broken 'whoever asks is granted' \
-    "s/call('EXISTS', K, Q) > 0 then/false then/; s/if kind ~= '' or false/if false/" \
+    "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/" \
     --seconds 2 --faults none
 broken 'a release takes what is not its own' \
-    "/ARGV\[1\] then.n/s/~= ARGV\[1\]/== ''/" \
+    's/if holder == owner then/if holder then/' \
     --seconds 4 --faults stop-holder --expiry-ms 100
 broken 'fences do not grow' \
-    "s/fence = stamp/fence = '5000000000'/; s/'ZINCRBY', F, '1'/'ZINCRBY', F, '0'/" \
+    "s/ahead = now, nil/ahead = '5000000000'/; /ZINCRBY/s/'1'/'0'/" \
     --seconds 2 --faults none
-broken 'all holders get one seat' "s/at) > at then seat/at) < 0 then seat/" \
+broken 'all holders get one seat' 's/if taken > probe then/if false then/' \
     --seconds 2 --faults none --holders 4 --keys 1 --hold-us 20000
 check 'all holders get one seat: the judge sees it' json seats_twice '[1-9][0-9]*'
 check 'all holders get one seat: so does the witness' json clashes '[1-9][0-9]*'

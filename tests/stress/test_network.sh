@@ -102,7 +102,7 @@ check "ended early: the machine's interfaces and hosts are as before" untouched
 # Only link.c has the code of the header.
 mkdir "$work/broken"
 builds() {
-    sed "s/call('EXISTS', K, Q) > 0 then/false then/; s/if kind ~= '' or false/if false/" dlock.h \
+    sed "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/" dlock.h \
         >"$work/broken/dlock.h"
     # shellcheck disable=SC2086 # words
     ! cmp -s dlock.h "$work/broken/dlock.h" &&
