@@ -42,6 +42,7 @@ struct party {
     int64_t first_request;   /* of that call; 0 = none yet                       */
     int64_t undecided;       /* the library chose its answer after this time     */
     int64_t last_release;    /* the last request that it sent to release a lock  */
+    int64_t alive_until;     /* its last line if it exited by itself; else never */
     struct hold hold;
 };
 
@@ -158,7 +159,7 @@ static void begin_hold(struct court *court, const struct event *event)
     int64_t begin = earliest_begin(court, event);
     int64_t end = begin + court->lease;
     check_fence(court, event, begin);
-    party->hold = (struct hold){event, party->call->time, end, end};
+    party->hold = (struct hold){event, party->call->time, end, MIN(end, party->alive_until)};
     check_claim(court, event);
 }
 
@@ -275,6 +276,23 @@ static void apply_rules(struct court *court, const struct event *event)
     }
 }
 
+/* A lock can end with its process, and the exit shows only some time later. */
+static int64_t alive_until(const struct timeline *timeline, int worker)
+{
+    int64_t last_line = 0;
+    for (size_t i = 0; i < timeline->count; i++) {
+        const struct event *event = &timeline->events[i];
+        if (event->worker == worker && event->kind == WORKER_EXITED) {
+            return last_line;
+        }
+        if (event->worker == worker && event->kind >= SAID_ACQUIRED &&
+            event->kind <= SAID_LOST_KEY) {
+            last_line = event->time;
+        }
+    }
+    return INT64_MAX;
+}
+
 void judge_timeline(const struct timeline *timeline, struct ruling *ruling)
 {
     struct court court = {
@@ -283,6 +301,9 @@ void judge_timeline(const struct timeline *timeline, struct ruling *ruling)
         .forgot = -1,
     };
     *ruling = (struct ruling){0};
+    for (int i = 0; i < WORKERS; i++) {
+        court.parties[i].alive_until = alive_until(timeline, i);
+    }
     for (size_t i = 0; i < timeline->count; i++) {
         const struct event *event = &timeline->events[i];
         if (event->worker != NO_WORKER) {

@@ -26,6 +26,7 @@ enum event_kind {
     SAID_LOST_KEY,
     WORKER_LOGGED,
     WORKER_KILLED,
+    WORKER_EXITED,     /* by itself, at some time after its last line                  */
     WORKER_UNSERVED,   /* it did not get the lock, although no other worker claimed it */
     PROXY_FORWARDED,   /* a request that names the key                                 */
     PROXY_DELIVERED,   /* a reply that it had delayed                                  */

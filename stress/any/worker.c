@@ -175,8 +175,7 @@ void worker_run(struct worker *worker)
     } else {
         timeline_end(worker->timeline, END_BROKEN, "worker %c exited with status %d",
                      worker_letter(worker->index), process_end(process));
-        /* Its lock may have ended with it. */
-        timeline_add(worker->timeline, WORKER_KILLED, worker->index, "has exited");
+        timeline_add(worker->timeline, WORKER_EXITED, worker->index, "has exited");
     }
 }
 

@@ -55,6 +55,15 @@ static void a_hold_ends_with_a_release_a_death_or_a_notice(void **state)
     FINDS("", TAKES(0, A), AT(600, A, SAID_LOST_KEY), TAKES(700, B));
 }
 
+/* The lock of flock(1) ends with its process, which can be before the judge sees the exit. */
+static void a_worker_that_exits_is_sure_to_hold_only_until_its_last_line(void **state)
+{
+    (void)state;
+    FINDS("", TAKES(0, A), TAKES(100, B), AT(200, A, WORKER_EXITED));
+    FINDS("overlap", TAKES(0, A), TAKES(100, B), AT(150, A, SAID_OTHER), AT(200, A, WORKER_EXITED));
+    FINDS("overlap", TAKES(0, A), TAKES(100, B), AT(200, B, WORKER_EXITED));
+}
+
 static void a_lease_counts_from_the_first_request(void **state)
 {
     (void)state;
@@ -123,6 +132,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_tolerance_is_fixed),
         cmocka_unit_test(a_hold_ends_with_a_release_a_death_or_a_notice),
+        cmocka_unit_test(a_worker_that_exits_is_sure_to_hold_only_until_its_last_line),
         cmocka_unit_test(a_lease_counts_from_the_first_request),
         cmocka_unit_test(the_lease_of_a_waiter_counts_from_the_hold_before_it),
         cmocka_unit_test(a_late_claim_counts_only_if_the_library_could_know),
