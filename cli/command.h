@@ -7,7 +7,8 @@
  *   doctor       checks the servers             server     reads INFO, settings and clocks
  *   processes    lists all processes            system     what differs between systems
  *   library      compiles dlock.h               status     shows the holders
- *   command      messages and exit statuses     clock      reads the time */
+ *   command      messages and exit statuses     clock      reads the time
+ *   words        shows a server's own errors */
 #ifndef COMMAND_H
 #define COMMAND_H
 

@@ -1,4 +1,5 @@
 #include "doctor.h"
+#include "words.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,7 +31,7 @@ static bool check_all(struct report *report)
         say(report, LEVEL_WARNING, "cluster",
             "only one node is checked: CLUSTER NODES failed (it needs +cluster|nodes)");
     }
-    check_locks(report, key);
+    note_works(report, check_locks(report, key));
     check_server(report);
     return true;
 }
@@ -40,12 +41,14 @@ int examine_server(const struct settings *settings)
     struct report report = {.settings = settings};
     bool examined =
         visit(&report, settings->url, (dlock_config){.host = NULL}) && check_all(&report);
+    if (examined) {
+        say_works(&report);
+        fputs(settings->json ? "]\n" : "", stdout);
+    } else {
+        complain("%s", report.server.error.text);
+        words_tell(settings, report.server.factory);
+    }
     dlock_close(report.server.factory);
     free(report.url);
-    if (!examined) {
-        complain("%s", report.server.error.text);
-        return status_of(settings, report.server.error.code);
-    }
-    fputs(settings->json ? "]\n" : "", stdout);
-    return (int)report.worst;
+    return examined ? (int)report.worst : status_of(settings, report.server.error.code);
 }

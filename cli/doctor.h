@@ -11,6 +11,9 @@
 
 enum level { LEVEL_OK, LEVEL_WARNING, LEVEL_PROBLEM };
 
+/* What test locks can show to work. */
+enum { WORKS_EXCLUSION = 1, WORKS_FENCE = 2, WORKS_QUEUE = 4, WORKS_SHARING = 8, WORKS_ALL = 15 };
+
 struct report {
     const struct settings *settings;
     struct setup setup;
@@ -22,13 +25,24 @@ struct report {
     struct clock_offset clock;   /* its clock, if has_clock                 */
     bool has_clock;
     bool mute;                   /* a release cannot notify the next waiter */
+    dlock_error why_mute;        /* its text is "" if only a release found out */
     bool lacks_scripts;
+    bool is_plain;               /* only locks with --no-scripts work       */
+    unsigned works;              /* for some keys                           */
+    unsigned fails;              /* for some keys                           */
+    bool at_risk;                /* a server can grant a lock that is held  */
     enum level worst;
     bool began;
 };
 
 void say(struct report *report, enum level level, const char *subject, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+
+/* Notes what works for the keys of one server, or of all. */
+void note_works(struct report *report, unsigned works);
+
+/* Prints the last line: what works here. */
+void say_works(struct report *report);
 
 /* Writes a key that no other client uses, and that begins with the user's prefix. */
 void make_test_key(const struct report *report, char key[DLOCK_KEY_MAX + 1]);
@@ -40,10 +54,10 @@ bool visit(struct report *report, const char *url, dlock_config config);
  * kind of lock. report->server.error then says why. */
 bool accepts_key(struct report *report, const char *key);
 
-/* check_lock tries an exclusive lock, and returns true if it works. check_locks also checks the
- * other rights, and then calls delete_test_keys. */
-bool check_lock(struct report *report, const char *key);
-bool check_locks(struct report *report, const char *key);
+/* check_lock tries an exclusive lock. check_locks also checks the other rights, and then calls
+ * delete_test_keys. Both return what works. */
+unsigned check_lock(struct report *report, const char *key);
+unsigned check_locks(struct report *report, const char *key);
 void delete_test_keys(struct report *report, const char *key);
 
 /* Reports the servers that the open factory has rejected. */

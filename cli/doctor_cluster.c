@@ -21,14 +21,11 @@ struct node {
     bool serves[CLUSTER_SLOTS];   /* without the slots that are moving away         */
 };
 
-/* A host name is preferred, because a certificate is more likely to contain it. */
 static void read_address(struct node *node, char *address)
 {
-    const char *comma = strchr(address, ',');
     address[strcspn(address, "@,")] = '\0';
     const char *colon = strrchr(address, ':');
-    if (colon != NULL && sscanf(colon, ":%6d", &node->port) == 1 &&
-        (comma == NULL || sscanf(comma + 1, "%255[^,]", node->host) != 1)) {
+    if (colon != NULL && sscanf(colon, ":%6d", &node->port) == 1) {
         snprintf(node->host, sizeof node->host, "%.*s", (int)(colon - address), address);
     }
 }
@@ -96,6 +93,7 @@ static void check_slots(struct report *report, const char *text)
         }
     }
     if (slots < CLUSTER_SLOTS) {
+        note_works(report, 0);
         say(report, LEVEL_PROBLEM, "cluster", "no working master for %d of %d slots",
             CLUSTER_SLOTS - slots, CLUSTER_SLOTS);
     } else {
@@ -137,7 +135,7 @@ static void check_master_slots(struct report *report, struct node *node)
             node->moving);
     }
     if (find_key(report, node, key)) {
-        check_locks(report, key);
+        note_works(report, check_locks(report, key));
     }
 }
 
@@ -164,29 +162,48 @@ static bool is_stranger(struct server *server, const struct node *node)
     return other;
 }
 
-static void check_master(struct report *report, struct node *node)
+/* CLUSTER NODES lists an address and perhaps a name, but locks go where the map says. The caller
+ * closes the factory, which may be NULL. */
+static dlock_factory *read_map(const struct report *report)
+{
+    dlock_config config = report->config;
+    dlock_factory *factory = dlock_open(report->settings->url, &config, NULL);
+    if (factory != NULL) {
+        library_expect_cluster(factory);
+        dlock_server_command(factory, "CLUSTER INFO", NULL, NULL, 0, NULL);
+    }
+    return factory;
+}
+
+/* False: no lock can be tried there. */
+static bool check_master(struct report *report, struct node *node, const dlock_factory *map)
 {
     dlock_config config = {.host = NULL};
+    const char *host = map != NULL ? library_node_address(map, node->id, &node->port) : NULL;
+    if (host != NULL) {
+        snprintf(node->host, sizeof node->host, "%s", host);
+    }
     report->name = (struct value){""};
     if (node->host[0] != '\0' || !node->is_myself) {
         config = (dlock_config){.host = node->host, .port = node->port};
         report->name = address_text(node->host, node->port);
         if (!is_address(node->host, node->port)) {
             say(report, LEVEL_PROBLEM, "server", "the cluster has no valid address for a master");
-            return;
+            return false;
         }
     }
     if (!visit(report, report->settings->url, config) || !server_replies(&report->server)) {
         say(report, LEVEL_PROBLEM, "server", "%s", report->server.error.text);
-        return;
+        return false;
     }
     if (is_stranger(&report->server, node)) {
         say(report, LEVEL_PROBLEM, "identity",
             "another server answers here: check the address that node %s announces", node->id);
-        return;
+        return false;
     }
     check_master_slots(report, node);
     check_server(report);
+    return true;
 }
 
 bool check_cluster(struct report *report)
@@ -194,6 +211,7 @@ bool check_cluster(struct report *report)
     char *nodes = read_nodes(&report->server);
     struct node node;
     bool is_listed = nodes[0] != '\0';
+    dlock_factory *map = is_listed ? read_map(report) : NULL;
     if (is_listed) {
         check_slots(report, nodes);
         check_strangers(report);
@@ -203,10 +221,11 @@ bool check_cluster(struct report *report)
         }
     }
     for (const char *text = nodes; next_node(&text, &node);) {
-        if (node.slots > 0) {
-            check_master(report, &node);
+        if (node.slots > 0 && !check_master(report, &node, map)) {
+            note_works(report, 0);
         }
     }
+    dlock_close(map);
     free(nodes);
     return is_listed;
 }

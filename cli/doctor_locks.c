@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { TRIES = 20, SLOW_US = 20000 };
+enum { TRIES = 20, SLOW_US = 20000, WAITS = 3, QUEUE_MS = 3000 };
 
 static int compare(const void *one, const void *other)
 {
@@ -30,12 +30,13 @@ static void done(dlock_lock *lock, bool answer, void *user)
     *(bool *)user = answer;
 }
 
-/* A quorum allows no lease that is longer than its abstain_ms. */
+/* The options of the command, but a quorum allows no lease that is longer than its abstain_ms. */
 static dlock_options test_options(const struct report *report)
 {
     int64_t most_ms = report->setup.abstain_ms > 0 ? report->setup.abstain_ms : NEVER;
     return (dlock_options){.expiry_ms = earlier(DLOCK_DEFAULT_EXPIRY_MS, most_ms),
-                           .no_fence = report->lacks_scripts};
+                           .no_fence = report->is_plain,
+                           .label = report->is_plain ? NULL : "dlock doctor"};
 }
 
 /* Acquires, extends and releases the only kind of lock that works without scripts. */
@@ -53,8 +54,23 @@ bool accepts_key(struct report *report, const char *key)
 {
     dlock_error *why = &report->server.error;
     dlock_inspect(report->server.factory, key, 0, NULL, why);
-    report->lacks_scripts = library_lacks_scripts(why);
+    report->is_plain = report->lacks_scripts = library_lacks_scripts(why);
     return report->lacks_scripts ? lock_plainly(report, key, why) : why->code == DLOCK_OK;
+}
+
+/* Runs the factory until a waiter has its place in the queue, or is known to poll. */
+static void await_waiter(const struct report *report, const char *key, const dlock_lock *waiter)
+{
+    dlock_factory *factory = report->server.factory;
+    struct pollfd look = {dlock_fd(factory), POLLIN, 0};
+    int64_t until = clock_ms() + QUEUE_MS;
+    dlock_info info = {.waiters = 0};
+    dlock_error why;
+    while (dlock_is_pending(waiter) && info.waiters == 0 && !report->mute && clock_ms() < until &&
+           (dlock_inspect(factory, key, 0, &info, &why) || why.code == DLOCK_OK)) {
+        (void)poll(&look, 1, 10);
+        dlock_process(factory);
+    }
 }
 
 /* Uses every right that a lock needs: acquires a lock, extends it, and hands it to a waiter. */
@@ -67,15 +83,10 @@ static bool hand_over(const struct report *report, const char *key, dlock_error 
     bool handed = false;
     bool fine = dlock_acquire(factory, &first, key, &options) && dlock_extend(&first, 0);
     *why = *dlock_why(&first);
-    options.wait_ms = 4000;
+    options.wait_ms = QUEUE_MS + 4000;
     if (fine && dlock_acquire_start(factory, &second, key, &options, done, &handed)) {
         struct pollfd look = {dlock_fd(factory), POLLIN, 0};
-        dlock_info info = {.waiters = 0};
-        while (dlock_is_pending(&second) && info.waiters == 0 &&
-               (dlock_inspect(factory, key, 0, &info, why) || why->code == DLOCK_OK)) {
-            (void)poll(&look, 1, 10);
-            dlock_process(factory);
-        }
+        await_waiter(report, key, &second);
         fine = dlock_release(&first);
         *why = *dlock_why(&first);
         while (dlock_is_pending(&second)) {
@@ -88,16 +99,53 @@ static bool hand_over(const struct report *report, const char *key, dlock_error 
         fine = fine && handed;
         dlock_release(&second);
     }
+    dlock_release(&first);
     return fine;
 }
 
-bool check_lock(struct report *report, const char *key)
+/* Tries the lock that the command takes. The library may need a few waits to find out why a server
+ * cannot notify a waiter. */
+static unsigned lock_fully(const struct report *report, const char *key, dlock_error *why)
+{
+    dlock_stats stats = {.handed_over = 0};
+    for (int i = 0; i < WAITS && stats.handed_over == 0 && !report->mute; i++) {
+        if (!hand_over(report, key, why)) {
+            return 0;
+        }
+        dlock_stats_get(report->server.factory, &stats);
+    }
+    return WORKS_EXCLUSION | WORKS_FENCE | (stats.handed_over > 0 ? WORKS_QUEUE : 0);
+}
+
+/* Tries the best kind of lock that the server allows, and reports if that is not the usual one. */
+static unsigned lock_somehow(struct report *report, const char *key)
 {
     dlock_error *why = &report->server.error;
-    int64_t took[TRIES];
-    if (!accepts_key(report, key) || (!report->lacks_scripts && !hand_over(report, key, why))) {
+    dlock_error unwanted;
+    if (!accepts_key(report, key)) {
         say(report, LEVEL_PROBLEM, report->lacks_scripts ? "scripts" : "lock", "%s", why->text);
-        return false;
+        return 0;
+    }
+    unsigned works = report->is_plain ? WORKS_EXCLUSION : lock_fully(report, key, why);
+    if (works != 0) {
+        return works;
+    }
+    report->is_plain = true;
+    if (why->code != DLOCK_REFUSED || !lock_plainly(report, key, &unwanted)) {
+        say(report, LEVEL_PROBLEM, "lock", "%s", why->text);
+        return 0;
+    }
+    say(report, report->settings->no_scripts ? LEVEL_OK : LEVEL_PROBLEM, "lock",
+        "only --no-scripts works: %s", why->text);
+    return WORKS_EXCLUSION;
+}
+
+unsigned check_lock(struct report *report, const char *key)
+{
+    int64_t took[TRIES];
+    unsigned works = lock_somehow(report, key);
+    if (works == 0) {
+        return 0;
     }
     dlock_options options = test_options(report);
     for (int i = 0; i < TRIES; i++) {
@@ -111,15 +159,15 @@ bool check_lock(struct report *report, const char *key)
     say(report, took[TRIES / 2] > SLOW_US ? LEVEL_WARNING : LEVEL_OK, "lock",
         "acquired and released in %.2f ms, at most %.2f ms", (double)took[TRIES / 2] / 1000,
         (double)took[TRIES - 1] / 1000);
-    return true;
+    return works;
 }
 
-static void check_rights(struct report *report)
+static void check_rights(struct report *report, unsigned works)
 {
     /* A test lock works without these two. */
     bool cannot_follow =
-        report->in_cluster && (library_is_refused(report->server.factory, "ASKING") ||
-                               library_is_refused(report->server.factory, "CLUSTER SLOTS"));
+        report->in_cluster && (library_is_denied(report->server.factory, "ASKING") ||
+                               library_is_denied(report->server.factory, "CLUSTER SLOTS"));
     if (cannot_follow) {
         say(report, LEVEL_PROBLEM, "rights",
             "locks can fail in a failover or while a slot moves: allow +cluster|slots +asking");
@@ -128,9 +176,14 @@ static void check_rights(struct report *report)
         enum level level = report->settings->no_scripts ? LEVEL_OK : LEVEL_WARNING;
         say(report, wants_sharing(report->settings) ? LEVEL_PROBLEM : level, "scripts",
             "forbidden: only exclusive locks without fence, queue and label work (--no-scripts)");
-    } else if (report->mute) {
+    } else if (report->is_plain) {
+        return;
+    } else if (report->why_mute.text[0] != '\0') {
+        say(report, LEVEL_WARNING, "rights", "no notifications: %s", report->why_mute.text);
+    } else if ((works & WORKS_QUEUE) == 0) {
         say(report, LEVEL_WARNING, "rights",
-            "a release cannot notify the next waiter: allow +publish +pubsub|numsub &dlock:*");
+            "a release cannot hand the lock to the next waiter: its script needs +publish "
+            "+pubsub|numsub &dlock:*, which some servers never allow");
     } else if (!cannot_follow) {
         say(report, LEVEL_OK, "rights", "this user has every right that a lock needs");
     }
@@ -160,14 +213,16 @@ static bool share(dlock_factory *factory, const char *key, dlock_error *why)
 }
 
 /* A user who needs only exclusive locks may lack these rights on purpose. */
-static void check_sharing(struct report *report, const char *key)
+static bool check_sharing(struct report *report, const char *key)
 {
     static const char rights[] =
         "+zcount +zmscore +zrangebyscore +zremrangebyscore +pexpireat +hset +hget";
     dlock_error why;
     if (share(report->server.factory, key, &why)) {
         say(report, LEVEL_OK, "sharing", "several clients can hold a lock together");
-    } else if (wants_sharing(report->settings)) {
+        return true;
+    }
+    if (wants_sharing(report->settings)) {
         say(report, LEVEL_PROBLEM, "sharing", "needs %s: %s", rights, why.text);
     } else if (why.code == DLOCK_UNREACHABLE) {
         say(report, LEVEL_WARNING, "sharing", "not checked: %s", why.text);
@@ -175,6 +230,7 @@ static void check_sharing(struct report *report, const char *key)
         say(report, LEVEL_OK, "sharing", "exclusive locks only: allow %s for several holders",
             rights);
     }
+    return false;
 }
 
 /* The fence would stay for a day. */
@@ -197,14 +253,14 @@ void make_test_key(const struct report *report, char key[DLOCK_KEY_MAX + 1])
              (int)getpid(), now_us());
 }
 
-bool check_locks(struct report *report, const char *key)
+unsigned check_locks(struct report *report, const char *key)
 {
-    bool works = check_lock(report, key);
-    if (works) {
-        check_rights(report);
+    unsigned works = check_lock(report, key);
+    if (works != 0) {
+        check_rights(report, works);
     }
-    if (works && !report->lacks_scripts && report->setup.quorum == 0) {
-        check_sharing(report, key);
+    if (works != 0 && !report->is_plain && report->setup.quorum == 0) {
+        works |= check_sharing(report, key) ? WORKS_SHARING : 0;
     }
     delete_test_keys(report, key);
     return works;

@@ -61,8 +61,9 @@ static void check_clocks(struct report *report, const struct clock_offset *clock
     }
 }
 
-/* Returns the number of servers that count towards a majority. */
-static int check_servers(struct report *report, const dlock_factory *quorum, const char *used_key)
+/* Returns the number of servers that count towards a majority, and how many of them have a queue. */
+static int check_servers(struct report *report, const dlock_factory *quorum, const char *used_key,
+                         int *queues)
 {
     const dlock_error *error = &report->server.error;
     struct value ids[QUORUM_MAX] = {{""}};
@@ -77,13 +78,15 @@ static int check_servers(struct report *report, const dlock_factory *quorum, con
             continue;
         }
         make_test_key(report, key);
-        bool grants = check_locks(report, key);
+        unsigned works = check_locks(report, key);
         delete_test_keys(report, used_key);
         check_server(report);
         if (report->has_clock) {
             clocks[clock_count++] = report->clock;
         }
-        usable += check_vote(report, ids, i) && grants;
+        works = check_vote(report, ids, i) ? works : 0;
+        usable += works != 0;
+        *queues += (works & WORKS_QUEUE) != 0;
     }
     check_clocks(report, clocks, clock_count);
     return usable;
@@ -119,8 +122,10 @@ bool check_quorum(struct report *report)
     if (replies) {
         report->name = (struct value){""};
         make_test_key(report, key);
-        check_lock(report, key);
-        check_majority(report, check_servers(report, quorum, key));
+        unsigned works = check_lock(report, key) & ~(unsigned)WORKS_QUEUE;
+        int queues = 0;
+        check_majority(report, check_servers(report, quorum, key, &queues));
+        note_works(report, works | (queues > report->setup.quorum / 2 ? WORKS_QUEUE : 0));
     }
     dlock_close(quorum);
     return replies;

@@ -1,5 +1,6 @@
 /* Prints the doctor's findings, and opens the server that they are about. */
 #include "doctor.h"
+#include "words.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -26,6 +27,11 @@ void say(struct report *report, enum level level, const char *subject, const cha
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
+    struct words words = words_take(report->server.factory);
+    if (level != LEVEL_OK && words.text[0] != '\0') {
+        size_t used = strlen(text);
+        snprintf(text + used, sizeof text - used, " (the server said: %s)", words.text);
+    }
     make_printable(text);
     make_printable(name);
     if (report->settings->json) {
@@ -45,10 +51,41 @@ void say(struct report *report, enum level level, const char *subject, const cha
     report->worst = level > report->worst ? level : report->worst;
 }
 
+void note_works(struct report *report, unsigned works)
+{
+    report->works |= works;
+    report->fails |= WORKS_ALL & ~works;
+}
+
+static const char *answer(const struct report *report, unsigned feature)
+{
+    if ((report->works & feature) == 0) {
+        return "no";
+    }
+    if (feature == WORKS_EXCLUSION && report->at_risk) {
+        return "at risk";
+    }
+    return (report->fails & feature) != 0 ? "for some keys" : "yes";
+}
+
+/* An earlier line has given the reason for each answer, so this one never raises the status. */
+void say_works(struct report *report)
+{
+    const char *exclusion = answer(report, WORKS_EXCLUSION);
+    report->name = (struct value){""};
+    (void)words_take(report->server.factory);
+    say(report, strcmp(exclusion, "yes") == 0 ? LEVEL_OK : report->worst, "works here",
+        "exclusion: %s, fence: %s, queue: %s, several holders: %s", exclusion,
+        answer(report, WORKS_FENCE), answer(report, WORKS_QUEUE), answer(report, WORKS_SHARING));
+}
+
 static void on_event(const dlock_event *event, void *user)
 {
     struct report *report = user;
-    report->mute = report->mute || event->kind == DLOCK_EVENT_MUTE;
+    if (event->kind == DLOCK_EVENT_MUTE && report->why_mute.text[0] == '\0') {
+        report->mute = true;
+        snprintf(report->why_mute.text, sizeof report->why_mute.text, "%s", event->text);
+    }
 }
 
 bool visit(struct report *report, const char *url, dlock_config config)
@@ -58,6 +95,7 @@ bool visit(struct report *report, const char *url, dlock_config config)
     report->url = allocated(strdup(url));
     report->config = config;
     report->mute = false;
+    report->why_mute.text[0] = '\0';
     config.on_event = on_event;
     config.user = report;
     report->server.factory = dlock_open(url, &config, &report->server.error);

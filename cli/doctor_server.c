@@ -22,24 +22,56 @@ static long long setting(struct report *report, const char *name)
     return value.text[0] != '\0' ? atoll(value.text) : -1;
 }
 
+/* Servers that INFO names, and what makes them unsafe with their default settings. Redis comes
+ * last, because the others claim a redis_version too. */
+static const struct product {
+    const char *field;
+    const char *name;
+    const char *risk;
+} products[] = {
+    {"valkey_version", "Valkey", NULL},
+    {"dragonfly_version", "Dragonfly", NULL},
+    {"kvrocks_version", "Kvrocks", NULL},
+    {"garnet_version", "Garnet",
+     "scripts are not atomic, so two clients can hold a lock, unless the server was started with "
+     "--lua-transaction-mode"},
+    {"upstash_version", "Upstash",
+     "it is only eventually consistent, so two clients can hold a lock while its network is "
+     "split: use the fence"},
+    {NULL, "Redis", NULL},
+};
+
+static bool has_info(const struct report *report, const char *name)
+{
+    return server_info(&report->server, name).text[0] != '\0';
+}
+
 static void check_version(struct report *report)
 {
-    bool is_valkey = server_info(&report->server, "valkey_version").text[0] != '\0';
+    const struct product *product = products;
     int major = 0;
     int minor = 0;
-    char version[32];
-    snprintf(version, sizeof version, "%.31s",
-             server_info(&report->server, is_valkey ? "valkey_version" : "redis_version").text);
-    sscanf(server_info(&report->server, "redis_version").text, "%d.%d", &major, &minor);
-    bool old = major < 6 || (major == 6 && minor < 2);
-    say(report, old ? LEVEL_PROBLEM : LEVEL_OK, "version", "%s %s%s",
-        is_valkey ? "Valkey" : "Redis", version, old ? ": 6.2 or later is needed" : "");
+    while (product->field != NULL && !has_info(report, product->field)) {
+        product++;
+    }
+    struct value version =
+        server_info(&report->server, product->field != NULL ? product->field : "redis_version");
+    bool old = product->field == NULL && sscanf(version.text, "%4d.%4d", &major, &minor) == 2 &&
+               (major < 6 || (major == 6 && minor < 2));
+    say(report, old ? LEVEL_PROBLEM : LEVEL_OK, "version", "%s %.31s%s", product->name,
+        version.text, old ? ": 6.2 or later is needed" : "");
+    if (product->risk != NULL) {
+        report->at_risk = true;
+        say(report, LEVEL_WARNING, "safety", "%s: %s", product->name, product->risk);
+    }
 }
 
 static void check_role(struct report *report)
 {
     if (report->in_cluster) {
         say(report, LEVEL_OK, "role", "%s in a cluster", server_info(&report->server, "role").text);
+    } else if (!has_info(report, "role")) {
+        say(report, LEVEL_WARNING, "role", "not checked: INFO does not show it");
     } else if (strcmp(server_info(&report->server, "role").text, "master") != 0) {
         say(report, LEVEL_PROBLEM, "role", "a replica grants no locks: use its master's URL");
     } else if (number(report, "cluster_enabled") != 0) {
@@ -56,7 +88,11 @@ static void check_memory(struct report *report)
     long long used = number(report, "used_memory");
     struct value value = server_info(&report->server, "maxmemory_policy");
     const char *policy = value.text;
-    if (strcmp(policy, "noeviction") != 0 && most > 0) {
+    if (policy[0] == '\0') {
+        say(report, LEVEL_WARNING, "eviction",
+            "not checked: INFO shows no policy; make sure that the server never evicts keys");
+    } else if (strcmp(policy, "noeviction") != 0 && most > 0) {
+        report->at_risk = true;
         say(report, LEVEL_PROBLEM, "eviction",
             "%s may remove a lock that is held: set maxmemory-policy noeviction", policy);
     } else if (strcmp(policy, "noeviction") != 0) {
@@ -82,6 +118,9 @@ static void check_persistence(struct report *report)
     } else if (report->setup.quorum > 0 && !(appends && always)) {
         say(report, appends && fsync.text[0] == '\0' ? LEVEL_WARNING : LEVEL_PROBLEM, "persistence",
             "abstain_ms=0 is safe only with appendonly yes and appendfsync always");
+    } else if (!has_info(report, "aof_enabled")) {
+        say(report, LEVEL_WARNING, "persistence",
+            "not checked: INFO does not show whether a restart frees locks that are held");
     } else if (!appends) {
         say(report, LEVEL_WARNING, "persistence",
             "a restart frees locks that are held: set appendonly yes");
@@ -99,12 +138,15 @@ static void check_clients(struct report *report)
     long long idle = setting(report, "timeout");
     long long keepalive = setting(report, "tcp-keepalive");
     bool full = most > 0 && there > most / 100 * FULL_PERCENT;
-    say(report, full ? LEVEL_WARNING : LEVEL_OK, "clients", "%lld connected, %lld allowed%s", there,
-        most > 0 ? most : setting(report, "maxclients"),
-        full ? ": raise maxclients, because a full server refuses new clients" : "");
+    most = most > 0 ? most : setting(report, "maxclients");
+    if (there > 0 && most > 0) {
+        say(report, full ? LEVEL_WARNING : LEVEL_OK, "clients", "%lld connected, %lld allowed%s",
+            there, most,
+            full ? ": raise maxclients, because a full server refuses new clients" : "");
+    }
     if (idle < 0 || keepalive < 0) {
         say(report, LEVEL_WARNING, "settings",
-            "not checked: CONFIG GET failed (it needs +config|get); make sure that "
+            "not checked: CONFIG GET (+config|get) does not show them; make sure that "
             "tcp-keepalive is 10");
         return;
     }
@@ -145,6 +187,8 @@ static void check_replicas(struct report *report)
         say(report, LEVEL_PROBLEM, "replicas",
             "%lld up to date, but the master grants locks only with %lld (min-replicas-to-write)",
             good, wanted);
+    } else if (!has_info(report, "connected_slaves")) {
+        say(report, LEVEL_WARNING, "replicas", "not checked: INFO does not show them");
     } else if (connected > 0) {
         say(report, LEVEL_WARNING, "replicas",
             "%lld connected: a failover can lose the newest locks, so use the fence", connected);
@@ -255,8 +299,11 @@ static void check_each_replica(struct report *report)
 void check_server(struct report *report)
 {
     if (!server_read_info(&report->server)) {
+        bool refused = report->server.error.code == DLOCK_REFUSED;
         say(report, LEVEL_WARNING, "info",
-            "settings, replicas and clocks not checked: INFO failed (it needs +info): %s",
+            "settings, replicas and clocks not checked: INFO failed (%s): %s",
+            refused ? "it needs +info"
+                    : "if this is a proxy, it must never move a key to another server",
             report->server.error.text);
         return;
     }

@@ -2,6 +2,7 @@
 
 #include "library.h"
 #include "system.h"
+#include "words.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -12,7 +13,14 @@
 static void on_event(const dlock_event *event, void *user)
 {
     struct holder *holder = user;
-    if (event->kind == DLOCK_EVENT_DISCONNECTED && event->text[0] != '\0') {
+    if (event->kind == DLOCK_EVENT_MUTE && event->text[0] != '\0' && holder->settings->verbose) {
+        complain("%s", event->text);
+        words_tell(holder->settings, holder->factory);
+    } else if (event->kind == DLOCK_EVENT_MUTE) {
+        (void)words_take(holder->factory);   /* they explain no later failure */
+    } else if (event->inbox && event->code == DLOCK_REFUSED) {
+        return;   /* locks work without notifications */
+    } else if (event->kind == DLOCK_EVENT_DISCONNECTED && event->text[0] != '\0') {
         if (holder->settings->verbose && strcmp(holder->trouble, event->text) != 0) {
             complain("%s", event->text);
         }
@@ -27,7 +35,16 @@ void holder_tell_lost(struct holder *holder, const char *why)
     if (!holder->told) {
         holder->told = true;
         complain("lost %s: %s", holder->settings->key, why);
+        words_tell(holder->settings, holder->factory);
     }
+}
+
+void holder_tell_unrenewed(struct holder *holder)
+{
+    dlock_error error = library_renewal_error(&holder->lock);
+    holder_tell_lost(holder, error.code != DLOCK_OK       ? error.text
+                             : holder->trouble[0] != '\0' ? holder->trouble
+                                                          : "The lock was not renewed in time.");
 }
 
 static void on_lost(dlock_lock *lock, void *user)
@@ -113,6 +130,7 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
     }
     if (settings->verbose) {
         complain("waiting for %s: %s", settings->key, why->text);
+        words_tell(settings, holder->factory);
     }
     if (wait_ms != DLOCK_FOREVER) {
         wait_ms -= clock_ms() - began;
@@ -139,6 +157,18 @@ static void tell_acquired(const struct holder *holder, int64_t took_ms)
     }
     complain("acquired %s after %.3f s, fence %" PRIu64 "%s", holder->settings->key,
              (double)took_ms / 1000, dlock_fence(&holder->lock), seat);
+}
+
+static void tell_not_acquired(const struct holder *holder, const dlock_error *error)
+{
+    const struct settings *settings = holder->settings;
+    if (settings->verbose || (error->code != DLOCK_BUSY && error->code != DLOCK_TIMEOUT)) {
+        complain("%s", error->text);
+        words_tell(settings, holder->factory);
+    }
+    if (library_lacks_scripts(error) && !settings->no_scripts && !wants_sharing(settings)) {
+        complain("if you need neither a fence nor a queue, try --no-scripts");
+    }
 }
 
 bool holder_open(struct holder *holder, const struct settings *settings, int *status)
@@ -168,18 +198,11 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         }
         return true;
     }
+    if (!ended) {
+        tell_not_acquired(holder, &error);
+    }
     dlock_close(holder->factory);
-    if (ended) {
-        *status = signal_status(&signal);
-        return false;
-    }
-    if (settings->verbose || (error.code != DLOCK_BUSY && error.code != DLOCK_TIMEOUT)) {
-        complain("%s", error.text);
-    }
-    if (library_lacks_scripts(&error) && !settings->no_scripts && !wants_sharing(settings)) {
-        complain("if you need neither a fence nor a queue, try --no-scripts");
-    }
-    *status = status_of(settings, error.code);
+    *status = ended ? signal_status(&signal) : status_of(settings, error.code);
     return false;
 }
 
@@ -236,6 +259,7 @@ bool holder_close(struct holder *holder, bool is_success)
         holder_tell_lost(holder, why.text);
     } else if (!released) {
         complain("%s", why.text);
+        words_tell(settings, holder->factory);
     } else if (settings->verbose && left_ms > 0) {
         complain("%s stays held for %.3f s", settings->key, (double)left_ms / 1000);
     } else if (settings->verbose) {

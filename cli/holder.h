@@ -27,6 +27,9 @@ int64_t holder_valid_until(const struct holder *holder);
 /* Prints that the lock is lost, unless that has been printed already. */
 void holder_tell_lost(struct holder *holder, const char *why);
 
+/* The same for a lease that is about to end, with the reason why it was not renewed. */
+void holder_tell_unrenewed(struct holder *holder);
+
 /* Releases the lock, or lets it expire at the time of --keep after a success. False: the lock had
  * been lost, so another client may have held it. */
 bool holder_close(struct holder *holder, bool is_success);

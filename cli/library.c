@@ -4,6 +4,7 @@
 #include "library.h"
 
 _Static_assert((int)QUORUM_MAX == (int)DLOCKI_QUORUM_MAX, "library.h is out of date");
+_Static_assert(STRANGE_ERROR_MAX == DLOCKI_ERROR_MAX, "library.h is out of date");
 
 struct setup library_setup(const dlock_factory *factory)
 {
@@ -62,11 +63,66 @@ bool library_lacks_scripts(const dlock_error *error)
     return error->code == DLOCK_REFUSED && strstr(error->text, dlocki_says_scriptless) != NULL;
 }
 
-bool library_is_refused(dlock_factory *factory, const char *command)
+bool library_is_denied(dlock_factory *factory, const char *command)
 {
     char unwanted = '\0';
     dlocki_query query = {command, {&unwanted, 1, 0}};
     dlock_error error;
-    return !dlocki_question(factory, NULL, 0, DLOCKI_EVENT_QUERY, &query, &error) &&
-           error.code == DLOCK_REFUSED;
+    char text[STRANGE_ERROR_MAX];
+    bool refused = !dlocki_question(factory, NULL, 0, DLOCKI_EVENT_QUERY, &query, &error) &&
+                   error.code == DLOCK_REFUSED;
+    return !library_take_strange_error(factory, text) && refused;
+}
+
+void library_expect_cluster(dlock_factory *factory)
+{
+    if (factory->cluster == NULL && !factory->url.is_sentinel) {
+        (void)dlocki_cluster_start(factory);   /* without memory it knows no addresses */
+    }
+}
+
+const char *library_node_address(const dlock_factory *factory, const char *id, int *port)
+{
+    for (int i = 0; factory->cluster != NULL && i < factory->cluster->count; i++) {
+        const dlocki_member *member = &factory->cluster->members[i];
+        if (member->id[0] != '\0' && strncmp(member->id, id, DLOCKI_ID_LENGTH) == 0) {
+            *port = (int)member->place.port;
+            return member->place.host;
+        }
+    }
+    return NULL;
+}
+
+dlock_error library_renewal_error(const dlock_lock *lock)
+{
+    dlock_error error = {.code = DLOCK_OK};
+    int names;
+    dlocki_record *record = dlocki_record_lock(lock, &names);
+    if (record != NULL) {
+        error = record->_lost_why;
+        dlocki_factory_unlock(record->_factory);
+    }
+    return error;
+}
+
+bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
+{
+    memcpy(text, factory->strange_error, STRANGE_ERROR_MAX);
+    dlocki_wipe(factory->strange_error, STRANGE_ERROR_MAX);
+    return text[0] != '\0';
+}
+
+bool library_secret(const dlock_factory *factory, int i, struct secret *secret)
+{
+    const dlocki_url *url = &factory->url;
+    if (factory->quorums != NULL && i < factory->quorums->count) {
+        url = &factory->quorums->urls[i];
+    } else if (i == 1) {
+        *secret = (struct secret){url->sentinel_password, strlen(url->sentinel_password)};
+        return true;
+    } else if (i > 1) {
+        return false;
+    }
+    *secret = (struct secret){url->password, url->password_length};
+    return true;
 }

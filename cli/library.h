@@ -5,7 +5,7 @@
 
 #include "dlock.h"
 
-enum { QUORUM_MAX = 9, CLUSTER_SLOTS = 16384 };
+enum { QUORUM_MAX = 9, CLUSTER_SLOTS = 16384, STRANGE_ERROR_MAX = 288 };
 
 /* What a factory's URL says. */
 struct setup {
@@ -36,7 +36,28 @@ bool library_key_has_tag(const char *key);
 /* Is this the error of a server that forbids scripts? */
 bool library_lacks_scripts(const dlock_error *error);
 
-/* Sends a command that dlock_server_command() does not offer. Does the server refuse it? */
-bool library_is_refused(dlock_factory *factory, const char *command);
+/* Sends a command that dlock_server_command() does not offer. Does the server have it, and deny it
+ * to this user? */
+bool library_is_denied(dlock_factory *factory, const char *command);
+
+/* Makes a factory that has not connected yet treat its server as a node of a cluster. */
+void library_expect_cluster(dlock_factory *factory);
+
+/* The address that locks use for the cluster's node with this id. NULL: it is not in the map. */
+const char *library_node_address(const dlock_factory *factory, const char *id, int *port);
+
+/* Why the last renewal of a held lock failed. The code is OK if it did not. */
+dlock_error library_renewal_error(const dlock_lock *lock);
+
+/* Moves the last error that the library could not explain to `text`. False: there is none. */
+bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX]);
+
+struct secret {
+    const char *bytes;
+    size_t length;
+};
+
+/* The factory's passwords, from number 0 on; they may be empty. False: there is no more. */
+bool library_secret(const dlock_factory *factory, int i, struct secret *secret);
 
 #endif /* LIBRARY_H */

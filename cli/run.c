@@ -136,7 +136,6 @@ static void replace_guard(struct run *run)
 
 static void read_news(struct run *run)
 {
-    const char *trouble = run->holder.trouble;
     struct news news;
     while (!run->done && guard_next_news(&run->guard, &news)) {
         switch (news.kind) {
@@ -150,8 +149,7 @@ static void read_news(struct run *run)
             break;
         case NEWS_ENDING:
             run->ending = run->guard.orders.lost = true;
-            holder_tell_lost(&run->holder,
-                             trouble[0] != '\0' ? trouble : "The lock was not renewed in time.");
+            holder_tell_unrenewed(&run->holder);
             break;
         case NEWS_DONE:
             if (news.value != 0) {

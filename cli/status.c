@@ -1,5 +1,6 @@
 /* The action status. */
 #include "command.h"
+#include "words.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -136,12 +137,13 @@ int show_status(const struct settings *settings)
     struct status status = {.seats = NULL};
     dlock_error error;
     bool known = read_status(factory, settings->key, &status, &error);
-    dlock_close(factory);
     if (known) {
         (settings->json ? print_json : print_text)(settings->key, &status);
     } else {
         complain("%s", error.text);
+        words_tell(settings, factory);
     }
+    dlock_close(factory);
     free(status.seats);
     if (!known) {
         return status_of(settings, error.code);

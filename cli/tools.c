@@ -1,5 +1,6 @@
 /* The actions break and hold. */
 #include "holder.h"
+#include "words.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -12,12 +13,12 @@ int break_lock(const struct settings *settings)
     dlock_factory *factory = open_factory(settings);
     dlock_error error;
     bool broken = dlock_break(factory, settings->key, 0, &error);
-    dlock_close(factory);
     if (!broken) {
         complain("%s", error.code == DLOCK_OK ? "the lock is not held" : error.text);
-        return error.code == DLOCK_OK ? STATUS_FREE : status_of(settings, error.code);
+        words_tell(settings, factory);
     }
-    return STATUS_FINE;
+    dlock_close(factory);
+    return !broken && error.code == DLOCK_OK ? STATUS_FREE : status_of(settings, error.code);
 }
 
 /* Discards what standard input has ready, without waiting. True: the input has ended. */

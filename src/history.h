@@ -15,7 +15,9 @@ REVISION HISTORY
            On a quorum, dlock_release_after may exceed abstain_ms, a renewed lock survives a rolling
            restart, a holder gets its missing servers from waiters, and no extend undoes a break.
            If dlock_release_after gets no reply, the end of the validity does not release the lock.
-           A replica does not trigger fail_open with a single server either.
+           A replica does not trigger fail_open with a single server either; a proxy that has lost
+           its server does. Without notifications waiters poll, where they failed with REFUSED. A
+           server may deny the client name. Valkey without Lua works as a server without scripts.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

@@ -55,7 +55,7 @@ WHAT IT GUARANTEES
     3. A busy lock (BUSY) and an unreachable server (UNREACHABLE) are different errors. If the reply
        to an acquire is lost, a later call or dlock_close() releases the lock, or else it expires.
     4. A release hands the lock to the waiter that joined the queue first. That waiter must still be
-       connected, and the server must allow PUBLISH and PUBSUB NUMSUB.
+       connected, and the server must allow SUBSCRIBE, PUBLISH and PUBSUB NUMSUB.
 
 WHAT IT DOES NOT
     1. It cannot stop a process that was paused beyond its lease from writing. Send dlock_fence()
@@ -170,13 +170,15 @@ WAITING
     polls. Each poll counts against retry_count. The pause is retry_delay_ms, by default a random 50
     to 250 ms, plus up to retry_jitter_ms. While dlock cannot connect, the default pauses grow to
     1 s, and a factory tries at most five connections per second. Once it connects, all calls retry.
+    If the server allows no subscription, or hides it from scripts, waiters poll in no particular
+    order, and on_event receives one DLOCK_EVENT_MUTE with the cause.
     dlock_cancel() ends one wait at once, and dlock_stop() ends all waits of a factory.
 
-    fail_open applies if the server does not reply, accepts no connection, or is not ready. It does
-    not apply to a refusal or an unknown reply. During an outage, one call per second waits to see
-    whether the server is back. Other single-attempt calls with fail_open return at once, except in
-    a quorum. In a cluster each master has its own outage. fail_open does not apply if an
-    address leads to a wrong server, such as a replica.
+    fail_open applies if the server does not reply, accepts no connection, or is not ready, also
+    behind a proxy. It does not apply to a refusal, an unknown reply, or a wrong server such as a
+    replica. During an outage, one call per second waits to see whether the server is back. Other
+    single-attempt calls with fail_open return at once, except in a quorum. In a cluster each master
+    has its own outage.
 
 SEVERAL HOLDERS
     options.holders says how many clients may hold the lock together: 0 for a writer, DLOCK_SHARED

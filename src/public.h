@@ -497,7 +497,7 @@ DLOCK_DEF void dlock_stats_get(const dlock_factory *factory, dlock_stats *stats)
     X(RENEWED, 6)        /* by auto_renew or dlock_extend                               */ \
     X(RELEASED, 7)       /* held for elapsed_ms; the release failed if `code` is not OK */ \
     X(LOST, 8)           /* held for elapsed_ms                                         */ \
-    X(MUTE, 9)           /* the server did not let a release notify the next waiter     */
+    X(MUTE, 9)           /* a release could not notify the next waiter, or waiters poll */
 
 #define DLOCK_EVENT(name, number) DLOCK_EVENT_##name = number,
 enum dlock_event_kind { DLOCK_EVENTS(DLOCK_EVENT) };

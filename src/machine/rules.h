@@ -173,15 +173,15 @@ static bool dlocki_is_counted(const dlocki_record *lock)
 }
 
 /* The one rule for pauses. The next attempt comes at the caller's pace, but no later than the end
- * of the holder's lease. A waiter in line needs no pace, unless the caller asked for one or the
- * holder uses another library. It still checks every DLOCKI_LOOK_MS, which is no attempt: messages
- * get lost, and waiters ahead of it may die. Each later place waits a little longer, so that the
- * waiters do not all ask at once. */
+ * of the holder's lease. A waiter that a release can notify needs no pace, unless the caller asked
+ * for one or the holder uses another library. It still checks every DLOCKI_LOOK_MS, which is no
+ * attempt: messages get lost, and waiters ahead of it may die. Each later place waits a little
+ * longer, so that the waiters do not all ask at once. */
 static void dlocki_pause(dlocki_record *lock, const dlocki_event *in)
 {
     const dlocki_verdict *reply = in->verdict;
     bool held = reply != NULL && reply->kind == DLOCKI_VERDICT_HELD;
-    bool in_line = held && reply->place > 0 && in->subscription != 0;
+    bool in_line = held && reply->place > 0 && in->subscription != 0 && !reply->unheard;
     int64_t ahead =
         dlocki_least(dlocki_most(lock->_place - 1, 0), DLOCKI_REASK_MAX_MS / DLOCKI_STAGGER_MS);
     int64_t stagger = ahead * DLOCKI_STAGGER_MS;

@@ -13,6 +13,7 @@
 #include "net/tls.h"
 #include "net/link.h"
 #include "net/flights.h"
+#include "net/notifications.h"
 
 /* Sets the pause before the next connection: none if this one worked. Otherwise it grows with each
  * failure, with jitter so that clients do not reconnect together. It counts from when the failed
@@ -140,14 +141,13 @@ static void dlocki_inbox_fail(dlocki_link *inbox, int cause, const dlock_error *
     bool stood = subscribed && factory->now - inbox->subscribed_at >= DLOCKI_PAUSE_MAX_MS;
     (void)cause;
     dlocki_link_back_off(inbox, stood || inbox->stale);
-    inbox->turned_away = inbox->refused;
-    if (inbox->turned_away) {   /* a new waiter ends this pause early */
-        inbox->retry_at = dlocki_plus(inbox->opened_at, DLOCKI_REASK_MAX_MS);
+    if (subscribed) {
+        inbox->rebuffs = 0;
+    } else {
+        dlocki_inbox_rebuff(inbox);
     }
     dlocki_link_close(inbox);
-    if (inbox->turned_away) {
-        dlocki_feed_pending(node, DLOCKI_EVENT_INBOX_REFUSED, true, why);
-    } else if (subscribed) {
+    if (subscribed) {
         dlocki_feed_pending(node, DLOCKI_EVENT_UNSUBSCRIBED, true, why);
     }
 }
@@ -162,6 +162,7 @@ static void dlocki_commands_fail(dlocki_link *link, int cause, const dlock_error
     }
     silent = (!link->proven || cause == DLOCKI_EVENT_OVERDUE) && !node->stranger.is_there;
     dlocki_link_back_off(link, link->proven);
+    dlocki_inbox_pardon(&node->inbox);
     if (dlocki_feed_flights(node, cause, why) && silent && node->factory->layout == NULL) {
         node->factory->outage_until = dlocki_plus(node->factory->now, DLOCKI_OUTAGE_MS);
     }
@@ -207,6 +208,11 @@ static void dlocki_link_ended(dlocki_link *link, int os_errno)
         link->info_unsafe = true;
     }
     dlocki_say_link(link, &why, DLOCK_UNREACHABLE, os_errno, says);
+    if (wordless) {
+        bool asks_more = node->url->database != 0 || node->factory->client_name[0] != 0;
+        dlocki_append(&why, " A proxy does that if its server is down%s.",
+                      asks_more ? ", or for a database or a client name" : "");
+    }
     if (link->tls_says != NULL) {
         dlocki_say_link(link, &why, DLOCK_REFUSED, os_errno, link->tls_says);
     }

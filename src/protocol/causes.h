@@ -18,6 +18,13 @@ static const char dlocki_says_scriptless[] =
     X(CANNOT_SAVE, "cannot save its data and rejects writes") \
     X(FEW_REPLICAS, "has too few replicas and rejects writes") \
     X(UNACKED, "has too few replicas that confirm the lock") \
+    X(NO_BACKEND, "is a proxy that cannot reach its server") \
+    X(LOST_BACKEND, "is a proxy that got no reply from its server") \
+    X(QUOTA, "has used up its quota of requests") \
+    X(WEB_SERVER, "is a web server, not Redis: check the host and the port") \
+    X(NO_CHANNEL, "denies this user notifications: allow +subscribe &dlock:*") \
+    X(NO_SUBSCRIPTION, "does not accept SUBSCRIBE") \
+    X(HIDDEN_SUBSCRIBER, "hides subscribers from its scripts, as some proxies do") \
     X(MOVED, "belongs to a cluster and does not have this key") \
     X(ASK, "belongs to a cluster and has moved this key to another server") \
     X(SPLIT, "is moving this key to another server") \
@@ -45,6 +52,7 @@ static const char dlocki_says_scriptless[] =
     X(DENIED, "denies this user a command, key or channel that a lock needs") \
     X(FORBIDDEN, "does not allow this command") \
     X(NOT_IN_SCRIPTS, "does not allow a command that a lock needs") \
+    X(MISSING, "does not know a command that a lock needs") \
     X(SCRIPTLESS, dlocki_says_scriptless) \
     X(UNKNOWN, \
       "does not know a command that a lock needs; for a sentinel write redis+sentinel://") \

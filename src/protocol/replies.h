@@ -18,7 +18,7 @@ typedef struct dlocki_reply {
     unsigned texts;   /* a bit for each array element that is a string               */
     size_t lengths[DLOCKI_VALUE_MAX];
     char parts[DLOCKI_VALUE_MAX][DLOCKI_PART_MAX + 1];   /* those strings, truncated */
-    char text[288];   /* the beginning of a status, a string or an error             */
+    char text[DLOCKI_ERROR_MAX];   /* the beginning of a status, string or error     */
 } dlocki_reply;
 
 static void *dlocki_reply_strange(const redisReadTask *task)

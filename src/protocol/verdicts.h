@@ -14,7 +14,7 @@ enum dlocki_verdict_kind {
     DLOCKI_VERDICT_SEEN,       /* inspect                                         */
     DLOCKI_VERDICT_FLAGS,      /* release, break: what was done; extend: 1 = held */
     DLOCKI_VERDICT_FINE,       /* handshake, PING                                 */
-    DLOCKI_VERDICT_LATER,      /* not executed; trying again may help             */
+    DLOCKI_VERDICT_LATER,      /* no server is ready; trying again may help       */
     DLOCKI_VERDICT_REFUSED,    /* not executed; trying again would not help       */
     DLOCKI_VERDICT_NOSCRIPT,
     DLOCKI_VERDICT_DOUBT,      /* an error; the command may have had an effect    */
@@ -66,6 +66,20 @@ static const dlocki_error_class dlocki_error_classes[] = {
     {"TRYAGAIN", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_SPLIT},
     {"CLUSTERDOWN", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_DOWN},
     {"ERR max number of clients", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_MANY_CLIENTS},
+    /* twemproxy replies with the text of its errno, and Envoy has two texts. */
+    {"ERR Connection refused", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_NO_BACKEND},
+    {"ERR no upstream host", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_NO_BACKEND},
+    {"ERR No such file or directory", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_NO_BACKEND},
+    {"ERR Connection timed out", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Operation timed out", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Connection reset", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Broken pipe", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR No route to host", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Network is ", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Host is ", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR upstream failure", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR max requests limit", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_QUOTA},
+    {"ERR max daily request", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_QUOTA},
     {"NOAUTH", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NO_LOGIN},
     {"ERR Protocol error: unauth", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NO_LOGIN},
     {"WRONGPASS", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_LOGIN},
@@ -80,11 +94,17 @@ static const dlocki_error_class dlocki_error_classes[] = {
     {"WRONGTYPE", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_OTHER_TYPE},
     {"ERR Key should be of string type", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_OTHER_TYPE},
     {"CROSSSLOT", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NO_HASH_TAG},
+    {"ERR Unknown Redis command", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_MISSING},
+    {"ERR Unknown command called", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_MISSING},
+    {"ERR unsupported command", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_MISSING},
     {"ERR unknown", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_UNKNOWN},
     {"ERR Unknown", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_UNKNOWN},
     {"ERR This instance has Lua", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_SCRIPTLESS},
     {"ERR This Redis command is not allowed", DLOCKI_VERDICT_REFUSED, false,
      DLOCKI_CAUSE_NOT_IN_SCRIPTS},
+    {"ERR This Valkey command is not allowed", DLOCKI_VERDICT_REFUSED, false,
+     DLOCKI_CAUSE_NOT_IN_SCRIPTS},
+    {"ERR Could not find scripting engine", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_SCRIPTLESS},
     {"ERR syntax", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_OPTION},
     {"ERR invalid expire", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_EXPIRY},
     {"ERR wrong number", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_BAD_ARGUMENTS},
@@ -158,6 +178,19 @@ static void dlocki_classify(const char *text, dlocki_verdict *verdict)
     }
     verdict->kind = DLOCKI_VERDICT_DOUBT;
     verdict->cause = DLOCKI_CAUSE_OTHER_ERROR;
+}
+
+/* Does this error leave open whether the command has run, or will still run? */
+static bool dlocki_may_have_run(const dlocki_verdict *verdict)
+{
+    return verdict->kind == DLOCKI_VERDICT_DOUBT || verdict->cause == DLOCKI_CAUSE_LOST_BACKEND;
+}
+
+/* Would the server's own words say more than the text of this cause? */
+static bool dlocki_is_vague(int cause)
+{
+    return cause == DLOCKI_CAUSE_OTHER_ERROR || cause == DLOCKI_CAUSE_UNKNOWN ||
+           cause == DLOCKI_CAUSE_MISSING;
 }
 
 static bool dlocki_fence_fits(int64_t fence, bool fenced)
@@ -300,8 +333,7 @@ static void dlocki_judge_query(const dlocki_reply *reply, dlocki_verdict *verdic
     if (reply->type == REDIS_REPLY_ERROR) {
         dlocki_classify(reply->text, verdict);
     }
-    if (verdict->kind == DLOCKI_VERDICT_DOUBT || verdict->cause == DLOCKI_CAUSE_DENIED ||
-        verdict->cause == DLOCKI_CAUSE_UNKNOWN) {
+    if (dlocki_is_vague(verdict->cause) || verdict->cause == DLOCKI_CAUSE_DENIED) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
         verdict->cause = DLOCKI_CAUSE_FORBIDDEN;
     }

@@ -87,7 +87,7 @@ static void dlocki_quorum_heal(dlock_factory *factory, dlocki_quorum *quorum)
         bool is_due = (quorum->healed >> i & 1) == 0;
         if (part->_phase == DLOCKI_PHASE_UNUSED && part->_why.code == DLOCK_REFUSED &&
             (is_due || dlocki_queues(part))) {
-            quorum->healed |= 1u << i;   /* a single attempt needs neither channels nor scripts */
+            quorum->healed |= 1u << i;   /* a single attempt needs no scripts */
             dlocki_part_acquire(factory, quorum, i, false);
         } else if (is_due && dlocki_part_is_idle(part) && (extended || !removed)) {
             quorum->healed |= 1u << i;

@@ -350,7 +350,7 @@ static void dlocki_parent_fail(dlock_factory *factory, dlocki_record *parent,
                need, tally->why->text);
     why.node = tally->why->node;
     if (parent->_phase == DLOCKI_PHASE_REST) {
-        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_INBOX_REFUSED, &why);
+        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_REFUSED, &why);
     } else {
         dlocki_parent_reply(parent, &verdict, &why);
     }

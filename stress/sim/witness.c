@@ -368,7 +368,7 @@ static void judge_ask(struct world *world, struct server *server, const struct s
         }
         hand->refusals++;
         hand->refused_at = world->now;
-        judge_pause(world, server, hand, &scene->after, place);
+        judge_pause(world, server, hand, &scene->after, place, is_heard(server, order->owner));
     }
     if (lines_up && !hand->lined_up &&
         strncmp(queue->members[queue->count - 1].bytes, order->owner, OWNER_LENGTH) != 0) {

@@ -36,6 +36,12 @@ check_new_server() {
     check 'doctor --no-scripts: does not warn' finds ok scripts
     run 60 "$dlock" doctor -s
     check 'doctor -s: a problem' finds problem scripts
+    start "$dlock" --no-scripts --lease 2 "$key" sh -c ': >"$work/began"; exec sleep 60'
+    until_true 30 [ -e "$work/began" ]
+    redis config set maxmemory 1 >/dev/null
+    ends
+    check 'a full server: the loss names it' eval 'is "$status" 75 && says "is out of memory"'
+    redis config set maxmemory 0 >/dev/null
     redis acl setuser default "-$release" >/dev/null
 }
 
@@ -59,6 +65,19 @@ check 'neither DELEX nor DELIFEQ: refused' eval 'is "$status" 77 && says DELEX &
 run 60 "$dlock" doctor
 check 'doctor: says the same' eval 'is "$status" 77 && says DELEX'
 check 'no key is left' is "$(redis dbsize)" 0
+
+# Since 9.1, Valkey's Lua is a module that can be left out.
+if redis module list | grep -qx lua; then
+    launch_server bare --port 0 --save '' --enable-module-command yes
+    children="$children $server_pid"
+    socket=$work/bare.sock
+    DLOCK_URL=unix://$socket
+    redis module unload lua >/dev/null
+    check 'Lua is gone' until_true 20 eval '! is "$(redis eval "return 1" 0)" 1'
+    check_plain_lock missing
+    run 20 "$dlock" "$key" true
+    check 'without Lua: refused, with advice' eval 'is "$status" 77 && says "try --no-scripts"'
+fi
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

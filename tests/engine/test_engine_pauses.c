@@ -175,7 +175,7 @@ static void a_waiter_without_an_inbox_polls_ever_more_slowly(void **state)
     int64_t most = 0;
     (void)state;
     scene_waiter(&(dlock_options){.wait_ms = AGES});
-    world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
+    the_world.addresses[0].now_errno = ECONNREFUSED;
     world_cut_inbox(&the_world);
     assert_in_range(seen_next(ASK)->at - WORLD_START - SETTLE, 50, 250 + TRIP);
     for (int i = 0; i < 20; i++) {

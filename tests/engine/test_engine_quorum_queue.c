@@ -133,7 +133,7 @@ static void a_wait_ends_when_a_majority_refuses(void **state)
     quorum_end();
 }
 
-static void a_wait_needs_an_inbox_on_a_majority(void **state)
+static void a_waiter_polls_the_servers_that_cannot_notify_it(void **state)
 {
     (void)state;
     struct call *holder = quorum_holder("...", ONCE);
@@ -143,8 +143,9 @@ static void a_wait_needs_an_inbox_on_a_majority(void **state)
     assert_stored(".11");
     world_switches(on(1))->no_subscribe = true;
     world_switches(on(2))->no_subscribe = true;
-    waiter = ask_for(0, PATIENT);
-    assert_fails(SETTLE, waiter, DLOCK_REFUSED);
+    struct call *poller = ask_for(0, PATIENT);
+    run(CHECK);
+    assert_hands_over(PAUSE, waiter, poller);
     quorum_end();
 }
 
@@ -643,7 +644,7 @@ int main(void)
         cmocka_unit_test(a_dead_waiter_is_skipped),
         cmocka_unit_test(a_wait_ends_at_wait_ms_with_the_reason),
         cmocka_unit_test(a_wait_ends_when_a_majority_refuses),
-        cmocka_unit_test(a_wait_needs_an_inbox_on_a_majority),
+        cmocka_unit_test(a_waiter_polls_the_servers_that_cannot_notify_it),
         cmocka_unit_test(a_waiter_outlasts_an_outage),
         cmocka_unit_test(retry_count_limits_the_attempts),
         cmocka_unit_test(no_queue_holds_nothing_between_its_attempts),

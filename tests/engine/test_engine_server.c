@@ -75,7 +75,7 @@ static void a_refused_handshake_does_not_forget_what_stands_from_before(void **s
         dlock_lock lock;
         hold(factory, &lock);
         world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_RELEASE);
-        world_answer(world, DLOCKI_COMMAND_SETNAME, "-WEIRD thing\r\n");
+        world_answer(world, DLOCKI_COMMAND_SETNAME, "-NOAUTH first\r\n");
         world_answer(world, DLOCKI_COMMAND_PING, ends[i])->kind =
             i == 0 ? FAULT_ANSWER : FAULT_CLOSE_BEFORE;
         (void)dlock_release(&lock);

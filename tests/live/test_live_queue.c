@@ -1356,24 +1356,25 @@ static void who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_
     live_end(live);
 }
 
-static void who_may_not_subscribe_is_refused_without_a_ticket_and_may_poll(void **state)
+static void who_may_not_subscribe_polls_without_a_ticket(void **state)
 {
     static const char *const rights[] = {"+@all -subscribe", "+@all resetchannels"};
     struct live *live = live_of(state);
-    dlock_options polls = {.wait_ms = 20000, .retry_delay_ms = 20, .no_queue = true};
     for (size_t i = 0; i < sizeof rights / sizeof *rights; i++) {
-        dlock_factory *bob = factory_of_bob(live, rights[i], NULL);
+        int mute = 0;
+        dlock_config config = {.on_event = count_mute, .user = &mute};
+        dlock_factory *bob = factory_of_bob(live, rights[i], &config);
         dlock_lock held = DLOCK_INIT;
         dlock_lock lock = DLOCK_INIT;
         static struct guest guest[1];
         assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
-        int64_t start = now_ms();
-        assert_no(dlock_acquire(bob, &lock, "k", &patient), &lock, DLOCK_REFUSED);
-        assert_took(start, 0, 500);
-        assert_int_equal(line_length(&live->server, "k"), 0);
         assert_no(dlock_acquire(bob, &lock, "k", &minute), &lock, DLOCK_BUSY);
-        assert_true(guest_start(guest, bob, "k", &polls));
-        guests_for(guest, 1, 100);
+        assert_true(guest_start(guest, bob, "k", &patient));
+        for (int64_t start = now_ms(); mute == 0 && now_ms() - start < 15000;) {
+            guests_for(guest, 1, 100);
+        }
+        assert_int_equal(mute, 1);
+        assert_int_equal(line_length(&live->server, "k"), 0);
         assert_int_equal(guest[0].told, 0);
         assert_yes(dlock_release(&held), &held);
         assert_true(guests_until(guest, 1, 1, 15000));
@@ -1429,7 +1430,7 @@ int main(void)
         LIVE(a_full_server_hands_over_and_lets_nobody_line_up),
         LIVE(rubbish_at_the_end_of_the_line_keeps_nobody_from_lining_up),
         LIVE(who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_ask),
-        LIVE(who_may_not_subscribe_is_refused_without_a_ticket_and_may_poll),
+        LIVE(who_may_not_subscribe_polls_without_a_ticket),
     };
     return run_side_by_side(tests, COUNT(tests), 4);
 }

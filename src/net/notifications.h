@@ -1,0 +1,89 @@
+/* Finds out whether a server can notify our waiters. While it cannot, they poll.
+ *
+ * Three things can be in the way: the server refuses SUBSCRIBE, it ends each connection that sends
+ * it, or its scripts do not see the subscriber. The inbox is tried again after growing pauses. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "protocol/causes.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/events.h"
+
+/* Reports once that notifications do not work, until they have worked again. */
+static void dlocki_mute_note(dlocki_node *node, dlock_error *why)
+{
+    dlock_event *event;
+    if (node->is_mute) {
+        return;
+    }
+    node->is_mute = true;
+    why->code = DLOCK_REFUSED;
+    dlocki_append(why, " Waiters poll, in no particular order.");
+    event = dlocki_note(node->factory, NULL, DLOCK_EVENT_MUTE, why);
+    if (event != NULL) {
+        event->node = node->index;
+    }
+}
+
+/* The inbox has failed before it was subscribed. Without a refusal, that says something about
+ * SUBSCRIBE only if it happens repeatedly, and while the server replies to other commands. */
+static void dlocki_inbox_rebuff(dlocki_link *inbox)
+{
+    dlocki_node *node = inbox->node;
+    dlock_error why = inbox->refusal;
+    int beyond;
+    if (inbox->refused) {
+        inbox->rebuffs = (int)dlocki_most(inbox->rebuffs, DLOCKI_REBUFFS - 1);
+    } else if (inbox->state == DLOCKI_LINK_UP && !inbox->stale && node->link.proven &&
+               node->factory->now - node->link.used_at <= DLOCKI_LOOK_MS) {
+        dlocki_say_cause(node, &why, DLOCKI_CAUSE_NO_SUBSCRIPTION);
+    } else {
+        return;
+    }
+    inbox->rebuffs += inbox->rebuffs < INT_MAX;
+    beyond = inbox->rebuffs - DLOCKI_REBUFFS;
+    if (beyond >= 0) {
+        int64_t pause = dlocki_backoff_ms(DLOCKI_PAUSE_MAX_MS, DLOCKI_REASK_MAX_MS, beyond + 1);
+        inbox->retry_at = dlocki_plus(inbox->opened_at, pause);
+        dlocki_mute_note(node, &why);
+    }
+}
+
+/* The command connection has failed too, so the next server gets a new chance. */
+static void dlocki_inbox_pardon(dlocki_link *inbox)
+{
+    if (inbox->rebuffs >= DLOCKI_REBUFFS) {
+        inbox->retry_at = inbox->calm_at;
+    }
+    inbox->rebuffs = 0;
+}
+
+/* Replaces the inbox if the master does not see its subscription. It may be on an old master, or a
+ * proxy may have routed it elsewhere, and no message would reach it there. Repeated replacements
+ * back off, because each one makes all waiters ask again. */
+static void dlocki_inbox_locate(dlocki_node *node, const dlocki_flight *flight, bool unheard)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_link *inbox = &node->inbox;
+    if (flight->subscription == 0 || flight->subscription != node->subscription) {
+        return;   /* the ask was not sent under the current subscription */
+    }
+    if (!unheard) {
+        inbox->strays = 0;
+        inbox->stray_until = 0;
+        node->is_mute = false;
+    } else if (factory->now >= inbox->stray_until) {
+        inbox->stale = true;
+        inbox->stray_until =
+            dlocki_plus(factory->now, dlocki_backoff_ms(DLOCKI_STRAY_MS, 64 * DLOCKI_STRAY_MS,
+                                                        inbox->strays + 1));
+        inbox->strays += inbox->strays < 6;
+    } else if (!inbox->stale) {   /* the replacement is no better */
+        dlock_error why;
+        dlocki_say_cause(node, &why, DLOCKI_CAUSE_HIDDEN_SUBSCRIBER);
+        dlocki_mute_note(node, &why);
+    }
+}
