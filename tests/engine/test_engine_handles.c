@@ -289,6 +289,29 @@ static void a_move_takes_the_lock_and_on_lost_out_of_a_scope(void **state)
     assert_string_equal(dlock_why(&to)->text, DLOCKI_SAYS_EXPIRED);
 }
 
+static void on_lost_follows_a_move_without_another_call(void **state)
+{
+    dlock_lock *told = NULL;
+    dlock_lock from = DLOCK_INIT;
+    dlock_lock to = DLOCK_INIT;
+    (void)state;
+    acquire(&from, "k", OPTIONS(.expiry_ms = SHORT, .on_lost = note_address, .user = &told));
+    assert_yes(dlock_move(&to, &from), &from);
+    run(EXPIRED);
+    assert_ptr_equal(told, &to);
+}
+
+static void a_cancel_leaves_a_pending_extend_alone(void **state)
+{
+    dlock_lock lock = acquired("k", ONCE);
+    (void)state;
+    assert_true(dlock_extend_start(&lock, 0, ignore_answer, NULL));
+    dlock_cancel(&lock);
+    run(SETTLE);
+    assert_code(&lock, DLOCK_OK);
+    assert_yes(dlock_release(&lock), &lock);
+}
+
 static void a_refused_move_changes_no_lock(void **state)
 {
     dlock_lock from = acquired("k", ONCE);
@@ -593,6 +616,8 @@ int main(void)
         WITH_FACTORY(copies_allow_one_call_at_a_time),
         WITH_FACTORY(on_lost_never_receives_a_forgotten_handle),
         WITH_FACTORY(a_move_takes_the_lock_and_on_lost_out_of_a_scope),
+        WITH_FACTORY(on_lost_follows_a_move_without_another_call),
+        WITH_FACTORY(a_cancel_leaves_a_pending_extend_alone),
         WITH_FACTORY(a_refused_move_changes_no_lock),
         WITH_FACTORY(a_move_takes_along_why_an_acquire_failed),
         WITH_FACTORY(callbacks_may_move_their_handle),
