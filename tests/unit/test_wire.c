@@ -1684,6 +1684,7 @@ static const error_case error_cases[] = {
     {"ERR max requests limit exceeded. Limit: 5, Usage: 5.", REFUSAL},
     {"ERR max daily request limit exceeded. Limit: 5, Usage: 5.", REFUSAL},
     {"unsupported command 'wait'", REFUSAL},
+    {"ERR Unknown subcommand or wrong number of arguments for 'SETNAME'.", REFUSAL},
     {"ERR Unknown command called from script" SUFFIX, REFUSAL},
     {"ERR This Valkey command is not allowed from script" SUFFIX, REFUSAL},
     {"ERR Could not find scripting engine 'lua'", REFUSAL},
