@@ -16,7 +16,9 @@ static void on_event(const dlock_event *event, void *user)
     if (event->kind == DLOCK_EVENT_MUTE && event->text[0] != '\0' && holder->settings->verbose) {
         complain("%s", event->text);
         words_tell(holder->settings, holder->factory);
-    } else if (event->kind == DLOCK_EVENT_MUTE) {
+    } else if (event->kind == DLOCK_EVENT_MUTE || event->kind == DLOCK_EVENT_ACQUIRED ||
+               event->kind == DLOCK_EVENT_RENEWED) {
+        holder->trouble[0] = '\0';
         (void)words_take(holder->factory);   /* they explain no later failure */
     } else if (event->inbox && event->code == DLOCK_REFUSED) {
         return;   /* locks work without notifications */
@@ -25,8 +27,6 @@ static void on_event(const dlock_event *event, void *user)
             complain("%s", event->text);
         }
         snprintf(holder->trouble, sizeof holder->trouble, "%s", event->text);
-    } else if (event->kind == DLOCK_EVENT_RENEWED) {
-        holder->trouble[0] = '\0';
     }
 }
 

@@ -99,6 +99,13 @@ for action in "-v $key true" doctor; do
         says 'the server said: ERR bad token *** *** or *** or *** for *** here'
 done
 
+for _ in 1 2 3 4 5 6 7 8; do
+    port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 18000))
+    is "$(redis config set bind 127.0.0.1 port "$port")" OK && break
+done
+run 20 "$dlock" -u "redis+cluster://127.0.0.1:$port,localhost:$port" "$key" true
+check 'an error that dlock has expected is not offered' eval 'says "in no cluster" && ! says "-v"'
+
 replies EVALSHA 'HTTP/1.1 400 Bad Request\r\n\r\n'
 run 20 "$dlock" "$key" true
 check 'a web server is called that' eval 'is "$status" 69 && says "is a web server"'
