@@ -225,7 +225,7 @@ PARSING := $(call TESTS_IN,unit engine) test_live_acquire \
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
 # Those that also run on servers with DELEX and DELIFEQ.
 NEWEST := test_live_scripts test_live_features
-NEWEST += test_command_scriptless
+NEWEST += test_command_scriptless test_command_urls
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
 PORTS := musl armhf s390x
 
@@ -320,7 +320,8 @@ matrix: $(PARSING:%=build/hiredis/%)  ## test other versions and systems
 	    PORTS='$(PORTS)' sh tools/matrix.sh run build/matrix
 
 # matrix.sh runs programs without arguments.
-build/debug/test_command_scriptless: tests/cli/test_command_scriptless.sh build/debug/dlock
+build/debug/test_command_scriptless build/debug/test_command_urls: \
+    build/debug/%: tests/cli/%.sh build/debug/dlock
 	@printf '#!/bin/sh\nexec sh %s %s\n' $^ >$@; chmod +x $@
 
 build/matrix/ready: tools/matrix.sh | deps

@@ -18,7 +18,8 @@ enum {
     OPTION_JSON,
     OPTION_KEEP,
     OPTION_HOLDERS,
-    OPTION_NO_SCRIPTS
+    OPTION_NO_SCRIPTS,
+    OPTION_INSECURE
 };
 
 /* '+' stops at the first word that is not an option. ':' reports a missing value differently from
@@ -47,6 +48,7 @@ static const struct option names[] = {
     {"grace", required_argument, NULL, OPTION_GRACE},
     {"on-lost", required_argument, NULL, OPTION_ON_LOST},
     {"no-scripts", no_argument, NULL, OPTION_NO_SCRIPTS},
+    {"insecure", no_argument, NULL, OPTION_INSECURE},
     {"json", no_argument, NULL, OPTION_JSON},
     {NULL, 0, NULL, 0},
 };
@@ -65,7 +67,7 @@ static const char help[] =
     "                      the lock stays held until SECONDS after it was acquired\n"
     "      --on-lost WHAT  if the lock is lost: term (default), kill or ignore\n"
     "      --grace SECONDS time from TERM to KILL (default: 1/4 lease, at most 5)\n"
-    "      --no-scripts    for a server that forbids Lua: no fence and no queue\n"
+    "      --no-scripts    without Lua, fence and queue;  --insecure: no TLS checks\n"
     "  -v, --verbose;  -h, --help;  -V, --version;  --json (for status and doctor)\n"
     "hold    holds the lock until standard input (a pipe or terminal) ends\n"
     "status  shows the holders; exit status 0 if the lock is held, 1 if it is free\n"
@@ -169,6 +171,9 @@ static void read_long_option(struct settings *settings, int option, char **argv)
         break;
     case OPTION_NO_SCRIPTS:
         settings->no_scripts = true;
+        break;
+    case OPTION_INSECURE:
+        settings->insecure = true;
         break;
     case OPTION_JSON:
         settings->json = true;

@@ -63,7 +63,8 @@ int status_of(const struct settings *settings, int code)
 dlock_factory *open_factory(const struct settings *settings)
 {
     dlock_error error;
-    dlock_factory *factory = dlock_open(settings->url, NULL, &error);
+    dlock_config config = {.tls_insecure = settings->insecure};
+    dlock_factory *factory = dlock_open(settings->url, &config, &error);
     if (factory == NULL) {
         complain("%s", error.text);
         exit(status_of(settings, error.code));

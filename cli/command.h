@@ -53,6 +53,7 @@ struct settings {
     enum mode mode;
     int busy_status;
     bool no_scripts;
+    bool insecure;        /* for dlock_config.tls_insecure                                      */
     bool verbose;
     bool json;
     char *title;          /* the memory of argv, which ps shows                                 */

@@ -1,13 +1,26 @@
 # Completion of dlock's arguments for bash: options, then a key, then a command with its own.
 
+# Sets COMPREPLY to the lines that compgen prints. macOS has bash 3.2, which lacks mapfile.
+_dlock_offer()
+{
+    local line
+    COMPREPLY=()
+    while IFS= read -r line; do
+        COMPREPLY+=("$line")
+    done < <(compgen "$@")
+}
+
 _dlock()
 {
     local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} first
     local options='--url --nonblock --wait --conflict-exit-code --command --lease --keep --on-lost
-        --grace --shared --exclusive --holders --no-scripts --json --verbose --help --version
-        -u -n -w -E -c -s -x -v -h -V'
+        --grace --shared --exclusive --holders --no-scripts --insecure --json --verbose --help
+        --version -u -n -w -E -c -s -x -v -h -V'
     [[ $word != = ]] || word=
     [[ $before != = ]] || before=${COMP_WORDS[COMP_CWORD - 2]}
+    if [[ $word == --*=* ]]; then # before version 4, bash does not split words at "="
+        before=${word%%=*} word=${word#*=}
+    fi
     # The first word that is neither an option nor the value of one. "=" is a word, too.
     for ((first = 1; first < COMP_CWORD; first++)); do
         case ${COMP_WORDS[first]} in
@@ -28,14 +41,14 @@ _dlock()
         if declare -F _command_offset >/dev/null; then
             _command_offset $((first + 1))
         elif ((first + 1 == COMP_CWORD)); then
-            mapfile -t COMPREPLY < <(compgen -c -- "$word")
+            _dlock_offer -c -- "$word"
         fi
     elif [[ $before == --on-lost ]]; then
-        mapfile -t COMPREPLY < <(compgen -W 'term kill ignore' -- "$word")
+        _dlock_offer -W 'term kill ignore' -- "$word"
     elif [[ $word == -* ]]; then
-        mapfile -t COMPREPLY < <(compgen -W "$options" -- "$word")
-    elif ((first == COMP_CWORD)); then
-        mapfile -t COMPREPLY < <(compgen -W 'hold status break doctor' -- "$word")
+        _dlock_offer -W "$options" -- "$word"
+    elif ((first == COMP_CWORD)) && [[ ${COMP_WORDS[first]} != --*=* ]]; then
+        _dlock_offer -W 'hold status break doctor' -- "$word"
     fi
 }
 complete -o default -F _dlock dlock

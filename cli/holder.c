@@ -145,7 +145,8 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
 {
     struct signal signal;
     dlock_error error;
-    dlock_config config = {.on_event = on_event, .user = holder};
+    dlock_config config = {
+        .on_event = on_event, .user = holder, .tls_insecure = settings->insecure};
     int64_t began = clock_ms();
     memset(holder, 0, sizeof *holder);
     holder->settings = settings;

@@ -30,7 +30,12 @@ struct quorum_server library_quorum_server(const dlock_factory *factory, const c
         .url_length = dlocki_length(urls[i]),
         .host = parsed->places->host,
         .port = parsed->places->is_unix ? 0 : (int)parsed->places->port,
-        .config = {.tls_ca_file = tls_file(factory, parsed, DLOCKI_TLS_CA_FILE),
+        .config = {.connect_timeout_ms = factory->connect_timeout_ms,
+                   .command_timeout_ms = factory->command_timeout_ms,
+                   .replicas = factory->replicas,
+                   .replicas_timeout_ms = factory->replicas_timeout_ms,
+                   .tls_insecure = parsed->is_tls && factory->tls_insecure,
+                   .tls_ca_file = tls_file(factory, parsed, DLOCKI_TLS_CA_FILE),
                    .tls_ca_dir = tls_file(factory, parsed, DLOCKI_TLS_CA_DIR),
                    .tls_cert_file = tls_file(factory, parsed, DLOCKI_TLS_CERT_FILE),
                    .tls_key_file = tls_file(factory, parsed, DLOCKI_TLS_KEY_FILE)}};

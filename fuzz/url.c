@@ -108,9 +108,14 @@ static char *write_options(char *to, const dlocki_url *url)
             to = write_coded(to + sprintf(to, "&%s=", names[i]), url->tls[i], strlen(url->tls[i]));
         }
     }
-    if (url->abstain_ms != 0) {
-        to += sprintf(to, "&abstain_ms=%" PRId64, dlocki_most(url->abstain_ms, 0));
+    for (const struct dlocki_setting *setting = dlocki_settings; setting->name != NULL; setting++) {
+        int64_t number;
+        memcpy(&number, (const char *)url + setting->offset, sizeof number);
+        if (number != 0) {
+            to += sprintf(to, "&%s=%" PRId64, setting->name, dlocki_most(number, 0));
+        }
     }
+    to = write_coded(to + sprintf(to, "&client_name="), url->client_name, strlen(url->client_name));
     if (url->is_sentinel) {
         to = write_coded(to + sprintf(to, "&sentinel_user="), url->sentinel_username,
                          strlen(url->sentinel_username));
@@ -171,7 +176,11 @@ static void url_check(const dlocki_url *url)
     FUZZ_CHECK(url->password_length <= DLOCKI_SECRET_MAX);
     FUZZ_CHECK(url->has_password || url->password_length == 0);
     FUZZ_CHECK(url->database >= 0 && url->database <= INT32_MAX);
-    FUZZ_CHECK(!url->is_cluster || (url->database == 0 && !url->is_sentinel));
+    FUZZ_CHECK(!url->is_literal && url->place_count >= 1 &&
+               url->place_count <= (url->is_cluster    ? 64
+                                    : url->is_sentinel ? 8
+                                                       : 1));
+    FUZZ_CHECK(!url->is_cluster || (!url->is_sentinel && !url->places->is_unix));
     if (url->places->is_unix) {
         struct sockaddr_un address;
         FUZZ_CHECK(url->places->host[0] == '/' && length < sizeof address.sun_path &&
@@ -201,6 +210,12 @@ static void repeats_check(const char *says, const char *url)
         "redis://[::1]:6379",
         "unix:///path?db=0",
         "ssl_check_hostname",
+        "connect_timeout_ms",
+        "command_timeout_ms",
+        "replicas_timeout_ms",
+        "config.tls_insecure",
+        "REDIS_SERVICE_PORT",
+        "tcp://host:port",
     };
     char text[sizeof((dlock_error *)0)->text + 1];
     size_t length = strlen(url);
@@ -575,7 +590,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     dlocki_part parts[DLOCKI_QUORUM_MAX + 1];
     int count = dlocki_urls_split(url_text, parts);
     if (count == 0) {
-        FUZZ_CHECK((factory != NULL) == (url != NULL && config_is_legal(&config, url)));
+        FUZZ_CHECK((factory != NULL) == (url != NULL && config_is_legal(&config, url) &&
+                                         (url->replicas > 0 || url->replicas_timeout_ms == 0)));
     } else if (factory != NULL) {
         quorum_check(factory, parts, count, &config);
     } else {

@@ -122,7 +122,7 @@ DLOCK_DEF int dlock_version(void);
 typedef struct dlock_lock dlock_lock;     /* the handle of one lock; see "public: handles"     */
 typedef struct dlock_event dlock_event;   /* passed to config.on_event; see "operators' tools" */
 
-/* The settings of a factory. A zero selects the field's default.
+/* The settings of a factory. A zero selects the URL's value, or else the field's default.
  * dlock_open copies the struct and its strings.
  * `alloc`, `free` and `login` can run in any thread that is inside dlock. They must not block or
  * call dlock, because other threads may be waiting for them. */
@@ -238,12 +238,18 @@ struct dlock_lock {
  *   unix://[[user]:password@]/path/to.sock               (or unix:/path, /path, redis+socket://)
  *   redis+sentinel://[[user]:password@]host[:port],host[:port].../name[/database]
  *                                                        the sentinels, and the master's name
- *   redis+cluster://[[user]:password@]host[:port],...    up to 8 nodes; rediss+cluster:// for TLS
+ *   redis+cluster://[[user]:password@]host[:port],host[:port]...[/database]
+ *                                                        up to 64 nodes; rediss+cluster:// for TLS
  *   redis://... redis://... unix://...                   a quorum; each URL has its own login
+ *   host:6380,password=...,ssl=True                      Azure's and StackExchange.Redis's form
+ *   redis-cli --tls -h host -a password                  a redis-cli line; no shell runs
+ *   sentinel://...;sentinel://...?master_name=name       Celery's form
  * Any one URL of a quorum may have ?abstain_ms=, where 0 means that the servers keep their data.
  * rediss+sentinel:// uses TLS for both. ?sentinel_tls=false turns it off for the sentinels; then
  * set tls_server_name, or an unprotected sentinel chooses the name that the certificate must have.
- * Every form accepts ?db=, ?user=, ?password= and ?fence_keep_ms=.
+ * Every URL accepts ?db=, ?user= and ?password=, and these fields of the config, which overrides
+ * them: connect_timeout_ms, command_timeout_ms, replicas, replicas_timeout_ms, client_name,
+ * reserve_locks, fence_keep_ms, and the TLS files and name. In a quorum the largest number counts.
  * Tuning options of other clients are ignored, and unknown options are errors.
  * TLS options are applied, but those that weaken the checks are errors:
  * use config.tls_insecure instead. Certificate files are reread before each new connection.

@@ -48,7 +48,7 @@ static bool dlocki_nodes_start(dlock_factory *factory, const dlock_config *confi
     dlocki_node *first;
     if (factory->quorums != NULL) {
         return (dlocki_quorums_start(factory) &&
-                dlocki_parts_reserve(factory, config->reserve_locks)) ||
+                dlocki_parts_reserve(factory, (int32_t)factory->url.reserve_locks)) ||
                dlocki_say_memory(error);
     }
     first = dlocki_node_add(factory, &dlocki_one_server);
@@ -102,12 +102,9 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
                               ? "The system has no descriptor left."
                               : "The system allows neither eventfd nor socketpair.");
     }
-    if (!dlocki_handles_start(factory, config->reserve_locks)) {
+    if (!dlocki_handles_start(factory, (int32_t)factory->url.reserve_locks)) {
         dlocki_waker_close(factory, &factory->waker);
         return dlocki_say_memory(error);
-    }
-    if (config->fence_keep_ms != 0) {
-        factory->url.fence_keep_ms = config->fence_keep_ms;
     }
     factory->ends_at = DLOCKI_NEVER;
     factory->names.collect_at = DLOCKI_NEVER;
@@ -147,8 +144,8 @@ static dlock_factory *dlocki_open_in(const dlocki_kernel *kernel, void *context,
     factory->on_event = config->on_event;
     factory->login = config->login;
     factory->user = config->user;
-    dlocki_config_apply(factory, config);
     if (!dlocki_urls_parse(factory, url, config, error) ||
+        !dlocki_config_apply(factory, config, error) ||
         !dlocki_config_secure(factory, config, error) ||
         !dlocki_factory_start(factory, config, error)) {
         dlocki_factory_free(factory);

@@ -13,7 +13,6 @@
 static bool dlocki_config_check(const dlock_config *config, dlock_error *error)
 {
     const char *secrets[4];
-    const char *c;
     size_t i;
     secrets[0] = config->username;
     secrets[1] = config->password;
@@ -23,10 +22,8 @@ static bool dlocki_config_check(const dlock_config *config, dlock_error *error)
         config->replicas_timeout_ms < 0) {
         return dlocki_say_argument(error, "A timeout in the config is negative.");
     }
-    if (config->replicas < 0 || (config->replicas == 0 && config->replicas_timeout_ms > 0)) {
-        return dlocki_say_argument(
-            error,
-            "The config's replicas is negative, or is 0 although replicas_timeout_ms is set.");
+    if (config->replicas < 0) {
+        return dlocki_say_argument(error, "The config's replicas is negative.");
     }
     if (config->abstain_ms < DLOCK_NO_ABSTAIN || config->abstain_ms > DLOCK_EXPIRY_MAX_MS) {
         return dlocki_say_argument(error, "abstain_ms must be 0 to 30 days, or DLOCK_NO_ABSTAIN.");
@@ -48,15 +45,11 @@ static bool dlocki_config_check(const dlock_config *config, dlock_error *error)
                               DLOCKI_SECRET_MAX);
         }
     }
-    if (config->client_name != NULL) {
-        for (c = config->client_name; *c > ' ' && *c <= '~'; c++) {
-        }
-        if (*c != 0 || c - config->client_name > DLOCKI_NAME_MAX) {
-            return dlocki_say(
-                error, DLOCK_ARGUMENT, 0,
-                "The client name has a space or a control byte, or is longer than %d bytes.",
-                DLOCKI_NAME_MAX);
-        }
+    if (config->client_name != NULL && !dlocki_is_client_name(config->client_name)) {
+        return dlocki_say(
+            error, DLOCK_ARGUMENT, 0,
+            "The client name has a space or a control byte, or is longer than %d bytes.",
+            DLOCKI_NAME_MAX);
     }
     return true;
 }
@@ -109,22 +102,40 @@ static bool dlocki_config_login(dlocki_url *url, const dlock_config *config, dlo
     return true;
 }
 
-static void dlocki_config_apply(dlock_factory *factory, const dlock_config *config)
+/* The config overrides the URL, which overrides the default. 0 means "not given". */
+static int64_t dlocki_setting_choose(int64_t of_config, int64_t of_url, int64_t by_default)
 {
-    factory->connect_timeout_ms = config->connect_timeout_ms > 0 ? config->connect_timeout_ms
-                                                                 : DLOCK_DEFAULT_CONNECT_TIMEOUT_MS;
-    factory->command_timeout_ms = config->command_timeout_ms > 0 ? config->command_timeout_ms
-                                                                 : DLOCK_DEFAULT_COMMAND_TIMEOUT_MS;
-    if (config->replicas > 0) {
-        factory->replicas = config->replicas;
-        factory->replicas_timeout_ms = config->replicas_timeout_ms > 0
-                                           ? config->replicas_timeout_ms
-                                           : DLOCK_DEFAULT_REPLICAS_TIMEOUT_MS;
-    }
+    return of_config != 0 ? of_config : of_url != 0 ? of_url : by_default;
+}
+
+#define DLOCKI_CHOSEN(field, by_default) \
+    dlocki_setting_choose(config->field, url->field, by_default)
+
+static bool dlocki_config_apply(dlock_factory *factory, const dlock_config *config,
+                                dlock_error *error)
+{
+    dlocki_url *url = &factory->url;
+    const char *name = config->client_name != NULL ? config->client_name : url->client_name;
+    factory->connect_timeout_ms =
+        (int32_t)DLOCKI_CHOSEN(connect_timeout_ms, DLOCK_DEFAULT_CONNECT_TIMEOUT_MS);
+    factory->command_timeout_ms =
+        (int32_t)DLOCKI_CHOSEN(command_timeout_ms, DLOCK_DEFAULT_COMMAND_TIMEOUT_MS);
+    factory->replicas = (int32_t)DLOCKI_CHOSEN(replicas, 0);
+    factory->replicas_timeout_ms = (int32_t)DLOCKI_CHOSEN(
+        replicas_timeout_ms, factory->replicas > 0 ? DLOCK_DEFAULT_REPLICAS_TIMEOUT_MS : 0);
     factory->reply_timeout_ms = (int64_t)factory->command_timeout_ms + factory->replicas_timeout_ms;
+    memcpy(factory->client_name, name, strlen(name));
     if (config->client_name != NULL) {
-        memcpy(factory->client_name, config->client_name, strlen(config->client_name));
+        url->client_name[0] = 0;   /* only a refusal of the URL's name is ignored */
     }
+    url->reserve_locks = DLOCKI_CHOSEN(reserve_locks, 0);
+    url->fence_keep_ms = DLOCKI_CHOSEN(fence_keep_ms, 0);
+    if (factory->quorums != NULL) {
+        factory->quorums->abstain_ms =
+            dlocki_most(DLOCKI_CHOSEN(abstain_ms, DLOCK_DEFAULT_ABSTAIN_MS), 0);
+    }
+    return factory->replicas > 0 || factory->replicas_timeout_ms == 0 ||
+           dlocki_say_argument(error, "replicas_timeout_ms is set, but replicas is 0.");
 }
 
 static bool dlocki_quorum_url_add(dlock_factory *factory, dlocki_part text,
@@ -149,7 +160,6 @@ static bool dlocki_urls_parse(dlock_factory *factory, const char *text, const dl
 {
     dlocki_part urls[DLOCKI_QUORUM_MAX + 1];
     int count = dlocki_urls_split(text, urls);
-    int64_t abstain_ms;
     int i;
     if (count == 0) {
         return dlocki_url_parse(text, &factory->url, error) &&
@@ -178,9 +188,6 @@ static bool dlocki_urls_parse(dlock_factory *factory, const char *text, const dl
             return false;
         }
     }
-    abstain_ms = config->abstain_ms != 0 ? config->abstain_ms : factory->url.abstain_ms;
-    factory->quorums->abstain_ms =
-        abstain_ms != 0 ? dlocki_most(abstain_ms, 0) : DLOCK_DEFAULT_ABSTAIN_MS;
     return true;
 }
 

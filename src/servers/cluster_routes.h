@@ -304,6 +304,8 @@ static void dlocki_cluster_enter(dlocki_record *lock, const dlocki_event *in, in
 static void dlocki_unsent_reroute(dlocki_node *node, bool failed)
 {
     dlock_factory *factory = node->factory;
+    /* One attempt must be able to reach each host of the URL. */
+    int64_t hops_max = dlocki_most(DLOCKI_HOPS_MAX, factory->cluster->seeds);
     dlock_error why;
     int i;
     if (node->stranger.is_there) {
@@ -320,7 +322,7 @@ static void dlocki_unsent_reroute(dlocki_node *node, bool failed)
                 next->doubt == 0 || (failed && factory->now - next->doubted_at >= DLOCKI_DIAL_MS);
             item = item->next;
             if (next != node->member && promising &&
-                (!failed || (!lock->_detour.named && ++lock->_detour.hops < DLOCKI_HOPS_MAX))) {
+                (!failed || (!lock->_detour.named && ++lock->_detour.hops < hops_max))) {
                 dlocki_feed_kind(factory, lock, DLOCKI_EVENT_BOUNCED, failed ? &why : NULL);
             }
         }

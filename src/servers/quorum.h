@@ -313,13 +313,14 @@ static void dlocki_quorums_free(dlock_factory *factory)
 
 /* Checks the last URL of a quorum against the earlier ones. What the URLs share is collected in the
  * factory's own. Returns what is wrong, or NULL. */
-static const char *dlocki_url_join(dlock_factory *factory, const dlocki_url *url)
+static const char *dlocki_url_join(dlock_factory *factory, dlocki_url *url)
 {
     dlocki_url *common = &factory->url;
     const dlocki_url *earlier;
     int i;
     if (url->is_sentinel || url->is_cluster) {
-        return "Each URL of a quorum must name one server, and not sentinels or a cluster.";
+        return "Each URL of a quorum must name one server, and not sentinels or a cluster. "
+               "Those need one URL: " DLOCKI_SENTINEL_FORM " or " DLOCKI_CLUSTER_FORM ".";
     }
     for (earlier = factory->quorums->urls; earlier < url; earlier++) {
         if (dlocki_is_place(earlier->places, url->places)) {
@@ -333,12 +334,12 @@ static const char *dlocki_url_join(dlock_factory *factory, const dlocki_url *url
             return "The URLs of a quorum must use the same TLS files.";
         }
     }
-    common->fence_keep_ms = dlocki_most(common->fence_keep_ms, url->fence_keep_ms);
+    if (url->abstain_ms != 0 && common->abstain_ms != 0 && url->abstain_ms != common->abstain_ms) {
+        return "The URLs have different values for abstain_ms.";
+    }
     common->is_tls = common->is_tls || url->is_tls;
-    common->abstain_ms = common->abstain_ms != 0 ? common->abstain_ms : url->abstain_ms;
-    return url->abstain_ms == 0 || url->abstain_ms == common->abstain_ms
-               ? NULL
-               : "The URLs have different values for abstain_ms.";
+    dlocki_settings_join(common, url);
+    return NULL;
 }
 
 /* Can a quorum carry out this call? Seats do not survive majorities: 5 clients can each hold 3 of 5

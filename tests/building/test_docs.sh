@@ -340,7 +340,7 @@ for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     # Flags of other programs.
     case $word in --cflags | --libs | --depth | --daemonize | --health-*) continue ;; esac
     check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
-        tests/servers tests/support
+        tests/servers tests/support src/protocol/url_cli.h
 done
 
 # shellcheck disable=SC2086 # words

@@ -27,6 +27,34 @@ static void every_form_of_url_reaches_all_masters(void **state)
     }
 }
 
+static void one_attempt_reaches_the_last_of_64_hosts(void **state)
+{
+    char url[512] = "redis+cluster://";
+    (void)state;
+    for (int i = 1; i < 64; i++) {
+        (void)snprintf(url + strlen(url), sizeof url - strlen(url), "n%d,", i);
+    }
+    (void)snprintf(url + strlen(url), sizeof url - strlen(url), "s0");
+    cluster_begin(0);
+    join(url, NULL);
+    holder_in(0, ONCE);
+    servers_end();
+}
+
+static void a_cluster_without_the_database_gets_no_lock_command(void **state)
+{
+    (void)state;
+    cluster_begin(0);
+    join("redis+cluster://s0,s1/1", NULL);
+    struct call *call = ask_for(0, PATIENT);
+    assert_fails(PAUSE, call, DLOCK_REFUSED);
+    assert_mentions(dlock_why(&call->lock)->text, "database");
+    for (int i = 0; i < MASTERS; i++) {
+        assert_int_equal(several_seen(i, DLOCKI_COMMAND_ASK), 0);
+    }
+    servers_end();
+}
+
 static void an_invalid_url_is_rejected_with_its_reason(void **state)
 {
     (void)state;
@@ -34,9 +62,8 @@ static void an_invalid_url_is_rejected_with_its_reason(void **state)
         {"redis+cluster://", "host"},
         {"redis+cluster://s0,,s1", "host"},
         {"redis+cluster://s0,s1:65536", "port"},
-        {"redis+cluster://:secret@s0/1", "database"},
-        {"redis+cluster://s0?db=2", "database"},
-        {"redis+cluster://a,b,c,d,e,f,g,h,i", "8"},
+        {"redis+cluster://:secret@s0/x", "database"},
+        {"redis+cluster://s0/1?db=2", "database"},
         {"rediss+cluster://s0", "DLOCK_TLS"},
         {"redis+cluster://s0 redis://s1", "luster"},
         {"redis://s0,s1", "redis+cluster://"},
@@ -85,6 +112,21 @@ static void every_node_gets_the_password_and_the_client_name(void **state)
     assert_int_equal(several_seen(HOME, DLOCKI_COMMAND_AUTH), 2);
     assert_int_equal(several_seen(HOME, DLOCKI_COMMAND_SETNAME), 2);
     servers_end();
+}
+
+static void a_refused_client_name_is_an_error_only_if_the_config_has_it(void **state)
+{
+    (void)state;
+    for (int in_config = 0; in_config < 2; in_config++) {
+        dlock_lock lock = DLOCK_INIT;
+        cluster_begin(0);
+        dlock_factory *factory = join("redis+cluster://s0?client_name=url",
+                                      &(dlock_config){.client_name = in_config ? "mine" : NULL});
+        world_answer(on(SEED), DLOCKI_COMMAND_SETNAME, "-NOPERM no\r\n")->times = 0;
+        assert_int_equal(dlock_acquire(factory, &lock, "k", NULL), !in_config);
+        (void)dlock_release(&lock);
+        servers_end();
+    }
 }
 
 static void a_node_that_refuses_the_login_is_named_and_the_rest_work(void **state)
@@ -628,10 +670,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_form_of_url_reaches_all_masters),
+        cmocka_unit_test(one_attempt_reaches_the_last_of_64_hosts),
+        cmocka_unit_test(a_cluster_without_the_database_gets_no_lock_command),
         cmocka_unit_test(an_invalid_url_is_rejected_with_its_reason),
         cmocka_unit_test(a_cluster_url_works_with_an_ordinary_server),
         cmocka_unit_test(a_unix_socket_is_not_left_for_another_node),
         cmocka_unit_test(every_node_gets_the_password_and_the_client_name),
+        cmocka_unit_test(a_refused_client_name_is_an_error_only_if_the_config_has_it),
         cmocka_unit_test(a_node_that_refuses_the_login_is_named_and_the_rest_work),
         cmocka_unit_test(the_map_is_read_once_for_each_connection_and_saves_the_redirects),
         cmocka_unit_test(a_map_of_many_ranges_is_read_whole),

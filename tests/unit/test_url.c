@@ -213,6 +213,18 @@ static const good goods[] = {
     {"redis://h?virtual_host=5&visibility_timeout=3600", "h", 6379, 5, "", NULL},
     {"redis://h?keep-alive=true&pool-size=3&resp=3", "h", 6379, 0, "", NULL},
 
+    /* Other forms; test_url_pasted.c has more. */
+    {"localhost:6379,password=secret,ssl=False", "localhost", 6379, 0, "", "secret"},
+    {"localhost,password=a/b?c,allowAdmin=true", "localhost", 6379, 0, "", "a/b?c"},
+    {"localhost:6379, password=secret", "localhost", 6379, 0, "", "secret"},
+    {"localhost:6379,password=se@cret,ssl=False", "localhost", 6379, 0, "", "se@cret"},
+    {"localhost,password=se@cret", "localhost", 6379, 0, "", "se@cret"},
+    {"redis-cli -u redis://localhost", "localhost", 6379, 0, "", NULL},
+    {"redis-cli -h localhost -p 7 -a 'p w' -n 1", "localhost", 7, 1, "", "p w"},
+    {"sentinel://:pw@a/1;sentinel://:pw@b/1#name", "a", 26379, 1, "", "pw"},
+    {"redis+cluster://a,b/1", "a", 6379, 1, "", NULL},
+    {"redis-cluster://a,b?db=2", "a", 6379, 2, "", NULL},
+
     /* Options that turn TLS off ask for what is done. */
     {"redis://h?ssl=false", "h", 6379, 0, "", NULL},
     {"redis://h?ssl=False&db=1", "h", 6379, 1, "", NULL},
@@ -436,9 +448,7 @@ static const bad bads[] = {
     {"redis:tcp://10.96.0.12:6379", "begin with"},
 
     /* Several servers. */
-    {"sentinel://a:26379;sentinel://b:26379", "second"},
-    {"redis+cluster://a,b/1", "cluster"},
-    {"redis-cluster://a,b?db=2", "cluster"},
+    {"sentinel://a:26379;sentinel://b:26379", "no master name"},
     {"a:6379,b:6379", "several servers"},
     {"a,b,c", "several servers"},
     {"redis://a,b/1", "several servers"},
@@ -492,14 +502,8 @@ static const bad bads[] = {
     {"rediss://h?ssl_ca_certs=", "ssl_ca_certs"},
     {"rediss://h?ssl_ca_certs=%00", "ssl_ca_certs"},
     {"unix:///r?ssl=true", "socket"},
-    {"name.cache.invalid:6380,password=a/b=,ssl=True,abortConnect=False", "rediss://"},
 
     /* The options of another library. */
-    {"localhost:6379,password=secret,ssl=False", "redis://"},
-    {"localhost,password=a/b?c,allowAdmin=true", "redis://"},
-    {"localhost:6379, password=secret", "redis://"},
-    {"localhost:6379,password=se@cret,ssl=False", "redis://"},
-    {"localhost,password=se@cret", "redis://"},
     {"redis://localhost:6379,password=se:c@ret", "redis://"},
     {"/run/redis.sock,password=secret", "redis://"},
 
@@ -650,7 +654,6 @@ static const bad bads[] = {
     {"redis://a\r\nFLUSHALL", "space"},
     {"redis://:pass\n  word@localhost", "space"},   /* a terminal's line was too short */
     {"redis://:pass word@localhost", "%20"},
-    {"redis-cli -u redis://localhost", "space"},
     {"redis://a\x01", "space"},
     {"redis://a\x1f", "space"},
     {"redis://a\x7f", "space"},
@@ -970,8 +973,8 @@ static const char *const leaky[] = {
     "redis://" MARKER ":" MARKER "@host?password=" MARKER,
     "redis://host?db=" MARKER,
     "host:6379,password=" MARKER ",ssl=" MARKER,
-    "host:6379,password=" MARKER "@" MARKER,
-    "host,password=" MARKER,
+    "host:6379,password=" MARKER "@" MARKER "," MARKER,
+    "host,password=" MARKER "," MARKER "=" MARKER,
     "/path,password=" MARKER,
     "redis%3A%2F%2F%3A" MARKER "%40host",
     "redis://" MARKER "@host",   /* a user without a password */

@@ -1,0 +1,218 @@
+/* Parses a redis-cli line, as providers print it. No shell runs, and nothing is expanded. */
+#pragma once
+#include "base/config.h"
+#include "base/errors.h"
+#include "base/scan.h"
+#include "protocol/url_fields.h"
+#include "protocol/url_hosts.h"
+#include "protocol/url_options.h"
+#include "protocol/url_whole.h"
+
+enum dlocki_flag {
+    DLOCKI_FLAG_URL,
+    DLOCKI_FLAG_HOST,
+    DLOCKI_FLAG_PORT,
+    DLOCKI_FLAG_SOCKET,
+    DLOCKI_FLAG_CLUSTER,
+    DLOCKI_FLAG_PASSWORD,
+    DLOCKI_FLAGS = 16
+};
+
+/* The first rows are in the order of enum dlocki_flag. */
+static const struct {
+    const char *names;    /* each between blanks */
+    bool has_value;
+    const char *option;   /* the URL's option with the same meaning, or NULL */
+} dlocki_flags[DLOCKI_FLAGS] = {
+    {" -u ", true, NULL},
+    {" -h ", true, NULL},
+    {" -p ", true, NULL},
+    {" -s ", true, NULL},
+    {" -c ", false, NULL},
+    {" -a --pass ", true, "password"},
+    {" --user ", true, "user"},
+    {" -n ", true, "db"},
+    {" --tls ", false, "tls"},
+    {" --insecure ", false, "insecure"},
+    {" --cacert ", true, "tls_ca_file"},
+    {" --cacertdir ", true, "tls_ca_dir"},
+    {" --cert ", true, "tls_cert_file"},
+    {" --key ", true, "tls_key_file"},
+    {" --sni ", true, "tls_server_name"},
+    {" -t ", true, NULL},
+};
+
+static const char dlocki_flags_ignored[] = " --no-auth-warning --raw --no-raw -2 -3 -4 -6 ";
+
+static bool dlocki_is_listed(const char *names, dlocki_part word)
+{
+    size_t length = dlocki_length(word);
+    for (; names[1] != 0; names = strchr(names + 1, ' ')) {
+        if (strcspn(names + 1, " ") == length && memcmp(names + 1, word.from, length) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Splits off a word, which may be in quotes. False: only a shell could tell what it means. */
+static bool dlocki_word_cut(dlocki_part *rest, dlocki_part *word)
+{
+    bool is_literal = dlocki_begins(*rest, "'");
+    bool is_quoted = is_literal || dlocki_begins(*rest, "\"");
+    const char *special = is_literal ? "" : is_quoted ? "$`\\" : "$`\\'\"";
+    const char *c = word->from = rest->from + is_quoted;
+    for (; c < rest->to && (is_quoted ? *c != *rest->from : !dlocki_is_blank(*c)); c++) {
+        if (strchr(special, *c) != NULL) {
+            return false;
+        }
+    }
+    word->to = c;
+    if (is_quoted && (c++ == rest->to || (c < rest->to && !dlocki_is_blank(*c)))) {
+        return false;
+    }
+    rest->from = c;
+    do {
+        *rest = dlocki_unpadded(*rest);
+    } while (dlocki_strip(rest, "\\\n", "") || dlocki_strip(rest, "\\\r\n", ""));
+    return true;
+}
+
+/* Removes "$ REDISCLI_AUTH=password redis-cli ". False: the text is not such a line. */
+static bool dlocki_cli_begin(dlocki_part *rest, dlocki_part *password)
+{
+    dlocki_part program;
+    (void)dlocki_strip(rest, "$ ", "");
+    if ((dlocki_strip(rest, "REDISCLI_AUTH=", "") && !dlocki_word_cut(rest, password)) ||
+        !dlocki_word_cut(rest, &program)) {
+        return false;
+    }
+    if (dlocki_begins(program, "/") || dlocki_begins(program, "src/")) {
+        program.from = dlocki_find(program, '/', true) + 1;
+    }
+    return dlocki_is_listed(" redis-cli valkey-cli ", program) && rest->from < rest->to;
+}
+
+static bool dlocki_is_cli(dlocki_part text)
+{
+    dlocki_part password;
+    return dlocki_cli_begin(&text, &password);
+}
+
+/* Sets the value of each flag that is given. That of a flag without a value is empty. */
+static bool dlocki_cli_split(dlocki_part rest, dlocki_part values[DLOCKI_FLAGS], dlock_error *error)
+{
+    static const char unclear[] =
+        "The redis-cli line has a variable, a backslash or a stray quote. Put such a value into "
+        "single quotes.";
+    while (rest.from < rest.to) {
+        dlocki_part word;
+        int flag = 0;
+        if (!dlocki_word_cut(&rest, &word)) {
+            return dlocki_say_argument(error, unclear);
+        }
+        if (dlocki_is_listed(dlocki_flags_ignored, word)) {
+            continue;
+        }
+        while (flag < DLOCKI_FLAGS && !dlocki_is_listed(dlocki_flags[flag].names, word)) {
+            flag++;
+        }
+        if (flag == DLOCKI_FLAGS || values[flag].from != NULL ||
+            (dlocki_flags[flag].has_value && rest.from == rest.to)) {
+            return dlocki_say_argument(
+                error, "The redis-cli line has a command, or an option that is unknown, repeated "
+                       "or lacks its value. Keep only the server, the login and the TLS options.");
+        }
+        values[flag] = dlocki_part_of("");
+        if (dlocki_flags[flag].has_value && !dlocki_word_cut(&rest, &values[flag])) {
+            return dlocki_say_argument(error, unclear);
+        }
+    }
+    return true;
+}
+
+/* Parses -h and -p. An IPv6 address has no brackets here. */
+static bool dlocki_cli_host(dlocki_url *url, dlocki_part host, dlocki_part port, dlock_error *error)
+{
+    char address[64];
+    int64_t number = 6379;
+    if (port.from != NULL && (!dlocki_number(port, 65535, &number) || number == 0)) {
+        return dlocki_say_argument(error, "The redis-cli line's port is not 1 to 65535.");
+    }
+    if (dlocki_find(host, ':', false) != dlocki_find(host, ':', true) && *host.from != '[' &&
+        dlocki_length(host) + 2 < sizeof address) {
+        (void)snprintf(address, sizeof address, "[%.*s]", (int)dlocki_length(host), host.from);
+        host = dlocki_part_of(address);
+    }
+    url->place_count = 1;
+    url->database = DLOCKI_NO_DATABASE;
+    return dlocki_url_host(url->places, host, (int)number, error) &&
+           (port.from == NULL || url->places->port == number ||
+            dlocki_say_argument(error, "The redis-cli line names two ports."));
+}
+
+/* Parses -u. For redis-cli, a single word before the '@' is the password. */
+static bool dlocki_cli_url(dlocki_url *url, dlocki_part text, dlock_error *error)
+{
+    if (!dlocki_url_fill(text, url, error)) {
+        return false;
+    }
+    if (!url->has_password && dlocki_contains(text, "@")) {
+        memcpy(url->password, url->username, url->username_length);
+        memset(url->username, 0, url->username_length);
+        url->password_length = url->username_length;
+        url->username_length = 0;
+        url->has_password = url->password_length > 0;
+    }
+    return true;
+}
+
+static bool dlocki_cli_server(dlocki_url *url, const dlocki_part *values, dlock_error *error)
+{
+    bool has_url = values[DLOCKI_FLAG_URL].from != NULL;
+    bool has_socket = values[DLOCKI_FLAG_SOCKET].from != NULL;
+    bool has_host = values[DLOCKI_FLAG_HOST].from != NULL;
+    if (has_url + has_socket + (has_host || values[DLOCKI_FLAG_PORT].from != NULL) > 1) {
+        return dlocki_say_argument(
+            error, "The redis-cli line may have only one of -u, -s, and -h with -p.");
+    }
+    if (has_url) {
+        return dlocki_cli_url(url, values[DLOCKI_FLAG_URL], error);
+    }
+    url->is_literal = true;
+    if (has_socket) {
+        url->places->is_unix = true;
+        return dlocki_url_server(url, values[DLOCKI_FLAG_SOCKET], error);
+    }
+    return has_host
+               ? dlocki_cli_host(url, values[DLOCKI_FLAG_HOST], values[DLOCKI_FLAG_PORT], error)
+               : dlocki_say_argument(error, "The redis-cli line names no host, and dlock has no "
+                                            "default. Add -h and the host.");
+}
+
+static bool dlocki_cli_read(dlocki_part text, dlocki_url *url, dlock_error *error)
+{
+    dlocki_part values[DLOCKI_FLAGS];
+    dlocki_part password = {NULL, NULL};
+    int flag;
+    memset(values, 0, sizeof values);
+    (void)dlocki_cli_begin(&text, &password);
+    if (!dlocki_cli_split(text, values, error) || !dlocki_cli_server(url, values, error)) {
+        return false;
+    }
+    if (values[DLOCKI_FLAG_PASSWORD].from == NULL && !url->has_password) {
+        values[DLOCKI_FLAG_PASSWORD] = password;
+    }
+    if (values[DLOCKI_FLAG_CLUSTER].from != NULL && !url->places->is_unix && !url->is_sentinel) {
+        url->is_cluster = true;
+    }
+    url->is_literal = true;
+    for (flag = 0; flag < DLOCKI_FLAGS; flag++) {
+        const char *option = dlocki_flags[flag].option;
+        if (option != NULL && values[flag].from != NULL &&
+            !dlocki_url_option(url, dlocki_part_of(option), values[flag], error)) {
+            return false;
+        }
+    }
+    return dlocki_url_finish(url, error);
+}

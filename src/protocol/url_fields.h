@@ -1,0 +1,130 @@
+/* What a connection string can say, and the helpers for reading one. */
+#pragma once
+#include "base/config.h"
+#include "base/scan.h"
+
+/* Where a server listens. */
+typedef struct dlocki_place {
+    bool is_unix;
+    int64_t port;
+    char host[DLOCKI_HOST_MAX + 1];   /* or the path of the socket */
+} dlocki_place;
+
+/* The TLS settings that are strings. */
+enum dlocki_tls_word {
+    DLOCKI_TLS_CA_FILE,
+    DLOCKI_TLS_CA_DIR,
+    DLOCKI_TLS_CERT_FILE,
+    DLOCKI_TLS_KEY_FILE,
+    DLOCKI_TLS_SERVER_NAME,
+    DLOCKI_TLS_WORDS
+};
+
+typedef struct dlocki_url {
+    bool is_tls;
+    bool is_sentinel;                         /* the places are sentinels           */
+    bool is_cluster;                          /* the places are nodes of a cluster  */
+    bool sentinel_plain;                      /* sentinel_tls=false was given       */
+    bool sentinel_tls;                        /* sentinel_tls=true was given        */
+    bool has_password;
+    bool is_literal;                          /* while parsing: no percent codes    */
+    int64_t database;
+    int64_t abstain_ms;                       /* these are as in the config         */
+    int64_t fence_keep_ms;
+    int64_t connect_timeout_ms;
+    int64_t command_timeout_ms;
+    int64_t replicas;
+    int64_t replicas_timeout_ms;
+    int64_t reserve_locks;
+    char client_name[DLOCKI_NAME_MAX + 1];
+    size_t username_length;
+    size_t password_length;
+    int place_count;
+    dlocki_place places[DLOCKI_SEEDS_MAX];    /* the first may be a socket          */
+    char master[DLOCKI_HOST_MAX + 1];         /* the master's name at the sentinels */
+    char sentinel_username[DLOCKI_HOST_MAX + 1];
+    char sentinel_password[DLOCKI_HOST_MAX + 1];
+    char tls[DLOCKI_TLS_WORDS][DLOCKI_HOST_MAX + 1];
+    char username[DLOCKI_SECRET_MAX + 1];
+    char password[DLOCKI_SECRET_MAX + 1];
+} dlocki_url;
+
+/* Removes a prefix and a suffix, if both are present. */
+static bool dlocki_strip(dlocki_part *part, const char *before, const char *behind)
+{
+    size_t last = strlen(behind);
+    if (dlocki_length(*part) < strlen(before) + last || !dlocki_begins(*part, before) ||
+        memcmp(part->to - last, behind, last) != 0) {
+        return false;
+    }
+    part->from += strlen(before);
+    part->to -= last;
+    return true;
+}
+
+/* Copies a value, and percent-decodes it unless the form has literal values. */
+static bool dlocki_url_bytes(const dlocki_url *url, dlocki_part part, char *to, size_t room,
+                             size_t *length)
+{
+    if (!url->is_literal) {
+        return dlocki_decode(part, to, room, length);
+    }
+    if (dlocki_length(part) > room) {
+        return false;
+    }
+    *length = dlocki_length(part);
+    memcpy(to, part.from, *length);
+    return true;
+}
+
+/* The same for a C string. */
+static bool dlocki_url_string(const dlocki_url *url, dlocki_part part, char *to, size_t size)
+{
+    size_t length;
+    memset(to, 0, size);
+    return url->is_literal ? dlocki_url_bytes(url, part, to, size - 1, &length)
+                           : dlocki_decode_text(part, to, size);
+}
+
+static dlocki_part dlocki_part_of(const char *text)
+{
+    dlocki_part part = {text, text + strlen(text)};
+    return part;
+}
+
+static bool dlocki_contains(dlocki_part part, const char *wanted)
+{
+    return dlocki_seek(part, wanted) < part.to;
+}
+
+static bool dlocki_is_blank(char c)
+{
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+/* Removes the white space at both ends. */
+static dlocki_part dlocki_unpadded(dlocki_part part)
+{
+    while (part.from < part.to && dlocki_is_blank(*part.from)) {
+        part.from++;
+    }
+    while (part.from < part.to && dlocki_is_blank(part.to[-1])) {
+        part.to--;
+    }
+    return part;
+}
+
+/* The length without trailing line breaks, which credentials read from a file often have. */
+static size_t dlocki_secret_length(const char *secret)
+{
+    size_t length = strlen(secret);
+    while (length > 0 && (secret[length - 1] == '\n' || secret[length - 1] == '\r')) {
+        length--;
+    }
+    return length;
+}
+
+static bool dlocki_is_place(const dlocki_place *one, const dlocki_place *other)
+{
+    return one->port == other->port && strcmp(one->host, other->host) == 0;
+}

@@ -1,0 +1,204 @@
+/* Parses the options in a URL's query. */
+#pragma once
+#include "base/config.h"
+#include "base/errors.h"
+#include "base/scan.h"
+#include "protocol/url_fields.h"
+#include "protocol/url_hosts.h"
+#include "protocol/url_settings.h"
+
+/* Splits off the next "name=value". Returns false at the end. */
+static bool dlocki_option_cut(dlocki_part *rest, dlocki_part *name, dlocki_part *value)
+{
+    dlocki_part option = *rest;
+    if (rest->from == rest->to) {
+        return false;
+    }
+    option.to = dlocki_find(*rest, '&', false);
+    rest->from = option.to + (option.to < rest->to);
+    *name = option;
+    *value = option;
+    name->to = dlocki_find(option, '=', false);
+    value->from = name->to + (name->to < option.to);
+    return true;
+}
+
+/* What an option means. The values of enum dlocki_tls_word come first. */
+enum dlocki_option_meaning {
+    DLOCKI_OPTION_TLS_SWITCH = DLOCKI_TLS_WORDS,
+    DLOCKI_OPTION_TLS_CHECK,
+    DLOCKI_OPTION_TLS_NO_CHECK,
+    DLOCKI_OPTION_TLS_UNKNOWN,
+    DLOCKI_OPTION_DATABASE,
+    DLOCKI_OPTION_CLIENT_NAME,
+    DLOCKI_OPTION_USER,
+    DLOCKI_OPTION_PASSWORD,
+    DLOCKI_OPTION_IGNORED,   /* it tunes another client */
+    DLOCKI_OPTION_UNKNOWN,
+    DLOCKI_OPTION_MASTER,    /* from here on: only with sentinels */
+    DLOCKI_OPTION_SENTINEL_USER,
+    DLOCKI_OPTION_SENTINEL_PASSWORD,
+    DLOCKI_OPTION_SENTINEL_TLS
+};
+
+/* The names that other clients use, as dlocki_among reads them. The first row that fits counts. */
+static const struct dlocki_option {
+    int meaning;
+    const char *names;
+} dlocki_url_table[] = {
+    {DLOCKI_OPTION_DATABASE, "db database db_index virtual_host"},
+    {DLOCKI_OPTION_CLIENT_NAME, "client_name"},
+    {DLOCKI_OPTION_USER, "user username"},
+    {DLOCKI_OPTION_PASSWORD, "password pass auth"},
+    {DLOCKI_OPTION_MASTER, "sentinel_master_id sentinel_master master_name master_id service_name"},
+    {DLOCKI_OPTION_SENTINEL_USER, "sentinel_username sentinel_user"},
+    {DLOCKI_OPTION_SENTINEL_PASSWORD, "sentinel_password sentinel_pass"},
+    {DLOCKI_OPTION_SENTINEL_TLS, "sentinel_tls sentinel_ssl"},
+    {DLOCKI_TLS_CA_FILE, "ssl_ca_certs ssl_ca_cert ssl_ca_file tls_ca_file cafile"},
+    {DLOCKI_TLS_CA_DIR, "ssl_ca_path ssl_ca_dir tls_ca_dir capath"},
+    {DLOCKI_TLS_CERT_FILE, "ssl_certfile ssl_cert tls_cert_file certfile"},
+    {DLOCKI_TLS_KEY_FILE, "ssl_keyfile ssl_key tls_key_file keyfile"},
+    {DLOCKI_TLS_SERVER_NAME, "ssl_server_name tls_server_name server_name sni"},
+    {DLOCKI_OPTION_TLS_SWITCH, "ssl tls ssl_mode use_ssl use_tls ssl_enabled tls_enabled"},
+    {DLOCKI_OPTION_TLS_CHECK, "ssl_cert_reqs ssl_check_hostname ssl_verify verify_peer"},
+    {DLOCKI_OPTION_TLS_NO_CHECK, "*skip_verify insecure"},
+    {DLOCKI_OPTION_TLS_UNKNOWN,
+     "*ssl tls verify cert cafile capath secure keyfile server_name sni"},
+    {DLOCKI_OPTION_UNKNOWN, "*sentinel master cluster replica slave host addr"},
+    {DLOCKI_OPTION_IGNORED,
+     "*timeout pool conn retr backoff protocol resp client_name lib application health alive idle "
+     "lifetime interval delay wait max family persistent lazy buffer decode encod charset errors "
+     "context identity ready offline pipelin subscri socket_type socket_read allow weight alias "
+     "client_class"},
+    {DLOCKI_OPTION_UNKNOWN, NULL},
+};
+
+/* An option whose value is a text of up to DLOCKI_HOST_MAX bytes. */
+static bool dlocki_url_text(const dlocki_url *url, const struct dlocki_option *option,
+                            dlocki_part value, char *to, dlock_error *error)
+{
+    return (dlocki_url_string(url, value, to, DLOCKI_HOST_MAX + 1) &&
+            (to[0] != 0 || option->meaning >= DLOCKI_TLS_WORDS)) ||
+           dlocki_say(error, DLOCK_ARGUMENT, 0,
+                      "The URL's %.*s is empty, malformed or longer than %d bytes.",
+                      (int)strcspn(option->names, " "), option->names, DLOCKI_HOST_MAX);
+}
+
+static const char dlocki_says_weak_tls[] =
+    "The URL has a TLS option that is unknown or weakens the certificate check. Remove it. Trust a "
+    "certificate with ?tls_ca_file=, or skip the check with config.tls_insecure or the command's "
+    "--insecure.";
+
+/* An option that asks for more security is followed. One that asks for less is refused: only the
+ * config can turn off the check of the server. */
+static bool dlocki_url_tls(dlocki_url *url, const struct dlocki_option *option, dlocki_part value,
+                           dlock_error *error)
+{
+    static const char on[] =
+        "true 1 yes on enabled require required full cert_required verify_full";
+    bool is_on = value.from == value.to || dlocki_among(on, value);
+    bool is_off = dlocki_among("false 0 no off none disable disabled", value);
+    int meaning = option->meaning;
+    if (meaning == DLOCKI_OPTION_SENTINEL_TLS && (is_on || is_off)) {
+        *(is_on ? &url->sentinel_tls : &url->sentinel_plain) = true;
+        return true;
+    }
+    if (meaning == DLOCKI_OPTION_TLS_SWITCH && is_off) {
+        return !url->is_tls || dlocki_say(error, DLOCK_ARGUMENT, 0,
+                                          "The URL asks for TLS, but also turns it off. Use "
+                                          "rediss:// for TLS, or redis:// for none.");
+    }
+    url->is_tls = true;
+    if (meaning < DLOCKI_TLS_WORDS) {
+        return dlocki_url_text(url, option, value, url->tls[meaning], error);
+    }
+    if (meaning == DLOCKI_OPTION_TLS_NO_CHECK ? is_off
+                                              : is_on && meaning != DLOCKI_OPTION_TLS_UNKNOWN) {
+        return true;
+    }
+    return dlocki_say_argument(error, dlocki_says_weak_tls);
+}
+
+/* The value of ?user= or ?password=. */
+static bool dlocki_url_login(dlocki_url *url, bool is_user, dlocki_part value, dlock_error *error)
+{
+    if (!url->is_literal && dlocki_find(value, '+', false) != value.to) {
+        return dlocki_say(error, DLOCK_ARGUMENT, 0,
+                          "The URL's query has a '+' in a user or a password: write %%2B, or "
+                          "%%20 for a space.");
+    }
+    if (is_user) {
+        return dlocki_url_secret(url, value, url->username, &url->username_length, error);
+    }
+    url->has_password = true;
+    return dlocki_url_secret(url, value, url->password, &url->password_length, error);
+}
+
+static const struct dlocki_option *dlocki_option_find(const dlocki_url *url, dlocki_part name)
+{
+    const struct dlocki_option *option = dlocki_url_table;
+    while (option->names != NULL &&
+           (!dlocki_among(option->names, name) ||
+            (option->meaning >= DLOCKI_OPTION_MASTER && !url->is_sentinel))) {
+        option++;
+    }
+    return option;
+}
+
+static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part value,
+                              dlock_error *error)
+{
+    const struct dlocki_setting *setting = dlocki_setting_find(name);
+    const struct dlocki_option *option = dlocki_option_find(url, name);
+    if (setting != NULL) {
+        return dlocki_setting_read(url, setting, value, error);
+    }
+    switch (option->meaning) {
+    case DLOCKI_OPTION_DATABASE:
+        return dlocki_url_database(url, value, error);
+    case DLOCKI_OPTION_CLIENT_NAME:
+        dlocki_url_client_name(url, value);
+        return true;
+    case DLOCKI_OPTION_USER:
+    case DLOCKI_OPTION_PASSWORD:
+        return dlocki_url_login(url, option->meaning == DLOCKI_OPTION_USER, value, error);
+    case DLOCKI_OPTION_MASTER:
+        return dlocki_url_master(url, value, error);
+    case DLOCKI_OPTION_SENTINEL_USER:
+        return dlocki_url_text(url, option, value, url->sentinel_username, error);
+    case DLOCKI_OPTION_SENTINEL_PASSWORD:
+        return dlocki_url_text(url, option, value, url->sentinel_password, error);
+    case DLOCKI_OPTION_IGNORED:
+        return true;
+    case DLOCKI_OPTION_UNKNOWN:
+        return name.from == value.to ||
+               dlocki_say(error, DLOCK_ARGUMENT, 0,
+                          "The URL has an option after '?' that is unknown or may select another "
+                          "server. Use db, user and password, and write & in them as %%26. For "
+                          "sentinels use " DLOCKI_SENTINEL_FORM ".");
+    default:
+        return dlocki_url_tls(url, option, value, error);
+    }
+}
+
+/* Parses the query. Options after a comma are rejected. */
+static bool dlocki_url_options(dlocki_url *url, dlocki_part rest, dlock_error *error)
+{
+    dlocki_part name;
+    dlocki_part value;
+    if (rest.from == rest.to) {
+        return true;
+    }
+    if (!dlocki_begins(rest, "?")) {
+        return dlocki_say(error, DLOCK_ARGUMENT, 0,
+                          "The URL has options after a ',': write " DLOCKI_URL_FORM
+                          ", or rediss:// for TLS.");
+    }
+    rest.from++;
+    while (dlocki_option_cut(&rest, &name, &value)) {
+        if (!dlocki_url_option(url, name, value, error)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,292 @@
+/* Connection strings as providers and other clients write them, and dlock's own settings in a URL.
+ * Nothing here connects: all hosts are invented. */
+#include "tests/support/library.h"
+
+static dlocki_url parsed;
+
+/* Parses a copy of exactly the text's size, so that a sanitizer sees a read beyond its end. */
+static bool parse(const char *text, dlock_error *error)
+{
+    char *copy = strdup(text);
+    assert_non_null(copy);
+    memset(&parsed, 0, sizeof parsed);
+    bool is_valid = dlocki_url_parse(copy, &parsed, error);
+    free(copy);
+    return is_valid;
+}
+
+/* A pasted form, and the plain URL with the same meaning. */
+static const char *const equals[][2] = {
+    /* StackExchange.Redis */
+    {"n.example:6380,password=Ab/c+d=,ssl=True,abortConnect=False",
+     "rediss://:Ab%2Fc+d=@n.example:6380"},
+    {"h,password=a%41?#&b", "redis://:a%2541%3F%23&b@h"},
+    {"h,ssl=true", "rediss://h:6380"},
+    {"h:7,password=se@cret,ssl=False", "redis://:se%40cret@h:7"},
+    {" h:7 , user = me@x , Password = a b ,", "redis://me%40x:a%20b@h:7"},
+    {"\"[::1]:7,defaultDatabase=3,name=app\"", "redis://[::1]:7/3?client_name=app"},
+    {"h:7,ssl=true,sslHost=n,sslProtocols=Tls12|Tls13", "rediss://h:7?tls_server_name=n"},
+    {"h,allowAdmin=true,syncTimeout=9,connectTimeout=9,tieBreaker=,$KEYS=,version=6.0", "h"},
+    {"h,checkCertificateRevocation=false,channelPrefix=a,resolveDns=true", "h"},
+    {"h,replicas=1,command_timeout_ms=7", "h?replicas=1&command_timeout_ms=7"},
+    {"a:1,b:2,password=p@w", "redis+cluster://:p%40w@a:1,b:2"},
+    {"a,b,c,serviceName=m%41", "redis+sentinel://a,b,c/m%2541"},
+    {"a,b,user=u,password=pw,serviceName=m",
+     "redis+sentinel://u:pw@a,b/m?sentinel_user=u&sentinel_password=pw"},
+    {"a,sentinelPassword=,password=pw,serviceName=m", "redis+sentinel://:pw@a/m"},
+    {"a,ssl=true,serviceName=m", "rediss+sentinel://a:26379/m"},
+
+    /* redis-cli */
+    {"redis-cli --tls -u redis://default:p%41@h:6379", "rediss://default:pA@h"},
+    {"$ valkey-cli -u 'redis://h/2?timeout=1&replicas=1'", "redis://h/2?replicas=1"},
+    {"redis-cli -u redis://pw@h -n 2", "redis://:pw@h/2"},
+    {"redis-cli -h h -p 7 -a p%41+ -n 3", "redis://:p%2541+@h:7/3"},
+    {"redis-cli -a 'a $b\"' --user \"m e\" -h h", "redis://m%20e:a%20$b%22@h"},
+    {"redis-cli -h h \\\n  --pass -p --no-auth-warning -t 5 -3", "redis://:-p@h"},
+    {"REDISCLI_AUTH=pw redis-cli --user u -h h --tls", "rediss://u:pw@h"},
+    {"REDISCLI_AUTH='p w' redis-cli -u redis://h", "redis://:p%20w@h"},
+    {"REDISCLI_AUTH=old redis-cli -h h -a new", "redis://:new@h"},
+    {"URL=\"redis-cli -u redis://h\"", "redis://h"},
+    {"/usr/bin/redis-cli -c -h h -p 7000 -n 1", "redis+cluster://h:7000/1"},
+    {"redis-cli -h ::1 -p 7", "redis://[::1]:7"},
+    {"redis-cli -c -s /run/a%41.sock", "unix:///run/a%2541.sock"},
+    {"redis-cli -h h --tls --cacert a --cacertdir d --cert c --key k --sni n",
+     "rediss://h?tls_ca_file=a&tls_ca_dir=d&tls_cert_file=c&tls_key_file=k&tls_server_name=n"},
+
+    /* Celery */
+    {"sentinel://:p;w@a:1/2;sentinel://:p;w@b/2;sentinel://:p;w@c:3/2?master_name=m",
+     "redis+sentinel://:p;w@a:1,b,c:3/m/2"},
+    {"sentinel://a/m;sentinel://b/m;", "redis+sentinel://a,b/m"},
+    {"sentinel://a?master_name=m;sentinel://b?master_name=m", "redis+sentinel://a,b/m"},
+
+    /* Other clients */
+    {"tcp://h:6379?auth=pw&database=2", "redis://:pw@h/2"},
+    {"rediscache://h/1?client_class=django_redis.client.DefaultClient", "redis://h/1"},
+    {"redis+cluster://a:1, b:1,\n  c:1", "redis+cluster://a:1,b:1,c:1"},
+    {"redis+sentinel://:pw@a, b/m", "redis+sentinel://:pw@a,b/m"},
+    {"REDIS_URL='redis://h/1' # the cache", "redis://h/1"},
+
+    /* These only look like one of the forms above. */
+    {"redis-cli", "redis://redis-cli"},
+    {"rediscache:/1", "redis://rediscache/1"},
+    {"me:7,x,w=y@h", "redis://me:7%2Cx%2Cw=y@h"},
+    {"h?password=a,ssl=true", "redis://:a%2Cssl=true@h"},
+    {"redis://:a;sentinel@h", "redis://:a%3Bsentinel@h"},
+
+    /* Options that were ignored must not make a URL invalid. */
+    {"h?connect_timeout_ms=abc&command_timeout_ms=-1&client_name=a%20b", "h"},
+    {"h?connect_timeout_ms=2147483648&command_timeout_ms=0&client_name=%00", "h"},
+    {"h?command_timeout_ms=1&command_timeout_ms=2", "h?command_timeout_ms=2"},
+    {"h?timeout=5&connectTimeout=5&command_timeout=5&socket_timeout_ms=5", "h"},
+};
+
+static void a_pasted_form_means_the_same_as_its_url(void **state)
+{
+    static dlocki_url expected;
+    dlock_error error;
+    (void)state;
+    for (size_t i = 0; i < COUNT(equals); i++) {
+        if (!parse(equals[i][1], &error)) {
+            fail_msg("%s: %s", equals[i][1], error.text);
+        }
+        memcpy(&expected, &parsed, sizeof parsed);
+        if (!parse(equals[i][0], &error)) {
+            fail_msg("%s: %s", equals[i][0], error.text);
+        }
+        if (memcmp((const char *)&expected, (const char *)&parsed, sizeof parsed) != 0) {
+            fail_msg("%s is not %s", equals[i][0], equals[i][1]);
+        }
+        dlocki_part urls[DLOCKI_QUORUM_MAX + 1];
+        assert_int_equal(dlocki_urls_split(equals[i][0], urls), 0);
+    }
+}
+
+/* A refused form, and a part of its advice. */
+static const char *const refusals[][2] = {
+    {"rediss://:S3CRET@h?ssl_cert_reqs=CERT_NONE", "--insecure"},
+    {"rediss://:S3CRET@h?ssl_cert_reqs=none", "?tls_ca_file="},
+    {"rediss://:S3CRET@h#insecure", "--insecure"},
+    {"redis-cli --tls --insecure -h h -a S3CRET", "--insecure"},
+    {"redis-cli -a S3CRET", "no host"},
+    {"redis-cli -h h -a S3CRET S3CRET", "redis-cli line"},
+    {"redis-cli -h h -a", "redis-cli line"},
+    {"redis-cli -h h -h S3CRET", "redis-cli line"},
+    {"redis-cli -h h -a $S3CRET", "single quotes"},
+    {"redis-cli -h h -a \"$S3CRET\"", "single quotes"},
+    {"redis-cli -h h -a 'S3CRET", "single quotes"},
+    {"redis-cli -h h -a 'S3'CRET", "single quotes"},
+    {"redis-cli -h h -p S3CRET", "port"},
+    {"redis-cli -h h:1 -p 2", "port"},
+    {"redis-cli -u redis://h -p 2", "only one"},
+    {"redis-cli -s /a -h h", "only one"},
+    {"redis-cli -u redis://h/1 -n 2", "two databases"},
+    {"redis-cli -u redis://:S3CRET@h -a S3CRET", "two passwords"},
+    {"h,password=a,S3CRET", "comma"},
+    {"h,password=a,S3CRET=", "unknown"},
+    {"h,tunnel=http:S3CRET", "unknown"},
+    {"h,password=S3CRET\nssl=true", "line break"},
+    {"h,ssl=true,sslProtocols=Tls13", "TLS option"},
+    {"h,ssl=true,checkCertificateRevocation=true", "TLS option"},
+    {"h:0,password=S3CRET", "port"},
+    {"h,serviceName=", "master name"},
+    {"sentinel://:S3CRET@a/0;sentinel://:S3CRET@b/0", "?master_name="},
+    {"sentinel://:S3CRET@a/m;sentinel://:S3CRE7@b/m", "differ"},
+    {"sentinel://a/m/1;sentinel://b/m/2", "differ"},
+    {"sentinel://a/m?db=1;sentinel://b/m", "differ"},
+    {"sentinel://:S3CRET@a/0 sentinel://:S3CRET@b/0", "redis+sentinel://"},
+    {"sentinel://a/m sentinel://b/m", "redis+sentinel://"},
+    {"redis://a:7000,redis://b:7000", "redis+cluster://"},
+    {"redis://a:7000,redis://b:7000", "quorum"},
+    {"[\"redis://a\",\"redis://b\"]", "quorum"},
+    {"a:1, b:1", "several servers"},
+    {"redis+cluster://a:1 b:1", "commas"},
+    {"redis+cluster://:S3CRET, x@a", "space"},
+    {"redis+sentinel://a/m, n", "space"},
+    {"redis://a:7000?addr=b:7000", "redis+cluster://"},
+    {"redis:?host[a]&host[b:6379]&auth=S3CRET&redis_cluster=1", "redis+cluster://"},
+    {"redis:default:S3CRET@?host[a:26379]&redis_sentinel=m", "redis+sentinel://"},
+    {"redis://redis:tcp://10.0.0.1:6379", "Kubernetes"},
+    {"redis://h/0/cache", "namespace"},
+    {"https://h", "REST"},
+    {"URL=redis://me:12 #S3CRET@h", "space"},
+    {"h?wait_replicas=1", "?replicas="},
+    {"h?replicas=S3CRET", "replicas"},
+    {"h?replicas=1&replicas=2", "twice"},
+    {"h?replicas_timeout_ms=9", "replicas"},
+    {"h?replicas=1&replicas_timeout_ms=0", "replicas_timeout_ms"},
+    {"h?reserve_locks=1048577", "1048576"},
+};
+
+static void a_refusal_advises_and_quotes_no_password(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < COUNT(refusals); i++) {
+        dlock_error error;
+        if (dlock_open(refusals[i][0], NULL, &error) != NULL) {
+            fail_msg("accepted: %s", refusals[i][0]);
+        }
+        if (error.code != DLOCK_ARGUMENT || strstr(error.text, refusals[i][1]) == NULL ||
+            strstr(error.text, "CRET") != NULL || error.text[strlen(error.text) - 1] != '.') {
+            fail_msg("%s: %s", refusals[i][0], error.text);
+        }
+    }
+}
+
+static void a_form_may_be_cut_anywhere(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < COUNT(equals); i++) {
+        for (int length = 0; equals[i][0][length] != 0; length++) {
+            char text[128];
+            dlock_error error;
+            (void)snprintf(text, sizeof text, "%.*s", length, equals[i][0]);
+            assert_true(parse(text, &error) ? parsed.places->host[0] != 0
+                                            : error.code == DLOCK_ARGUMENT);
+        }
+    }
+}
+
+static void a_cluster_may_have_64_hosts(void **state)
+{
+    char text[1024] = "redis+cluster://h:1";
+    dlock_error error;
+    (void)state;
+    for (int port = 2; port <= 65; port++) {
+        assert_true(parse(text, &error));
+        assert_int_equal(parsed.places[port - 2].port, port - 1);
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), ",h:%d", port);
+    }
+    assert_false(parse(text, &error));
+    assert_non_null(strstr(error.text, "more than 64 hosts"));
+}
+
+static void expect_settings(const char *url, const dlock_config *config, const char *expected)
+{
+    char found[128];
+    dlock_factory *factory = open_factory(url, config);
+    (void)snprintf(found, sizeof found, "%d %d %d %d %d %s", (int)factory->connect_timeout_ms,
+                   (int)factory->command_timeout_ms, (int)factory->replicas,
+                   (int)factory->replicas_timeout_ms, (int)factory->reply_timeout_ms,
+                   factory->client_name);
+    dlock_close(factory);
+    assert_string_equal(found, expected);
+}
+
+static void the_url_has_settings_and_the_config_overrides_them(void **state)
+{
+    static const char all[] = "redis://h?connect_timeout_ms=1&command_timeout_ms=2&replicas=3"
+                              "&replicas_timeout_ms=4&client_name=url";
+    const dlock_config config = {.connect_timeout_ms = 10,
+                                 .command_timeout_ms = 20,
+                                 .replicas = 30,
+                                 .replicas_timeout_ms = 40,
+                                 .client_name = "c"};
+    (void)state;
+    expect_settings(all, NULL, "1 2 3 4 6 url");
+    expect_settings(all, &config, "10 20 30 40 60 c");
+    expect_settings(all, &(dlock_config){.client_name = ""}, "1 2 3 4 6 ");
+    expect_settings("h?replicas=0", NULL, "1500 1000 0 0 1000 ");
+    expect_settings("h?replicas=1", NULL, "1500 1000 1 250 1250 ");
+    expect_settings("h?replicas=1", &(dlock_config){.replicas_timeout_ms = 5},
+                    "1500 1000 1 5 1005 ");
+    expect_settings("h?replicas_timeout_ms=5", &(dlock_config){.replicas = 2},
+                    "1500 1000 2 5 1005 ");
+}
+
+static void a_quorum_uses_the_largest_number_and_the_first_name(void **state)
+{
+    static const char urls[] = "redis://a?command_timeout_ms=7 "
+                               "redis://b?command_timeout_ms=9&client_name=b&replicas=1 "
+                               "redis://c?command_timeout_ms=8&client_name=c";
+    (void)state;
+    expect_settings(urls, NULL, "1500 9 1 250 259 b");
+    expect_settings(urls, &(dlock_config){.command_timeout_ms = 1}, "1500 1 1 250 251 b");
+}
+
+static void *count_bytes(size_t size, void *user)
+{
+    *(size_t *)user += size;
+    return malloc(size);
+}
+
+static void release_bytes(void *memory, void *user)
+{
+    (void)user;
+    free(memory);
+}
+
+static size_t bytes_of(const char *url, int32_t reserve_locks)
+{
+    size_t bytes = 0;
+    const dlock_config config = {.alloc = count_bytes,
+                                 .free = release_bytes,
+                                 .user = &bytes,
+                                 .reserve_locks = reserve_locks};
+    dlock_close(open_factory(url, &config));
+    return bytes;
+}
+
+static void the_url_reserves_locks(void **state)
+{
+    (void)state;
+    assert_true(bytes_of("h", 500) > bytes_of("h", 100));
+    assert_int_equal(bytes_of("h?reserve_locks=500", 0), bytes_of("h", 500));
+    assert_int_equal(bytes_of("h?reserve_locks=500", 100), bytes_of("h", 100));
+    assert_int_equal(bytes_of("redis://a?reserve_locks=99 redis://b", 0),
+                     bytes_of("redis://a redis://b", 99));
+}
+
+int main(void)
+{
+    static const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_pasted_form_means_the_same_as_its_url),
+        cmocka_unit_test(a_refusal_advises_and_quotes_no_password),
+        cmocka_unit_test(a_form_may_be_cut_anywhere),
+        cmocka_unit_test(a_cluster_may_have_64_hosts),
+        cmocka_unit_test(the_url_has_settings_and_the_config_overrides_them),
+        cmocka_unit_test(a_quorum_uses_the_largest_number_and_the_first_name),
+        cmocka_unit_test(the_url_reserves_locks),
+    };
+    watchdog(120);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
