@@ -93,6 +93,8 @@ bool visit(struct report *report, const char *url, dlock_config config)
     dlock_close(report->server.factory);
     free(report->url);
     report->url = allocated(strdup(url));
+    /* A single server of a quorum may have no TLS: library_quorum_server decides for those. */
+    config.tls_insecure |= url == report->settings->url && report->settings->insecure;
     report->config = config;
     report->mute = false;
     report->why_mute.text[0] = '\0';

@@ -207,11 +207,13 @@ static void dlocki_link_ended(dlocki_link *link, int os_errno)
     if (link->flight_count > 0 && dlocki_flight_at(link, 0)->kind == DLOCKI_COMMAND_ROLE) {
         link->info_unsafe = true;
     }
+    if (!node->spoke && link->sent > 0) {   /* try with and without it, until the server replies */
+        node->name_unsafe = !node->name_unsafe;
+    }
     dlocki_say_link(link, &why, DLOCK_UNREACHABLE, os_errno, says);
     if (wordless) {
-        bool asks_more = node->url->database != 0 || node->factory->client_name[0] != 0;
         dlocki_append(&why, " A proxy does that if its server is down%s.",
-                      asks_more ? ", or for a database or a client name" : "");
+                      node->url->database != 0 ? ", or if it has only database 0" : "");
     }
     if (link->tls_says != NULL) {
         dlocki_say_link(link, &why, DLOCK_REFUSED, os_errno, link->tls_says);

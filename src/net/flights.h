@@ -124,7 +124,7 @@ static void dlocki_put_handshake(dlocki_link *link)
         dlocki_put_number(&link->out, url->database);
         dlocki_flight_add(link, DLOCKI_COMMAND_SELECT);
     }
-    if (factory->client_name[0] != 0) {
+    if (factory->client_name[0] != 0 && !link->node->name_unsafe) {
         dlocki_put_frame(&link->out, '*', 3);
         dlocki_put_text(&link->out, "CLIENT");
         dlocki_put_text(&link->out, "SETNAME");

@@ -48,6 +48,8 @@ key=job
 
 run 20 "$dlock" status "$key"
 check 'status: a free lock' is "$status" 1
+run 20 "$dlock" -u "$DLOCK_URL?client_name=me" "$key" true
+check 'a client name does no harm' is "$status" 0
 client first --lease 3
 check 'a command runs under the lock' holds first
 run 20 "$dlock" -n "$key" true

@@ -27,6 +27,34 @@ static void every_form_of_url_reaches_all_masters(void **state)
     }
 }
 
+static void one_attempt_reaches_the_last_of_64_hosts(void **state)
+{
+    char url[512] = "redis+cluster://";
+    (void)state;
+    for (int i = 1; i < 64; i++) {
+        (void)snprintf(url + strlen(url), sizeof url - strlen(url), "n%d,", i);
+    }
+    (void)snprintf(url + strlen(url), sizeof url - strlen(url), "s0");
+    cluster_begin(0);
+    join(url, NULL);
+    holder_in(0, ONCE);
+    servers_end();
+}
+
+static void a_cluster_without_the_database_gets_no_lock_command(void **state)
+{
+    (void)state;
+    cluster_begin(0);
+    join("redis+cluster://s0,s1/1", NULL);
+    struct call *call = ask_for(0, PATIENT);
+    assert_fails(PAUSE, call, DLOCK_REFUSED);
+    assert_mentions(dlock_why(&call->lock)->text, "database");
+    for (int i = 0; i < MASTERS; i++) {
+        assert_int_equal(several_seen(i, DLOCKI_COMMAND_ASK), 0);
+    }
+    servers_end();
+}
+
 static void an_invalid_url_is_rejected_with_its_reason(void **state)
 {
     (void)state;
@@ -34,9 +62,8 @@ static void an_invalid_url_is_rejected_with_its_reason(void **state)
         {"redis+cluster://", "host"},
         {"redis+cluster://s0,,s1", "host"},
         {"redis+cluster://s0,s1:65536", "port"},
-        {"redis+cluster://:secret@s0/1", "database"},
-        {"redis+cluster://s0?db=2", "database"},
-        {"redis+cluster://a,b,c,d,e,f,g,h,i", "8"},
+        {"redis+cluster://:secret@s0/x", "database"},
+        {"redis+cluster://s0/1?db=2", "database"},
         {"rediss+cluster://s0", "DLOCK_TLS"},
         {"redis+cluster://s0 redis://s1", "luster"},
         {"redis://s0,s1", "redis+cluster://"},
@@ -628,6 +655,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_form_of_url_reaches_all_masters),
+        cmocka_unit_test(one_attempt_reaches_the_last_of_64_hosts),
+        cmocka_unit_test(a_cluster_without_the_database_gets_no_lock_command),
         cmocka_unit_test(an_invalid_url_is_rejected_with_its_reason),
         cmocka_unit_test(a_cluster_url_works_with_an_ordinary_server),
         cmocka_unit_test(a_unix_socket_is_not_left_for_another_node),

@@ -245,9 +245,14 @@ static void a_lock_needs_no_client_name(void **state)
     for (size_t i = 0; i < COUNT(replies); i++) {
         begin();
         always(DLOCKI_COMMAND_SETNAME, replies[i]);
-        assert_false(dlock_is_degraded(&holder_in(0, ONCE)->lock));
+        assert_false(dlock_is_degraded(&holder_in(0, OPEN)->lock));
         scene_end();
     }
+    world_fault(begin(), FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SETNAME)->times = 0;
+    struct call *call = ask_for(0, OPEN);
+    assert_succeeds(PAUSE, call);
+    assert_false(dlock_is_degraded(&call->lock));
+    scene_end();
 }
 
 static void a_web_server_is_called_that(void **state)
