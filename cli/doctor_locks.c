@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { TRIES = 20, SLOW_US = 20000, WAITS = 3, QUEUE_MS = 3000 };
+enum { TRIES = 20, SLOW_US = 20000, WAITS = 3, RIVALS = 4, QUEUE_MS = 3000 };
 
 static int compare(const void *one, const void *other)
 {
@@ -140,11 +140,33 @@ static unsigned lock_somehow(struct report *report, const char *key)
     return WORKS_EXCLUSION;
 }
 
+/* A load balancer may lead each connection to another server. */
+static bool is_granted_twice(const struct report *report, const char *key)
+{
+    DLOCK_SCOPED(held);
+    dlock_options options = test_options(report);
+    bool twice = false;
+    options.no_fence = true;   /* delete_test_keys would not reach the fence of another server */
+    dlock_acquire(report->server.factory, &held, key, &options);
+    for (int i = 0; i < RIVALS && !twice && dlock_is_acquired(&held); i++) {
+        dlock_lock rival = DLOCK_INIT;
+        dlock_factory *factory = dlock_open(report->url, &report->config, NULL);
+        twice = dlock_acquire(factory, &rival, key, &options) && dlock_extend(&held, 0);
+        dlock_close(factory);
+    }
+    return twice;
+}
+
 unsigned check_lock(struct report *report, const char *key)
 {
     int64_t took[TRIES];
     unsigned works = lock_somehow(report, key);
     if (works == 0) {
+        return 0;
+    }
+    if (is_granted_twice(report, key)) {
+        say(report, LEVEL_PROBLEM, "lock",
+            "a second connection got a lock that was held: this address leads to several servers");
         return 0;
     }
     dlock_options options = test_options(report);
@@ -166,8 +188,8 @@ static void check_rights(struct report *report, unsigned works)
 {
     /* A test lock works without these two. */
     bool cannot_follow =
-        report->in_cluster && (library_is_denied(report->server.factory, "ASKING") ||
-                               library_is_denied(report->server.factory, "CLUSTER SLOTS"));
+        report->in_cluster && (library_is_denied(report->server.factory, "ASKING", NULL) ||
+                               library_is_denied(report->server.factory, "CLUSTER SLOTS", NULL));
     if (cannot_follow) {
         say(report, LEVEL_PROBLEM, "rights",
             "locks can fail in a failover or while a slot moves: allow +cluster|slots +asking");
@@ -178,6 +200,9 @@ static void check_rights(struct report *report, unsigned works)
             "forbidden: only exclusive locks without fence, queue and label work (--no-scripts)");
     } else if (report->is_plain) {
         return;
+    } else if (library_is_denied(report->server.factory, "EVAL return", "0")) {
+        say(report, LEVEL_PROBLEM, "rights",
+            "locks work only until the server forgets its scripts: allow +eval");
     } else if (report->why_mute.text[0] != '\0') {
         say(report, LEVEL_WARNING, "rights", "no notifications: %s", report->why_mute.text);
     } else if ((works & WORKS_QUEUE) == 0) {

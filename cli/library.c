@@ -68,13 +68,13 @@ bool library_lacks_scripts(const dlock_error *error)
     return error->code == DLOCK_REFUSED && strstr(error->text, dlocki_says_scriptless) != NULL;
 }
 
-bool library_is_denied(dlock_factory *factory, const char *command)
+bool library_is_denied(dlock_factory *factory, const char *command, const char *argument)
 {
     char unwanted = '\0';
     dlocki_query query = {command, {&unwanted, 1, 0}};
     dlock_error error;
     char text[STRANGE_ERROR_MAX];
-    bool refused = !dlocki_question(factory, NULL, 0, DLOCKI_EVENT_QUERY, &query, &error) &&
+    bool refused = !dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, &error) &&
                    error.code == DLOCK_REFUSED;
     return !library_take_strange_error(factory, text) && refused;
 }

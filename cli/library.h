@@ -38,7 +38,7 @@ bool library_lacks_scripts(const dlock_error *error);
 
 /* Sends a command that dlock_server_command() does not offer. Does the server have it, and deny it
  * to this user? */
-bool library_is_denied(dlock_factory *factory, const char *command);
+bool library_is_denied(dlock_factory *factory, const char *command, const char *argument);
 
 /* Makes a factory that has not connected yet treat its server as a node of a cluster. */
 void library_expect_cluster(dlock_factory *factory);

@@ -10,13 +10,24 @@
  * An owner has 32 hex digits. */
 enum { PIECE = 4, HEX_DIGITS = 12 };
 
+/* Redis quotes a line break as a blank. */
+static bool quotes(const char *text, const char *secret, size_t count)
+{
+    size_t i = 0;
+    while (i < count &&
+           (text[i] == secret[i] || (text[i] == ' ' && (unsigned char)secret[i] < ' '))) {
+        i++;
+    }
+    return i == count;
+}
+
 static void mark_secret(const char *text, bool *hidden, struct secret secret)
 {
     size_t length = strlen(text);
     size_t piece = secret.length < PIECE ? secret.length : PIECE;
     for (size_t at = 0; piece > 0 && at + piece <= length; at++) {
         for (size_t from = 0; from + piece <= secret.length; from++) {
-            if (memcmp(text + at, secret.bytes + from, piece) == 0) {
+            if (quotes(text + at, secret.bytes + from, piece)) {
                 memset(hidden + at, true, piece);
             }
         }

@@ -177,8 +177,8 @@ WAITING
     fail_open applies if the server does not reply, accepts no connection, or is not ready, also
     behind a proxy. It does not apply to a refusal, an unknown reply, or a wrong server such as a
     replica. During an outage, one call per second waits to see whether the server is back. Other
-    single-attempt calls with fail_open return at once, except in a quorum. In a cluster each master
-    has its own outage.
+    single-attempt calls with fail_open return at once, except in a quorum or if a proxy replies. In
+    a cluster each master has its own outage.
 
 SEVERAL HOLDERS
     options.holders says how many clients may hold the lock together: 0 for a writer, DLOCK_SHARED

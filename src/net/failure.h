@@ -12,6 +12,7 @@
 #include "factory/calls.h"
 #include "net/tls.h"
 #include "net/link.h"
+#include "net/hang_ups.h"
 #include "net/flights.h"
 #include "net/notifications.h"
 
@@ -139,12 +140,11 @@ static void dlocki_inbox_fail(dlocki_link *inbox, int cause, const dlock_error *
     dlock_factory *factory = node->factory;
     bool subscribed = node->subscription != 0;
     bool stood = subscribed && factory->now - inbox->subscribed_at >= DLOCKI_PAUSE_MAX_MS;
-    (void)cause;
     dlocki_link_back_off(inbox, stood || inbox->stale);
     if (subscribed) {
         inbox->rebuffs = 0;
     } else {
-        dlocki_inbox_rebuff(inbox);
+        dlocki_inbox_rebuff(inbox, cause == DLOCKI_EVENT_UNCONNECTED ? why : NULL);
     }
     dlocki_link_close(inbox);
     if (subscribed) {
@@ -156,7 +156,7 @@ static void dlocki_commands_fail(dlocki_link *link, int cause, const dlock_error
 {
     dlocki_node *node = link->node;
     bool silent;
-    node->stranger.is_there = why == &node->stranger.why;
+    node->stranger.is_there = link->met_stranger;
     if (node->topology->doubt != NULL) {
         node->topology->doubt(node, link->proven);
     }
@@ -176,6 +176,7 @@ static void dlocki_commands_fail(dlocki_link *link, int cause, const dlock_error
 /* Closes a failed connection, and reports that to the calls. */
 static void dlocki_link_fail(dlocki_link *link, int cause, const dlock_error *why)
 {
+    link->met_stranger = why == &link->node->stranger.why;
     dlocki_note_link(link, false, why);
     link->purpose->lose(link, cause, why);
 }
@@ -195,25 +196,43 @@ static void dlocki_stranger_reject(dlocki_node *node, const dlock_error *why)
     dlocki_link_fail(&node->link, DLOCKI_EVENT_UNCONNECTED, &node->stranger.why);
 }
 
+/* Closes a connection. Unsent commands wait for the next one, which is begun at once. */
+static void dlocki_link_replace(dlocki_link *link, const dlock_error *why)
+{
+    bool barrier = link->barrier;
+    link->proven = true;
+    link->barrier = false;
+    dlocki_link_fail(link, DLOCKI_EVENT_CUT, why);
+    link->barrier = link->barrier || barrier;
+}
+
+/* Closes a connection to something that is alive, but is not a server that we can use. The link's
+ * purpose decides whether acquires depend on it. */
+static void dlocki_link_give_up(dlocki_link *link, int event, const dlock_error *why)
+{
+    dlocki_stranger *stranger = &link->node->stranger;
+    stranger->seen_at = link->node->factory->now;
+    stranger->why = *why;
+    dlocki_link_fail(link, event, &stranger->why);
+}
+
 /* The server has closed the connection. */
 static void dlocki_link_ended(dlocki_link *link, int os_errno)
 {
     dlocki_node *node = link->node;
     bool wordless = !node->spoke && link->sent > 0 && !node->place.is_unix;
-    const char *says = !wordless           ? dlocki_says_closed
-                       : link->tls == NULL ? dlocki_says_wordless
-                                           : dlocki_says_unproven;
+    int cause = dlocki_hang_up_cause(link);
+    const char *says = cause != DLOCKI_CAUSE_NONE ? dlocki_cause_says(cause)
+                       : !wordless                ? dlocki_says_closed
+                       : link->tls == NULL        ? dlocki_says_wordless
+                                                  : dlocki_says_unproven;
     dlock_error why;
     if (link->flight_count > 0 && dlocki_flight_at(link, 0)->kind == DLOCKI_COMMAND_ROLE) {
         link->info_unsafe = true;
     }
-    if (!node->spoke && link->sent > 0) {   /* try with and without it, until the server replies */
-        node->name_unsafe = !node->name_unsafe;
-    }
     dlocki_say_link(link, &why, DLOCK_UNREACHABLE, os_errno, says);
     if (wordless) {
-        dlocki_append(&why, " A proxy does that if its server is down%s.",
-                      node->url->database != 0 ? ", or if it has only database 0" : "");
+        dlocki_append(&why, " A proxy does that if its server is down.");
     }
     if (link->tls_says != NULL) {
         dlocki_say_link(link, &why, DLOCK_REFUSED, os_errno, link->tls_says);
@@ -221,8 +240,16 @@ static void dlocki_link_ended(dlocki_link *link, int os_errno)
     if (link->refused) {   /* the refusal is the real cause */
         why = link->refusal;
     }
-    dlocki_link_fail(link, link->tls_says != NULL ? DLOCKI_EVENT_UNCONNECTED : DLOCKI_EVENT_CUT,
-                     &why);
+    if (link->tls_says != NULL || link->refused) {
+        dlocki_link_fail(link, link->tls_says != NULL ? DLOCKI_EVENT_UNCONNECTED : DLOCKI_EVENT_CUT,
+                         &why);
+    } else if (dlocki_is_command_link(link) && dlocki_hang_up_is_unclear(node)) {
+        dlocki_link_replace(link, &why);
+    } else if (cause != DLOCKI_CAUSE_NONE) {
+        dlocki_link_give_up(link, DLOCKI_EVENT_CUT, &why);
+    } else {
+        dlocki_link_fail(link, DLOCKI_EVENT_CUT, &why);
+    }
 }
 
 static void dlocki_flush(dlocki_link *link)

@@ -7,6 +7,7 @@
 #include "factory/state.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
+#include "net/hang_ups.h"
 
 /* Records a flight for the command that was just put into `out`. */
 static inline dlocki_flight *dlocki_flight_add(dlocki_link *link, int kind)
@@ -124,7 +125,7 @@ static void dlocki_put_handshake(dlocki_link *link)
         dlocki_put_number(&link->out, url->database);
         dlocki_flight_add(link, DLOCKI_COMMAND_SELECT);
     }
-    if (factory->client_name[0] != 0 && !link->node->name_unsafe) {
+    if (dlocki_sends_name(link->node)) {
         dlocki_put_frame(&link->out, '*', 3);
         dlocki_put_text(&link->out, "CLIENT");
         dlocki_put_text(&link->out, "SETNAME");
@@ -135,6 +136,12 @@ static void dlocki_put_handshake(dlocki_link *link)
 
 static void dlocki_commands_greet(dlocki_link *link)
 {
+    if (link->node->probes && !link->probed) {   /* its reply leads here again */
+        dlocki_put_ping(link);
+        link->barrier = link->unchecked = true;
+        link->node->trusted_until = 0;
+        return;
+    }
     dlocki_put_handshake(link);
     if (link->node->topology->greeted == NULL) {   /* only its replies can show a replica */
         link->node->stranger.is_there = false;

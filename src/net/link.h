@@ -119,6 +119,7 @@ static void dlocki_link_close(dlocki_link *link)
     link->scripts_sent = 0;
     link->scripts_missing = 0;
     link->unchecked = false;
+    link->probed = false;
     link->stale = false;
     link->redirected = false;
     link->unread = false;

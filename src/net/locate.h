@@ -111,14 +111,10 @@ static void dlocki_link_answered(dlocki_link *link, const dlocki_host *name)
     } else if (link->state == DLOCKI_LINK_UP &&
                dlocki_address_find(last->addresses, last->count,
                                    &link->addresses[link->address_next - 1]) == last->count) {
-        bool barrier = link->barrier;
         dlock_error why;
         link->naming = DLOCKI_NAMING_ANSWERED;
-        link->proven = true;   /* with these two, unsent commands wait for the next connection */
-        link->barrier = false;
         dlocki_say_link(link, &why, DLOCK_UNREACHABLE, 0, "has moved to another address");
-        dlocki_link_fail(link, DLOCKI_EVENT_CUT, &why);
-        link->barrier = link->barrier || barrier;
+        dlocki_link_replace(link, &why);
     }
 }
 

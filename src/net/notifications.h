@@ -21,7 +21,7 @@ static void dlocki_mute_note(dlocki_node *node, dlock_error *why)
     }
     node->is_mute = true;
     why->code = DLOCK_REFUSED;
-    dlocki_append(why, " Waiters poll, in no particular order.");
+    dlocki_append(why, " Waiters poll, and a holder notices a break late.");
     event = dlocki_note(node->factory, NULL, DLOCK_EVENT_MUTE, why);
     if (event != NULL) {
         event->node = node->index;
@@ -29,8 +29,9 @@ static void dlocki_mute_note(dlocki_node *node, dlock_error *why)
 }
 
 /* The inbox has failed before it was subscribed. Without a refusal, that says something about
- * SUBSCRIBE only if it happens repeatedly, and while the server replies to other commands. */
-static void dlocki_inbox_rebuff(dlocki_link *inbox)
+ * SUBSCRIBE only if it happens repeatedly, and while the server replies to other commands.
+ * `said` is the reason that the server gave, or NULL. */
+static void dlocki_inbox_rebuff(dlocki_link *inbox, const dlock_error *said)
 {
     dlocki_node *node = inbox->node;
     dlock_error why = inbox->refusal;
@@ -48,6 +49,7 @@ static void dlocki_inbox_rebuff(dlocki_link *inbox)
     if (beyond >= 0) {
         int64_t pause = dlocki_backoff_ms(DLOCKI_PAUSE_MAX_MS, DLOCKI_REASK_MAX_MS, beyond + 1);
         inbox->retry_at = dlocki_plus(inbox->opened_at, pause);
+        why = said != NULL ? *said : why;
         dlocki_mute_note(node, &why);
     }
 }

@@ -4,7 +4,7 @@
 
 /* The command dlock of version 0.4 looks for this text, by this name. */
 static const char dlocki_says_scriptless[] =
-    "denies Lua scripts, or is a sentinel (redis+sentinel://)";
+    "denies or lacks Lua scripts, or is a sentinel (redis+sentinel://)";
 
 /* Each text continues "The server at HOST ...". */
 #define DLOCKI_CAUSES(X) \
@@ -22,6 +22,9 @@ static const char dlocki_says_scriptless[] =
     X(LOST_BACKEND, "is a proxy that got no reply from its server") \
     X(QUOTA, "has used up its quota of requests") \
     X(WEB_SERVER, "is a web server, not Redis: check the host and the port") \
+    X(HANGS_UP, "answers PING, but hangs up on a user name, a database, replicas, a cluster or a " \
+                "quorum, as some proxies do") \
+    X(NO_AUTH, "does not accept AUTH, but a password was given") \
     X(NO_CHANNEL, "denies this user notifications: allow +subscribe &dlock:*") \
     X(NO_SUBSCRIPTION, "does not accept SUBSCRIBE") \
     X(HIDDEN_SUBSCRIBER, "hides subscribers from its scripts, as some proxies do") \

@@ -66,18 +66,6 @@ static const dlocki_error_class dlocki_error_classes[] = {
     {"TRYAGAIN", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_SPLIT},
     {"CLUSTERDOWN", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_DOWN},
     {"ERR max number of clients", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_MANY_CLIENTS},
-    /* twemproxy replies with the text of its errno, and Envoy has two texts. */
-    {"ERR Connection refused", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_NO_BACKEND},
-    {"ERR no upstream host", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_NO_BACKEND},
-    {"ERR No such file or directory", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_NO_BACKEND},
-    {"ERR Connection timed out", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Operation timed out", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Connection reset", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Broken pipe", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR No route to host", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Network is ", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Host is ", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR upstream failure", DLOCKI_VERDICT_LATER, false, DLOCKI_CAUSE_LOST_BACKEND},
     {"ERR max requests limit", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_QUOTA},
     {"ERR max daily request", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_QUOTA},
     {"NOAUTH", DLOCKI_VERDICT_REFUSED, false, DLOCKI_CAUSE_NO_LOGIN},
@@ -143,10 +131,45 @@ static bool dlocki_is_about_eval(const char *text)
             strstr(text, "not allowed") != NULL || strstr(text, "support") != NULL);
 }
 
+/* Returns the cause if this is a proxy's error for a missing server. twemproxy replies with the
+ * text of its errno. Only a whole text counts, because fail_open will apply. */
+static int dlocki_proxy_cause(const char *text)
+{
+    static const struct {
+        const char *text;
+        bool was_sent;
+    } errors[] = {
+        {"no upstream host", false},
+        {"upstream failure", true},
+        {"ERR Connection refused", false},
+        {"ERR No such file or directory", false},
+        {"ERR Connection timed out", true},
+        {"ERR Operation timed out", true},
+        {"ERR Connection reset by peer", true},
+        {"ERR Broken pipe", true},
+        {"ERR No route to host", true},
+        {"ERR Host is down", true},
+        {"ERR Network is unreachable", true},
+        {"ERR Network is down", true},
+    };
+    size_t i;
+    for (i = 0; i < sizeof errors / sizeof *errors; i++) {
+        if (strcmp(text, errors[i].text) == 0) {
+            return errors[i].was_sent ? DLOCKI_CAUSE_LOST_BACKEND : DLOCKI_CAUSE_NO_BACKEND;
+        }
+    }
+    return DLOCKI_CAUSE_NONE;
+}
+
 static void dlocki_classify(const char *text, dlocki_verdict *verdict)
 {
     const char *inner = dlocki_unwrap(text);
     size_t i;
+    verdict->cause = dlocki_proxy_cause(text);
+    if (verdict->cause != DLOCKI_CAUSE_NONE) {
+        verdict->kind = DLOCKI_VERDICT_LATER;
+        return;
+    }
     if (inner == NULL && dlocki_is_about_eval(text)) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
         verdict->cause = DLOCKI_CAUSE_SCRIPTLESS;

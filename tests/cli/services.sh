@@ -25,7 +25,7 @@ run_twemproxy() {
 run_haproxy() {
     printf '%s\n' 'global' '  maxconn 100' 'listen redis' '  mode tcp' "  bind 127.0.0.1:$port" \
         '  timeout client 1h' '  timeout server 1h' '  timeout connect 1s' '  retries 0' \
-        "  server one unix@$socket" >"$work/haproxy.cfg"
+        "  server one unix@$socket" ${second:+"$second"} >"$work/haproxy.cfg"
     exec haproxy -db -dR -f "$work/haproxy.cfg"
 }
 
@@ -89,9 +89,27 @@ check 'doctor: says what works' \
     says "exclusion: yes, fence: yes, queue: $queue, several holders: yes"
 [ "$service" != twemproxy ] || check 'doctor: names the cause' says 'does not accept SUBSCRIBE'
 
+if [ "$service" = twemproxy ]; then
+    for url in "$DLOCK_URL/1" "$DLOCK_URL?replicas=1" "redis://me:pw@127.0.0.1:$port" \
+        "redis+cluster://127.0.0.1:$port"; do
+        run 60 "$dlock" -u "$url" "$key" true
+        check "$url: is not taken for an outage" says 'answers PING, but hangs up'
+    done
+fi
+
+first_pid=$server_pid
+if [ "$service" = haproxy ]; then
+    launch_server other --port 0 --save ''
+    children="$children $server_pid"
+    second="  server two unix@$work/other.sock"
+    start_service
+    run 120 "$dlock" doctor -u "redis://127.0.0.1:$port"
+    check 'doctor: finds a second master' eval 'finds problem lock && says "exclusion: no"'
+fi
+
 if [ "$service" != kvrocks ]; then
-    kill -s KILL "$server_pid"
-    wait "$server_pid" 2>/dev/null
+    kill -s KILL "$first_pid"
+    wait "$first_pid" 2>/dev/null
     run 60 "$dlock" "$key" true
     check 'the server is down: status 69, with the cause' eval 'is "$status" 69 && says " proxy "'
 fi

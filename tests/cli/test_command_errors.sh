@@ -51,6 +51,9 @@ run 60 "$dlock" doctor
 check 'doctor: its exclusive lock has a label, as that of the command has' \
     eval 'redis slowlog get 10000 | grep -x -A 2 SET | grep -q " dlock doctor$"'
 
+run 60 "$dlock" doctor -u "$(as -eval)"
+check 'EVALSHA without EVAL: a problem' eval 'finds problem rights && says "allow +eval"'
+
 url=$(as -zadd)
 run 60 "$dlock" doctor -u "$url"
 check 'no ZADD: doctor finds the lock that still works' finds problem 'lock  *only --no-scripts'
@@ -98,6 +101,10 @@ for action in "-v $key true" doctor; do
     check "an unknown error: $action hides secrets" \
         says 'the server said: ERR bad token *** *** or *** or *** for *** here'
 done
+
+replies AUTH "-ERR unknown command 'AUTH', with args beginning with: 'ab cd ef'\r\n"
+run 20 "$dlock" -v -u "unix://:ab%0Acd%0Def@$work/front.sock" "$key" true
+check 'a password with line breaks is hidden' eval 'says "not accept AUTH" && says "with: *** *** ***"'
 
 for _ in 1 2 3 4 5 6 7 8; do
     port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 18000))

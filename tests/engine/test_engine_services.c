@@ -270,6 +270,84 @@ static void a_web_server_is_called_that(void **state)
     }
 }
 
+static void begin_at(const char *url)
+{
+    crowd_begin(0, LATENCY);
+    join(url, NULL);
+}
+
+static void assert_never_fails_open(const char *text)
+{
+    for (int i = 0; i < 12; i++) {
+        struct call *call = ask_for(0, WITH(.fail_open = true, .wait_ms = i % 3 * 700));
+        assert_false(within(BOUND, call));
+        assert_int_equal(call->told, 1);
+        assert_mentions(dlock_why(&call->lock)->text, text);
+    }
+    the_world.fault_count = 0;
+    run(RECONNECT);
+    scene_end();
+}
+
+static void what_answers_wrongly_is_no_outage_in_any_set_up(void **state)
+{
+    static const char *const urls[] = {"redis://model", "redis+cluster://model",
+                                       "redis+sentinel://model:6379/m"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(urls); i++) {
+        begin_at(urls[i]);
+        always(ANY_COMMAND, "HTTP/1.1 400 Bad Request\r\n\r\n");
+        assert_never_fails_open("is a web server");
+        begin_at(urls[i]);
+        struct fault *fault = world_fault(&the_world, FAULT_ANSWER_LAST, ANY_COMMAND);
+        fault->text = "-ERR account suspended\r\n";
+        fault->times = 0;
+        assert_never_fails_open("unknown error");
+    }
+}
+
+static void a_proxy_that_hangs_up_on_the_handshake_is_no_outage(void **state)
+{
+    static const struct {
+        const char *url;
+        int command;
+    } cases[] = {{"redis://model/1", DLOCKI_COMMAND_SELECT},
+                 {"redis://me:pw@model", DLOCKI_COMMAND_AUTH},
+                 {"redis+cluster://model", REQUEST_SLOTS}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        begin_at(cases[i].url);
+        world_fault(&the_world, FAULT_CLOSE_BEFORE, cases[i].command)->times = 0;
+        assert_never_fails_open("answers PING, but hangs up");
+    }
+}
+
+static void a_proxy_that_hangs_up_on_everything_is_an_outage(void **state)
+{
+    (void)state;
+    begin_at("redis://model/1?client_name=me");
+    the_world.database = 1;
+    world_fault(&the_world, FAULT_CLOSE_BEFORE, ANY_COMMAND)->times = 0;
+    struct call *call = ask_for(0, OPEN);
+    assert_succeeds(PAUSE, call);
+    assert_true(dlock_is_degraded(&call->lock));
+    crowd_release(call);
+    the_world.fault_count = 0;
+    run(2 * RECONNECT);
+    assert_false(dlock_is_degraded(&holder_in(0, OPEN)->lock));
+    assert_int_equal(seen_last(ASK)->database, 1);
+    assert_int_equal(seen_count(DLOCKI_COMMAND_SETNAME), 1);
+    scene_end();
+}
+
+static void a_full_server_is_named_as_the_reason_for_polling(void **state)
+{
+    (void)state;
+    begin();
+    always(DLOCKI_COMMAND_SUBSCRIBE, "-ERR max number of clients reached\r\n");
+    assert_polls_and_says("has reached its client limit");
+}
+
 static void a_server_without_lua_gets_plain_commands(void **state)
 {
     (void)state;
@@ -298,6 +376,10 @@ int main(void)
         cmocka_unit_test(an_unknown_error_or_a_used_up_quota_is_no_outage),
         cmocka_unit_test(a_lock_needs_no_client_name),
         cmocka_unit_test(a_web_server_is_called_that),
+        cmocka_unit_test(what_answers_wrongly_is_no_outage_in_any_set_up),
+        cmocka_unit_test(a_proxy_that_hangs_up_on_the_handshake_is_no_outage),
+        cmocka_unit_test(a_proxy_that_hangs_up_on_everything_is_an_outage),
+        cmocka_unit_test(a_full_server_is_named_as_the_reason_for_polling),
         cmocka_unit_test(a_server_without_lua_gets_plain_commands),
     };
     watchdog(120);

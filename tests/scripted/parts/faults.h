@@ -20,7 +20,8 @@ enum fault_kind {
     FAULT_MUTE, /* executed, and no reply to anything on this connection any more          */
     FAULT_DEAF, /* not executed, and nothing on this connection any more */
     FAULT_STOP, /* the whole server stops before it, and goes on in `delay_ms`    */
-    FAULT_TWICE /* executed; the reply comes twice, the second in `delay_ms`      */
+    FAULT_TWICE, /* executed; the reply comes twice, the second in `delay_ms`      */
+    FAULT_ANSWER_LAST /* not executed; `text` as the reply, then closed */
 };
 
 /* Which of a factory's connections? */

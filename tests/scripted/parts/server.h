@@ -93,6 +93,10 @@ static inline void server_reply(struct world *world, struct fake_socket *socket,
     case FAULT_ANSWER_AFTER:
         world_carry(down, fault->text, strlen(fault->text), due + fault->delay_ms);
         break;
+    case FAULT_ANSWER_LAST:
+        world_carry(down, fault->text, strlen(fault->text), due);
+        socket_hang_up(world, socket, false);
+        break;
     case FAULT_FLOOD:
         socket->flood = fault->text;
         break;
@@ -168,7 +172,8 @@ static inline void server_log(struct world *world, const struct seen *seen)
 static inline bool fault_lets_execute(const struct fault *fault)
 {
     return fault->kind != FAULT_DROP_REQUEST && fault->kind != FAULT_CLOSE_BEFORE &&
-           fault->kind != FAULT_ANSWER && fault->kind != FAULT_FLOOD;
+           fault->kind != FAULT_ANSWER && fault->kind != FAULT_ANSWER_LAST &&
+           fault->kind != FAULT_FLOOD;
 }
 
 /* Whose connection is it? Owners and channels begin with the factory's digits. */

@@ -1,0 +1,56 @@
+/* Tells a server that is down from one that hangs up on what we send. Both close the connection,
+ * but the second is alive and may have a holder, so fail_open must not apply.
+ *
+ * Some proxies close a connection for any command that they lack, without a reply to the commands
+ * before it. If a node has done that and has never served a lock, it first gets a PING alone. */
+#pragma once
+#include "base/config.h"
+#include "protocol/causes.h"
+#include "protocol/verdicts.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+
+static bool dlocki_sends_name(const dlocki_node *node)
+{
+    return node->factory->client_name[0] != 0 && !node->name_unsafe;
+}
+
+/* Do the node's connections use more than a password and the commands of a lock? */
+static bool dlocki_asks_more(const dlocki_node *node)
+{
+    return node->url->username_length > 0 || node->url->database != 0 || node->acks != NULL ||
+           (node->topology->greet != NULL && node->sentinels == NULL) || dlocki_sends_name(node);
+}
+
+/* The server has closed the command connection. True: the next one will differ, and tell more. */
+static bool dlocki_hang_up_is_unclear(dlocki_node *node)
+{
+    if (node->link.probed && dlocki_sends_name(node)) {
+        node->name_unsafe = true;
+        return true;
+    }
+    if (!node->spoke && !node->probes && node->link.sent > 0 && dlocki_asks_more(node)) {
+        node->probes = true;
+        return true;
+    }
+    return false;
+}
+
+/* Returns the cause if the server has closed this connection on purpose. */
+static int dlocki_hang_up_cause(const dlocki_link *link)
+{
+    dlocki_verdict last = DLOCK_INIT;
+    if (link->proven || link->refused || link->is_inbox || link->reader == NULL) {
+        return DLOCKI_CAUSE_NONE;
+    }
+    if (link->reply.type == REDIS_REPLY_ERROR) {
+        dlocki_classify(link->reply.text, &last);
+    }
+    if (last.cause == DLOCKI_CAUSE_OTHER_ERROR) {
+        memcpy(link->node->factory->strange_error, link->reply.text, sizeof link->reply.text);
+        return DLOCKI_CAUSE_OTHER_ERROR;
+    }
+    return link->probed && last.kind != DLOCKI_VERDICT_LATER && dlocki_asks_more(link->node)
+               ? DLOCKI_CAUSE_HANGS_UP
+               : DLOCKI_CAUSE_NONE;
+}
