@@ -88,6 +88,8 @@ endif
 LUA_CFLAGS := $(shell pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
 LUA_LIBS := $(shell pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)
 %/model.o: OUR_FLAGS += $(LUA_CFLAGS)
+LUA54_CFLAGS = $(shell pkg-config --cflags lua5.4 2>/dev/null || echo -I/usr/include/lua5.4)
+LUA54_LIBS = $(shell pkg-config --libs lua5.4 2>/dev/null || echo -llua5.4)
 # Programs with TLS: the command, what asks for it in its own file, and what has servers/link.o.
 # replay_* is a fuzz target.
 SECURED := dlock $(basename $(notdir $(shell grep -l 'define DLOCK_TLS' \
@@ -172,7 +174,16 @@ $(foreach name,$(CONFIGURATIONS),$(eval $(call CONFIGURATION,$(name))))
 build/%/any-clock.so: stress/any/preload/clock.c | deps
 	@mkdir -p $(@D); echo '  CC   $@'
 	$(Q)$(CC) -std=gnu11 -Wall -Wextra -O2 -shared -fPIC -o $@ $<
--include $(foreach name,$(CONFIGURATIONS) lint,$(wildcard \
+# The programs of build/debug, linked with a model that has Lua 5.4.
+WITH_LUA54 = $(patsubst %,build/debug/%,$(filter-out %/model.o,$(1))) build/lua54/model54.o
+build/lua54/model54.o: tests/model/model.c | deps
+	@mkdir -p $(@D); echo '  CC   $@'
+	$(Q)$(CC) -std=gnu11 $(OUR_FLAGS) -O2 -g $(LUA54_CFLAGS) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
+build/lua54/test_%: build/debug/test_%.o $(call WITH_LUA54,$(SHARED))
+	$(Q)$(CC) $(CFLAGS) $(call LINK,debug,$(LUA54_LIBS) -lm)
+build/lua54/sim: $(call WITH_LUA54,$(SIM))
+	$(Q)$(CC) $(CFLAGS) $(call LINK,debug,$(LUA54_LIBS) -lm)
+-include $(foreach name,$(CONFIGURATIONS) lint lua54,$(wildcard \
     $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d)))
 
 # --- suites ------------------------------------------------------------------------------------
@@ -226,6 +237,8 @@ SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue t
 # Those that also run on servers with DELEX and DELIFEQ.
 NEWEST := test_live_scripts test_live_features
 NEWEST += test_command_scriptless
+# Those that run the scripts in Lua 5.4, with each form of scores. The simulator does, too.
+PORTABLE := $(addprefix test_engine_,features order queue grant quorum_healing)
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
 PORTS := musl armhf s390x
 
@@ -248,13 +261,15 @@ NEEDS_demo := $(NEEDS_cc) redis-server=redis-server
 NEEDS_sim := $(NEEDS_cc) lua5.1/lua.h=liblua5.1-0-dev
 NEEDS_fuzz-replay := $(NEEDS_sim) $(NEEDS_command) cmocka.h=libcmocka-dev
 NEEDS_fuzz := $(NEEDS_fuzz-replay) $(NEEDS_clang_rt)
+NEEDS_lua54 := lua5.4/lua.h=liblua5.4-dev
 NEEDS_suites := $(NEEDS_fuzz-replay) $(NEEDS_demo)
-NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) openssl=openssl xz=xz-utils \
+NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) $(NEEDS_lua54) openssl=openssl xz=xz-utils \
     $(shell sh tests/ports/linux.sh --needs $(PORTS))
 NEEDS_test := $(NEEDS_suites) $(NEEDS_cxx)
 NEEDS_tsan := $(NEEDS_suites) $(NEEDS_sanitizers) openssl=openssl
 NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops)
-NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools luac5.1=lua5.1
+NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools \
+    luac5.1=lua5.1 $(NEEDS_lua54)
 NEEDS_dist := git=git
 NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
@@ -314,10 +329,10 @@ asan: $(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan)  ## run the tests unde
 tsan: $(THREADED:%=build/tsan/%)  ## run the tests that use threads under ThreadSanitizer
 	@DLOCK_SEEDS=1000 $(RUNNER) build/tsan/log $^
 
-matrix: $(addprefix build/debug/,$(SERVED) $(NEWEST))
+matrix: $(addprefix build/debug/,$(SERVED) $(NEWEST)) $(addprefix build/lua54/,$(PORTABLE) sim)
 matrix: $(PARSING:%=build/hiredis/%)  ## test other versions and systems
 	@DLOCK_SEEDS=1000 PARSING='$(PARSING)' SERVED='$(SERVED)' NEWEST='$(NEWEST)' \
-	    PORTS='$(PORTS)' sh tools/matrix.sh run build/matrix
+	    PORTABLE='$(PORTABLE)' PORTS='$(PORTS)' sh tools/matrix.sh run build/matrix
 
 # matrix.sh runs programs without arguments.
 build/debug/test_command_scriptless: tests/cli/test_command_scriptless.sh build/debug/dlock

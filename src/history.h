@@ -16,6 +16,8 @@ REVISION HISTORY
            restart, a holder gets its missing servers from waiters, and no extend undoes a break.
            If dlock_release_after gets no reply, the end of the validity does not release the lock.
            A replica does not trigger fail_open with a single server either.
+           The scripts also run in Lua 5.4, and set a free lock with NX. A lock with no fence and no
+           queue needs no TIME. The header compiles for FreeBSD, and with OpenSSL 4.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

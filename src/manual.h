@@ -130,6 +130,7 @@ SET-UPS
     commands. That works for a single holder with no_fence and no label, and with one attempt or
     no_queue. Everything else is REFUSED. Such an extend can shorten the lease if it arrives late.
     So after an extend that got no reply, no validity of that lock is longer than that extend's.
+    If a server forbids TIME in scripts, the same locks work, also with a label.
 
 CONCEPTS
     factory   manages the connections to the servers of one URL, for any number of locks
@@ -299,7 +300,7 @@ MACROS                       (define before the include)
 
 LIMITS OF THIS VERSION
     No Windows.
-    For macOS the code is cross-compiled, but has not run on a Mac. For FreeBSD it is not compiled.
+    For macOS and FreeBSD the code is cross-compiled, but has not run there.
 
 REVISIONS
     0.5.0  handles may be dropped, copied and moved; dlock_move, config.reserve_locks,

@@ -9,6 +9,7 @@
 #     PARSING     suites that run with Debian 13's hiredis
 #     SERVED      suites that run with its Redis and its Valkey
 #     NEWEST      suites that run with conda-forge's Redis (has DELEX) and Valkey (has DELIFEQ)
+#     PORTABLE    suites whose model server has Lua 5.4
 #     PORTS       systems for tests/ports/linux.sh
 #
 # Debian's packages come from the same mirrors as the machine's own: a second list of sources
@@ -163,10 +164,13 @@ run() {
     with_server "$here/valkey-server" "$SERVED"
     with_newest redis-server 8.8.0
     with_newest valkey-server 9.1.0
+    port 'Lua 5.4' lua54.sh "$PORTABLE"
     for system in $PORTS; do
         port "$system" linux.sh "$system"
     done
-    port 'macOS, compiled only' macos.sh
+    port 'macOS, compiled only' zig.sh macos
+    port 'FreeBSD, compiled only' zig.sh freebsd
+    port 'OpenSSL 4, compiled only' openssl.sh
     port 'emulated kqueue' kqueue.sh
     echo "$passed passed, $failed failed"
     [ "$failed" -eq 0 ]

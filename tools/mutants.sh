@@ -31,6 +31,7 @@ hiredis_libs=${HIREDIS_LIBS:-$(pkg-config --libs hiredis 2>/dev/null || echo -lh
 lua_cflags=$(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
 lua_libs=$(pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)
 tls_libs=$(pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
+model=
 paths=
 names=
 suites=
@@ -162,7 +163,7 @@ trap tidy EXIT
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
         sentinels sim_shared sim_cluster sim_quorum sim_healing "$here"/tests/live/*.c \
-        unload kqueue replay mutex compile standards; do
+        lua54 unload kqueue replay mutex compile standards; do
         suite=$(basename "$file" .c)
         echo "${suite#test_}"
     done
@@ -175,6 +176,7 @@ source_of() (
     guard) echo tests/building/compile/calls.cc ;;
     sim | mutex) echo "stress/$1/$1.c" ;;
     sentinels | sim_*) echo stress/sim/sim.c ;;
+    lua54) echo tests/model/model.c ;;
     kqueue) echo tests/ports/kqueue.sh ;;
     replay) echo fuzz/replay.c ;;
     *) echo tests/*/"test_$1".* ;;
@@ -202,7 +204,7 @@ link() {
     program=$1
     shift
     # shellcheck disable=SC2086 # libraries are words
-    compile -o "$program" "$@" "$work"/*.o -lcmocka $hiredis_libs \
+    compile -o "$program" "$@" "$work"/*.o "${model:-$work/model/5.1.o}" -lcmocka $hiredis_libs \
         $tls_libs $lua_libs -lm -lpthread
 }
 
@@ -224,6 +226,14 @@ build() (
         # shellcheck disable=SC2086 # flags are words
         ${CXX:-g++} -std=gnu++17 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" $hiredis_libs \
             -lpthread
+        ;;
+    tests/model/model.c)
+        lua_cflags=$(pkg-config --cflags lua5.4 2>/dev/null || echo -I/usr/include/lua5.4)
+        lua_libs=$(pkg-config --libs lua5.4 2>/dev/null || echo -llua5.4)
+        model=$file
+        link out/features tests/engine/test_engine_features.c &&
+            script "$2" "for scores in exponent integer float; do
+                DLOCK_TEST_SCORES=\$scores out/features || exit 1; done"
         ;;
     fuzz/replay.c)
         runs=
@@ -403,14 +413,15 @@ while read -r name path hints; do
 done <"$work/mutants"
 [ -z "$check" ] || exit 0
 
-mkdir "$work/claims" "$work/of" "$work/taken"
+mkdir "$work/claims" "$work/of" "$work/taken" "$work/model"
 : >"$work/results"
 place "$work/base" || exit 1
 (
     cd "$work/base" || exit 1
-    for part in tests/support/*.c tests/servers/*.c tests/model/model.c; do
+    for part in tests/support/*.c tests/servers/*.c; do
         compile -O2 -c -o "$work/${part##*/}.o" "$part" || exit 1
     done
+    compile -O2 -c -o "$work/model/5.1.o" tests/model/model.c
 ) || exit 1
 
 # Is it the copy that is compiled? Else everything would be green, or nothing.

@@ -55,6 +55,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
     } else if (lock->_phase == DLOCKI_PHASE_ASK) {
         command.kind =
             command.fenced || dlocki_may_retry(lock) ? DLOCKI_COMMAND_ASK : DLOCKI_COMMAND_SET;
+        command.score = command.fenced ? 0 : DLOCKI_LUA_NEEDS_NO_CLOCK;
     } else if (lock->_phase == DLOCKI_PHASE_ADOPT) {
         command.letter = dlocki_letter(lock, true);
     } else {

@@ -29,7 +29,7 @@ static const char *dlocki_errno_says(int os_errno)
         return "cannot be reached: no descriptor is left";
     case ENOMEM:
         return "cannot be reached: no memory is left";
-    case ETIME:
+    case DLOCKI_ETIME:
         return "did not answer the TLS handshake in time; perhaps it does not speak TLS";
     case EPROTO:
         return "aborted the TLS handshake";

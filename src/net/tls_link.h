@@ -121,13 +121,21 @@ static long dlocki_tls_result(dlocki_link *link, int done, int wants, bool *want
  * and few certificates have it. A lone dot stays, because an empty name turns the check off. */
 static bool dlocki_tls_expect(SSL *tls, const char *host)
 {
+    X509_VERIFY_PARAM *checks = SSL_get0_param(tls);
     char name[DLOCKI_HOST_MAX + 1];
     int length = (int)strlen(host);
     length -= length > 1 && host[length - 1] == '.';
     (void)snprintf(name, sizeof name, "%.*s", length, host);
-    return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls), name) == 1 ||
-           (SSL_set1_host(tls, name) == 1 && (host[length] == 0 || SSL_add1_host(tls, host) == 1) &&
-            SSL_set_tlsext_host_name(tls, name) == 1);
+    if (X509_VERIFY_PARAM_set1_ip_asc(checks, name) == 1) {
+        return true;
+    }
+    if (X509_VERIFY_PARAM_set1_host(checks, name, 0) != 1) {
+        return false;
+    }
+    if (host[length] != 0) {   /* OpenSSL 4 rejects the dot, and then only `name` matches */
+        (void)X509_VERIFY_PARAM_add1_host(checks, host, 0);
+    }
+    return SSL_set_tlsext_host_name(tls, name) == 1;
 }
 
 /* Sets up TLS on a new connection; false: no memory. */

@@ -69,7 +69,7 @@ typedef struct dlocki_command {
     bool seated;        /* EXTEND, INSPECT: it is about `seat`                    */
     int32_t seat;
     uint32_t mark;      /* BREAK: the number of the mark to leave; 0 = none       */
-    int64_t score;      /* of the caller's earlier ticket; 0 = none               */
+    int64_t score;      /* of an earlier ticket; 0 = none; or NEEDS_NO_CLOCK      */
     const char *owner;
     const char *label;  /* EXTEND; NULL: none                                     */
     dlocki_query *query;   /* QUERY                                               */

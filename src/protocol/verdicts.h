@@ -160,6 +160,21 @@ static void dlocki_classify(const char *text, dlocki_verdict *verdict)
     verdict->cause = DLOCKI_CAUSE_OTHER_ERROR;
 }
 
+/* A script puts NOTIME before the server's error about TIME. Unless that error is temporary, the
+ * server refuses the command, in whatever words. */
+static void dlocki_judge_error(const char *text, dlocki_verdict *verdict)
+{
+    if (strncmp(text, "NOTIME ", 7) != 0) {
+        dlocki_classify(text, verdict);
+        return;
+    }
+    dlocki_classify(text + 7 + (text[7] == '-'), verdict);   /* Dragonfly keeps the dash */
+    if (verdict->kind != DLOCKI_VERDICT_LATER) {
+        verdict->kind = DLOCKI_VERDICT_REFUSED;
+        verdict->cause = DLOCKI_CAUSE_NO_TIME;
+    }
+}
+
 static bool dlocki_fence_fits(int64_t fence, bool fenced)
 {
     return fenced ? fence > 0 && fence < DLOCKI_NUMBER_MAX : fence == 0;
@@ -356,7 +371,7 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
         return verdict;
     }
     if (reply->type == REDIS_REPLY_ERROR) {
-        dlocki_classify(reply->text, &verdict);
+        dlocki_judge_error(reply->text, &verdict);
         return verdict;
     }
     if (kind < DLOCKI_COMMAND_SET) {

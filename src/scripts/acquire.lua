@@ -15,7 +15,8 @@ local fence_span = ARGV[6]                    -- nil: a little longer than the l
 
 local read_clock = include 'shared/read_clock'
 local now, no_clock = read_clock()
-if not now then return no_clock end
+if not now and old_score ~= '${NEEDS_NO_CLOCK}' then return no_clock end
+local time = now or UNKNOWN_TIME
 
 local holder, popped
 if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0 then
@@ -27,7 +28,7 @@ local busy = holder and holder ~= owner
 -- The lock has expired while clients were waiting. They come first.
 if popped and popped[1] then
   local serve_queue = include 'shared/serve_queue'
-  local stop, count = serve_queue(popped, DLOCKI_DEAD_ASK, now, nil, owner)
+  local stop, count = serve_queue(popped, DLOCKI_DEAD_ASK, now, nil, owner, true)
   if stop == 'taken' or count > 0 then
     busy = true
   elseif stop == 'more' then
@@ -37,25 +38,28 @@ if popped and popped[1] then
   end
 end
 
-if busy then
-  local reply_busy = include 'shared/reply_busy'
-  local lease = call('PTTL', lock_key)
-  return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)
-end
-
--- The lock is free, or the caller holds it already.
-local fence, failure = 0, nil
-if fenced then
-  local next_fence = include 'shared/next_fence'
-  fence = holder and call('ZSCORE', fence_key, 'f')
-  if not fence then
-    fence, failure = next_fence(now, fence_span or expiry + DLOCKI_FENCE_BRIEF_MS)
+if not busy then  -- the lock is free, or the caller holds it already
+  local fence, failure = 0, nil
+  if fenced then
+    local next_fence = include 'shared/next_fence'
+    fence = holder and call('ZSCORE', fence_key, 'f')
+    if fence then
+      fence = math.floor(fence)
+    else
+      fence, failure = next_fence(now, fence_span or expiry + DLOCKI_FENCE_BRIEF_MS)
+    end
+    if not fence then return failure end
+    fence = fence + 0
   end
-  if not fence then return failure end
-  fence = fence + 0
-end
-if holder then return {GRANTED, fence, call('PTTL', lock_key), now + 0} end
+  if holder then return {GRANTED, fence, call('PTTL', lock_key), time + 0} end
 
-call('SET', lock_key, owner, 'PX', expiry)
-if fence >= DLOCKI_BARE then return fence end
-return {GRANTED, fence, expiry + 0, now + 0}
+  if call('SET', lock_key, owner, 'PX', expiry, 'NX') then
+    if fence >= DLOCKI_BARE then return fence end
+    return {GRANTED, fence, expiry + 0, time + 0}
+  end
+  holder = call('GET', lock_key)  -- another client was faster
+end
+
+local reply_busy = include 'shared/reply_busy'
+local lease = call('PTTL', lock_key)
+return reply_busy(owner, expiry, kind, old_score, time, holder, lease, fence_span)

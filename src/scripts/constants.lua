@@ -26,5 +26,9 @@ NOT_A_LOCK = 16
 NO_EXPIRY = -1
 NO_KEY = -2
 
+-- For a lock that has no fence, and will never queue.
+NEEDS_NO_CLOCK = -1  -- the score in its ask
+UNKNOWN_TIME = 1     -- the time in a reply, if TIME has failed
+
 NO_SEAT = -1
 TEXT_MAX = 64  -- bytes of a holder or a label in the reply of inspect

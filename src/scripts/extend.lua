@@ -25,13 +25,16 @@ else
 end
 
 if label ~= '' then
-  try('SET', KEYS[#KEYS], owner .. ' ' .. label, 'PX', math.max(left, expiry))
+  try('SET', KEYS[#KEYS], owner .. ' ' .. label, 'PX', math.max(left, expiry + 0))
 end
 if not ARGV[5] then return 1 end
 
 local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]
 if quorum_fence and quorum_fence ~= '0' then
-  local ahead = math.max(0, math.ceil(quorum_fence / 1000 - call('TIME')[1] * 1000))
+  local read_clock = include 'shared/read_clock'
+  local now, no_clock = read_clock()
+  if not now then return no_clock end
+  local ahead = math.max(0, math.ceil((quorum_fence - now) / 1000))
   call('ZADD', fence_key, 'GT', quorum_fence, 'f')
   fence_span = fence_span + ahead
 end
@@ -42,7 +45,9 @@ end
 
 local ends = quorum_fence and tonumber(try('ZSCORE', fence_key, 'b'))
 if not ends then return 1 end
-local time = call('TIME')
-local ends_in = ends - time[1] * 1000 - math.floor(time[2] / 1000)
+local read_clock = include 'shared/read_clock'
+local now, no_clock = read_clock()
+if not now then return no_clock end
+local ends_in = math.floor(ends) - math.floor(now / 1000)
 if ends_in < -DLOCKI_MARK_MS then return 1 end
-return {MARKED, call('ZSCORE', fence_key, 's') + 0, ends_in}
+return {MARKED, math.floor(call('ZSCORE', fence_key, 's')), ends_in}

@@ -21,7 +21,8 @@ local existing = call('EXISTS', lock_key, queue_key)
 local holder = existing > 0 and call('GET', lock_key)
 local queued = existing > (holder and 1 or 0)
 local fence = common_fence(holder)
-local may_join = fence or not holder
+local is_free = not holder
+local may_join = fence or is_free
 
 local count = 0
 if fence then
@@ -49,7 +50,8 @@ if may_join and queued then
   local restored = kind ~= '' and old_score and
     try('ZADD', queue_key, 'LT', old_score, ticket) == 1
   local sharers, popped = {count = count, fence = fence}, try('ZPOPMIN', queue_key)
-  local stop, _, _, refusal = serve_queue(popped, DLOCKI_DEAD_ASK, now, sharers, owner)
+  local stop, _, _, refusal =
+    serve_queue(popped, DLOCKI_DEAD_ASK, now, sharers, owner, is_free)
   if sharers.caller_seat then
     return {GRANTED, sharers.fence + 0, expiry + 0, now + 0, sharers.caller_seat}
   end
@@ -71,8 +73,8 @@ if may_join and fits(count, limit) then
   end
   if not fence then return failure end
   local max_seat = limit ~= '' and count
-  local seat, refusal = add_sharer(owner, expiry, now, fence, count, max_seat)
-  if not seat then return refusal end
+  local seat, refusal = add_sharer(owner, expiry, now, fence, count, max_seat, is_free)
+  if not seat then return refusal or {ASK_AGAIN} end  -- the winner may share the lock
   if fence_span and count > 0 then  -- the first sharer may have set a shorter one
     local keep_fence = include 'shared/keep_fence'
     keep_fence(fence_span)

@@ -71,6 +71,23 @@ static void any_holder_gets_its_missing_server_from_a_waiter(void **state)
     }
 }
 
+static void a_holder_without_fence_and_queue_gets_its_missing_server_without_time(void **state)
+{
+    (void)state;
+    quorum_begin("..k", 1);
+    for (int i = 0; i < the_world.server_count; i++) {
+        world_switches(on(i))->time_error = "ERR This Redis command is not allowed from script";
+    }
+    struct call *holder = holder_in(0, WITH(.no_fence = true, .no_queue = true));
+    strike("..+");
+    for (int i = 0; i < 2; i++) {   /* its ticket is refused, and a single attempt follows */
+        run(RECONNECT);
+        assert_true(extends(holder));
+    }
+    assert_stored("000");
+    quorum_end();
+}
+
 static void a_holder_that_has_waited_moves_ahead_of_earlier_waiters(void **state)
 {
     (void)state;
@@ -302,6 +319,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_renewed_lock_survives_restarts_with_no_renewal_between_them),
         cmocka_unit_test(any_holder_gets_its_missing_server_from_a_waiter),
+        cmocka_unit_test(a_holder_without_fence_and_queue_gets_its_missing_server_without_time),
         cmocka_unit_test(a_holder_that_has_waited_moves_ahead_of_earlier_waiters),
         cmocka_unit_test(a_missing_server_is_handed_over_for_a_full_lease),
         cmocka_unit_test(a_holder_that_may_not_queue_gets_its_missing_server),

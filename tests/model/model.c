@@ -18,6 +18,7 @@
 #include "tests/model/parts/commands_scripts.h"
 #include "tests/model/parts/cluster.h"
 #include "tests/model/parts/dispatch.h"
+#include "tests/model/parts/lua_dialects.h"
 #include "tests/model/parts/lua_calls.h"
 #include "tests/model/parts/lua_globals.h"
 #include "tests/model/parts/lua_run.h"

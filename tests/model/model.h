@@ -8,6 +8,15 @@
  *
  * Its switches can make it a sentinel, or a node of a cluster.
  *
+ * It also compiles with Lua 5.4, and then has the habits of Dragonfly and Garnet together: a float
+ * reaches a command as Lua prints it ("1.0", "1e+15"), and a client as a string. With either Lua,
+ * the environment variable DLOCK_TEST_SCORES says how scores reach a script:
+ *
+ *     text       as in Redis; the default
+ *     exponent   as strings like "1.795398000123456E+15"
+ *     integer    as integers, and so does TIME, in steps of 1 ms; as in Dragonfly
+ *     float      as floats
+ *
  * There are no globals: models are independent of each other. Nothing is random, and nothing
  * depends on an address. But for replies no memory comes from malloc, so that a test may watch it,
  * or let it fail. Memory that runs out ends the program. */
@@ -150,6 +159,10 @@ struct model_switches {
     bool has_set_ifeq;              /* SET with IFEQ, as in Valkey 8.1 and Redis 8.4        */
     bool has_delifeq;               /* DELIFEQ, as in Valkey 9.0                            */
     bool has_delex;                 /* DELEX with IFEQ, as in Redis 8.4                     */
+    bool nil_ranges;                /* GETRANGE of a missing key is nil, as in Kvrocks      */
+    const char *time_error;         /* the reply to TIME in a script; NULL = the time       */
+    void (*interrupt)(const char *command);   /* scripts are not atomic: this runs before
+                                       each of their commands. It must not run a script     */
     const char *run_id;             /* for INFO; NULL = 40 zeros                            */
     const char *master_id;          /* a sentinel has seen this run id; NULL = none,        */
     int master_seen_ms;             /* this long ago,                                       */

@@ -204,7 +204,7 @@ for source in stress/shared/*/*.c stress/mutex/*.c tests/servers/*.c; do
         check "$source: compiles" compile -c -o "$work/objects/$(basename "$source").o" "$source"
 done
 broken 'whoever asks is granted' \
-    "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/" \
+    "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/; s/expiry, 'NX'/expiry/" \
     --seconds 2 --faults none
 broken 'a release takes what is not its own' \
     's/if holder == owner then/if holder then/' \

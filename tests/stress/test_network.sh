@@ -102,8 +102,8 @@ check "ended early: the machine's interfaces and hosts are as before" untouched
 # Only link.c has the code of the header.
 mkdir "$work/broken"
 builds() {
-    sed "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/" dlock.h \
-        >"$work/broken/dlock.h"
+    sed "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/
+        s/expiry, 'NX'/expiry/" dlock.h >"$work/broken/dlock.h"
     # shellcheck disable=SC2086 # words
     ! cmp -s dlock.h "$work/broken/dlock.h" &&
         ${CC:-cc} -std=gnu11 "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} -o "$work/network" \

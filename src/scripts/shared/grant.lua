@@ -2,7 +2,7 @@
 -- no inbox here, because it gets a reply. `sharers` is as for serve_queue, or nil if
 -- the waiter wants the lock alone.
 -- Returns the seat or NO_SEAT; or nil, and possibly a reply that says why not.
-local function grant(owner, lease, kind, inbox, queued_at, now, sharers)
+local function grant(owner, lease, kind, inbox, queued_at, now, sharers, is_free)
   local fence, failure = '0', nil
   if sharers and sharers.count > 0 then
     fence = sharers.fence
@@ -22,9 +22,11 @@ local function grant(owner, lease, kind, inbox, queued_at, now, sharers)
   local message = 'g ' .. owner .. ' ' .. fence .. ' ' .. now
   if sharers then
     local grant_share = include 'shared/grant_share'
-    return grant_share(owner, lease, kind, inbox, message, now, fence, sharers)
+    return grant_share(owner, lease, kind, inbox, message, now, fence, sharers, is_free)
   end
-  if try('SET', lock_key, owner, 'PX', lease).err then return nil end
+  local reply = is_free and try('SET', lock_key, owner, 'PX', lease, 'NX') or
+    not is_free and try('SET', lock_key, owner, 'PX', lease)
+  if not reply or reply.err then return nil end
   if type(try('PUBLISH', inbox, message)) == 'number' then return NO_SEAT end
   call('DEL', lock_key)  -- the waiter cannot be notified, so undo the grant
 end

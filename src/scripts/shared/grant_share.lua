@@ -1,10 +1,11 @@
 -- Adds a waiter to `sharers`. If it has an `inbox`, sends it `message` and its seat.
 -- Returns the seat or NO_SEAT; or nil, and an error reply if a write failed.
-local function grant_share(owner, lease, kind, inbox, message, now, fence, sharers)
+local function grant_share(owner, lease, kind, inbox, message, now, fence, sharers,
+  is_free)
   local add_sharer = include 'shared/add_sharer'
   local count = sharers.count
   local max_seat = kind ~= 's' and (count > 0 and sharers.freed_seat or count)
-  local seat, failure = add_sharer(owner, lease, now, fence, count, max_seat)
+  local seat, failure = add_sharer(owner, lease, now, fence, count, max_seat, is_free)
   if not seat then return nil, failure end
 
   if seat ~= NO_SEAT then

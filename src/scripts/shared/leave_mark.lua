@@ -7,8 +7,8 @@ local function leave_mark(number, span, now)
   local ends = tonumber(try('ZSCORE', fence_key, 'b')) or 0
   local is_recent = now_ms - ends < DLOCKI_MARK_MS
   local sum = is_recent and tonumber(try('ZSCORE', fence_key, 's')) or 0
-  ends = math.max(ends, now_ms + span)
-  sum = (sum + number - 1) % 4294967296 + 1
+  ends = math.max(math.floor(ends), now_ms + span)
+  sum = (math.floor(sum) + number - 1) % 4294967296 + 1
 
   -- Removes nothing: a server that is out of memory allows it, and then also the ZADD.
   try('ZREM', fence_key, '')

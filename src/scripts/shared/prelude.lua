@@ -10,13 +10,17 @@
 --              a sharer's owner         minus the end of its lease: longest first
 --              that owner without dl1-  its seat minus DLOCKI_SEATS
 --
--- A script that fails half-way must not leave the lock held. So lock_key is set last,
--- and commands that may fail while it is held use `try`, which returns {err = text}.
+-- A script that fails half-way must not leave the lock held. So lock_key is set last
+-- or deleted again, and commands that may fail while it is held use `try`, which returns
+-- {err = text}.
+-- A lock_key that the script has seen free (`is_free`) is set with NX. That fails only on
+-- a server whose scripts are not atomic, if another client was faster.
 -- There is no shebang line, because a server that is out of memory rejects such scripts.
 --
 -- Times are in microseconds, and durations in milliseconds. All stay below 2^53, where
 -- Lua's integers are exact. Numbers stay strings where possible, because Redis formats
--- Lua numbers slowly; `text + 0` is the cheapest conversion.
+-- Lua numbers slowly; `text + 0` is the cheapest conversion. A score needs math.floor
+-- instead: Lua 5.4 may read it as a float, which is not valid in a command or a reply.
 local KEYS, ARGV, redis = KEYS, ARGV, redis  -- globals are slower
 local lock_key, queue_key, fence_key = KEYS[1], KEYS[2], KEYS[3]
 local call, try = redis.call, redis.pcall

@@ -9,6 +9,7 @@ local function reply_busy(owner, expiry, kind, old_score, now, holder, lease, fe
   if holder and (#holder ~= DLOCKI_OWNER_LENGTH or string.sub(holder, 1, 4) ~= 'dl1-') then
     flags = FOREIGN_HOLDER
   end
+  if lease == NO_KEY then lease = 0 end  -- released meanwhile: the script is not atomic
   if kind == '' then return {BUSY, lease, time, 0, 0, flags} end
 
   local ticket, score = owner .. ' ' .. expiry .. ' ' .. kind, old_score or now
@@ -21,7 +22,7 @@ local function reply_busy(owner, expiry, kind, old_score, now, holder, lease, fe
 
   local place = call('ZRANK', queue_key, ticket) + 1
   if added == 0 then
-    score = call('ZSCORE', queue_key, ticket)
+    score = math.floor(call('ZSCORE', queue_key, ticket))
   elseif old_score then
     flags = flags + TICKET_RESTORED
   elseif place < call('ZCARD', queue_key) then

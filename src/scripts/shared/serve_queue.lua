@@ -4,6 +4,7 @@
 --   sharers  {count, fence, freed_seat}. If it is nil or its count is 0, the lock is free
 --            to grant. Grants update it, and a grant to the caller sets caller_seat.
 --   caller   the owner that is asking, if any
+--   is_free  the script has seen that lock_key does not exist
 -- Returns why it stopped, and the number of sharers. If a waiter stays in the queue, its
 -- inbox and possibly an error reply follow.
 --   empty    no ticket is left
@@ -11,9 +12,10 @@
 --   caller   the waiter is the caller, and may take the lock alone
 --   full     the waiter does not fit
 --   batch    enough sharers for one script were served; the waiter was told to ask
---   refused  the server does not let us serve the waiter, so the order is not enforced
+--   refused  the server does not let us serve the waiter, so the order is not enforced;
+--            or another client has taken the free lock
 --   more     `max_pops` tickets were popped, and others may remain
-local function serve_queue(popped, max_pops, now, sharers, caller)
+local function serve_queue(popped, max_pops, now, sharers, caller, is_free)
   local parse_ticket = include 'shared/parse_ticket'
   local grant = include 'shared/grant'
   local count, served = sharers and sharers.count or 0, 0
@@ -53,7 +55,7 @@ local function serve_queue(popped, max_pops, now, sharers, caller)
       local seat, failure
       if now and not stop then
         seat, failure = grant(owner, expiry, kind, owner ~= caller and inbox, score,
-          now, limit and sharers)
+          now, limit and sharers, is_free)
       end
       if not seat then
         local put_back = include 'shared/put_back'

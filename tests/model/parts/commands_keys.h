@@ -67,7 +67,16 @@ static void run_pexpire(struct call *call)
 static void run_time(struct call *call)
 {
     char text[DIGITS_MAX];
+    if (call->scripted && call->model->switches.time_error != NULL) {
+        put_error(call, "%s", call->model->switches.time_error);
+        return;
+    }
     put_number(call->out, '*', 2);
+    if (call->scripted && call->model->lua->scores == SCORES_INTEGER) {
+        put_number(call->out, ':', call->now_us / 1000000);
+        put_number(call->out, ':', call->now_us % 1000000 / 1000 * 1000);
+        return;
+    }
     (void)snprintf(text, sizeof text, "%lld", (long long)(call->now_us / 1000000));
     put_text(call->out, text);
     (void)snprintf(text, sizeof text, "%lld", (long long)(call->now_us % 1000000));

@@ -100,7 +100,7 @@ static void run_zincrby(struct call *call)
         key->sorted = true;
     }
     zadd_one(call, &how, key, 3, score);
-    put_score(call->out, score);
+    put_score(call, score);
 }
 
 /* A sorted set without members is no key. */
@@ -129,7 +129,7 @@ static void put_members(struct call *call, const struct model_key *key, size_t f
     for (size_t i = from; i < from + count; i++) {
         put_bulk(call->out, key->members[i].bytes, key->members[i].length);
         if (scores) {
-            put_score(call->out, key->members[i].score);
+            put_score(call, key->members[i].score);
         }
     }
 }
@@ -290,7 +290,7 @@ static void run_zmscore(struct call *call)
         if (isnan(score)) {
             put_null(call->out);
         } else {
-            put_score(call->out, score);
+            put_score(call, score);
         }
     }
 }
@@ -309,7 +309,7 @@ static void run_zlook(struct call *call)
     } else if (call->command->name[1] == 'r') {
         put_number(call->out, ':', (long long)index);
     } else {
-        put_score(call->out, key->members[index].score);
+        put_score(call, key->members[index].score);
     }
 }
 

@@ -63,6 +63,10 @@ static void run_getrange(struct call *call)
         !key_of_kind(call, STRING, &key)) {
         return;
     }
+    if (key == NULL && call->model->switches.nil_ranges) {
+        put_null(call->out);
+        return;
+    }
     length = key != NULL ? (long long)key->length : 0;
     if (length == 0 || (from < 0 && to < 0 && from > to)) {
         put_bulk(call->out, "", 0);

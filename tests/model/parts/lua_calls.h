@@ -3,6 +3,7 @@
 #define MODEL_LUA_CALLS_H
 
 #include "tests/model/parts/dispatch.h"
+#include "tests/model/parts/lua_dialects.h"
 
 /* As a reply of one line would say it, a dash in front; without one it gets a code of its own. */
 static void push_error(lua_State *lua, const char *text, size_t length)
@@ -21,7 +22,7 @@ static void push_error(lua_State *lua, const char *text, size_t length)
 }
 
 /* Pushes the reply that begins at `at`; where does the next one begin? */
-static const char *push_reply(lua_State *lua, const char *at)
+static const char *push_reply(lua_State *lua, const char *at, enum scores scores)
 {
     const char *end = strchr(at, '\r');
     size_t length = (size_t)(end - at);
@@ -36,12 +37,15 @@ static const char *push_reply(lua_State *lua, const char *at)
         lua_pushlstring(lua, at + 1, length - 1);
         lua_setfield(lua, -2, "ok");
         return end + 2;
+    case ',':
+        push_score(lua, at + 1, length - 1, scores);
+        return end + 2;
     default:
         break;
     }
     (void)integer_of(at + 1, length - 1, &number);
     if (*at == ':') {
-        lua_pushnumber(lua, (lua_Number)number);
+        push_integer(lua, number);
         return end + 2;
     }
     if (number < 0) { /* what is not there is false */
@@ -55,7 +59,7 @@ static const char *push_reply(lua_State *lua, const char *at)
     lua_createtable(lua, (int)number, 0);
     at = end + 2;
     for (int i = 1; i <= (int)number; i++) {
-        at = push_reply(lua, at);
+        at = push_reply(lua, at, scores);
         lua_rawseti(lua, -2, i);
     }
     return at;
@@ -102,6 +106,9 @@ static bool scripted_command(lua_State *state, struct model_lua *lua, int argc,
     struct call call = {eval->model, eval->client, NULL,          eval->database, argc,  argv,
                         lengths,     eval->now_us, &lua->scratch, true,           false, NULL};
     const char *refusal;
+    if (eval->model->switches.interrupt != NULL) {
+        eval->model->switches.interrupt(argv[0]);
+    }
     call.command = command_find(eval->model, argc, argv, lengths);
     refusal = scripted_refusal(&call, eval);
     if (refusal != NULL) {
@@ -115,7 +122,7 @@ static bool scripted_command(lua_State *state, struct model_lua *lua, int argc,
     call.command->run(&call);
     put(&lua->scratch, "", 1);
     eval->database = call.database;
-    (void)push_reply(state, lua->scratch.bytes);
+    (void)push_reply(state, lua->scratch.bytes, lua->scores);
     return lua->scratch.bytes[0] == '-';
 }
 
@@ -142,7 +149,7 @@ static int redis_call(lua_State *state, bool raises)
         digits = (char(*)[DIGITS_MAX])lua_newuserdata(state, count * sizeof *digits);
     }
     for (int i = 0; i < argc; i++) {
-        if (lua_type(state, i + 1) == LUA_TNUMBER) {
+        if (!HAS_INTEGERS && lua_type(state, i + 1) == LUA_TNUMBER) {
             lengths[i] = double_text(lua_tonumber(state, i + 1), digits[i]);
             argv[i] = digits[i];
         } else {

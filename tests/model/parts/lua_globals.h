@@ -112,13 +112,6 @@ static int fault_of_script(lua_State *state)
     return 1;
 }
 
-static void library_open(lua_State *state, const char *name, lua_CFunction library)
-{
-    lua_pushcfunction(state, library);
-    lua_pushstring(state, name);
-    lua_call(state, 1, 0);
-}
-
 /* Globals are read through an empty table, so that none can be set. What would not be the same
  * each time is not there. */
 static void globals_protect(struct model_lua *lua)
@@ -136,7 +129,7 @@ static void globals_protect(struct model_lua *lua)
     lua_setfield(state, -2, "randomseed");
     lua_pop(state, 1);
 
-    lua_pushvalue(state, LUA_GLOBALSINDEX);
+    lua_getglobal(state, "_G");
     lua_createtable(state, 0, 1);
     lua_pushcfunction(state, no_such_global);
     lua_setfield(state, -2, "__index");
@@ -150,7 +143,7 @@ static void globals_protect(struct model_lua *lua)
     lua_setmetatable(state, -2);
     lua_pushvalue(state, -1);
     lua_setfield(state, -3, "_G");
-    lua_replace(state, LUA_GLOBALSINDEX);
+    globals_replace(state);
     lua->globals = luaL_ref(state, LUA_REGISTRYINDEX);
 }
 
@@ -174,10 +167,11 @@ struct model_lua *model_lua_open(void)
     struct model_lua *lua = (struct model_lua *)must_have(calloc(1, sizeof *lua));
     lua_State *state = (lua_State *)must_have(lua_newstate(lua_memory, &lua->pool));
     lua->state = state;
+    lua->scores = scores_chosen();
     reply_room(&lua->scratch, SCRATCH);
     reply_room(&lua->message, SCRATCH);
     lua_atpanic(state, lua_gives_up);
-    library_open(state, "", luaopen_base);
+    library_open(state, "_G", luaopen_base);
     library_open(state, LUA_TABLIBNAME, luaopen_table);
     library_open(state, LUA_STRLIBNAME, luaopen_string);
     library_open(state, LUA_MATHLIBNAME, luaopen_math);

@@ -29,6 +29,10 @@ static void put_returned(struct call *call, lua_State *state)
         }
         break;
     case LUA_TNUMBER: /* cut, not rounded; what does not fit is what the processor makes of it */
+        if (is_float(state, -1)) {
+            put_text(call->out, lua_tostring(state, -1));
+            break;
+        }
         number = lua_tonumber(state, -1);
         put_number(call->out, ':',
                    number >= -0x1p63 && number < 0x1p63 ? (long long)number : INT64_MIN);

@@ -97,10 +97,16 @@ static size_t double_text(double number, char *text)
     return (size_t)snprintf(text, DIGITS_MAX, "%.17g", number);
 }
 
-static void put_score(struct model_reply *out, double score)
+/* A script gets it as a double of RESP3, which push_score converts. */
+static void put_score(struct call *call, double score)
 {
     char text[DIGITS_MAX];
-    put_bulk(out, text, double_text(score, text));
+    size_t length = double_text(score, text);
+    if (call->scripted) {
+        put_line(call->out, ',', text, length);
+    } else {
+        put_bulk(call->out, text, length);
+    }
 }
 
 #endif /* MODEL_REPLIES_H */

@@ -43,8 +43,12 @@ struct pool {
     struct block *free[BLOCK_SIZES];
 };
 
+/* How scores reach a script: see model.h. */
+enum scores { SCORES_TEXT, SCORES_EXPONENT, SCORES_INTEGER, SCORES_FLOAT, SCORES_COUNT };
+
 struct model_lua {
     struct pool pool;
+    enum scores scores;
     lua_State *state;
     int globals;           /* the table behind what scripts see, in the registry */
     int chunks;            /* what was compiled, by its SHA-1                    */

@@ -1,14 +1,26 @@
 #!/bin/sh
-# Compiles and links the header, the examples and the command for macOS 11, with zig. Runs nothing.
+# Compiles and links the header and the command with zig, and for macOS the examples. Runs nothing.
 #
-# zig brings the headers of macOS and the list of its symbols. The script uses $ZIG, or else the zig
-# on PATH, or else fetches one from conda-forge.
+#     zig.sh macos|freebsd
+#
+# zig brings the system's headers and the list of its symbols; those of FreeBSD since 0.15. The
+# script uses $ZIG, or else the zig on PATH, or else fetches one from conda-forge.
 # shellcheck disable=SC2086 # flags are words
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
 
-zig=${ZIG:-$(command -v zig || sh tools/conda.sh zig 0.13.0)}
+# `prefix` begins each symbol. `unhide` shows the system's own names beside _POSIX_C_SOURCE.
+case ${1:-} in
+macos)
+    targets='aarch64-macos.11.0 x86_64-macos.11.0' prefix=_ unhide=-D_DARWIN_C_SOURCE
+    examples='examples/*.c' examples_cxx='examples/*.cc'
+    ;;
+freebsd) targets=x86_64-freebsd.14.0 prefix='' unhide=-D__BSD_VISIBLE examples='' examples_cxx='' ;;
+*) echo 'usage: zig.sh macos|freebsd' >&2 && exit 2 ;;
+esac
+
+zig=${ZIG:-$(command -v zig || sh tools/conda.sh zig 0.15.2)}
 export ZIG_GLOBAL_CACHE_DIR="$PWD/build/zig-cache" ZIG_LOCAL_CACHE_DIR="$work/cache"
 
 # succeeds WHAT COMMAND...
@@ -39,7 +51,7 @@ has_zig() {
 }
 
 # Copies the headers of the other libraries, so that no header of Linux is found beside them. Each
-# of their functions gets an empty stub: any other symbol must come from macOS.
+# of their functions gets an empty stub: any other symbol must come from the system.
 borrow_libraries() {
     mkdir "$work/include"
     printf '#include <%s>\n' hiredis/hiredis.h openssl/ssl.h event2/event.h uv.h |
@@ -48,7 +60,9 @@ borrow_libraries() {
         while read -r path; do cp -RL "$path" "$work/include"; done
     for library in hiredis ssl crypto event uv; do
         nm -D "$(${CC:-cc} -print-file-name=lib$library.so)"
-    done | awk '$2 == "T" { sub(/@.*/, "", $3); if (!seen[$3]++) print ".globl _" $3 "\n_" $3 ":" }
+    done | awk -v prefix="$prefix" '
+        $2 == "T" { sub(/@.*/, "", $3)
+            if (!seen[$3]++) print ".globl " prefix $3 "\n" prefix $3 ":" }
         END { print "ret" }' >"$work/stubs.s"
 }
 
@@ -56,7 +70,7 @@ borrow_libraries() {
 build() {
     driver=$1
     shift
-    "$zig" "$driver" -target "$target.11.0" -O0 -g0 -fno-sanitize=all -Wall -Wextra -Werror -I. \
+    "$zig" "$driver" -target "$target" -O0 -g0 -fno-sanitize=all -Wall -Wextra -Werror -I. \
         -isystem "$work/include" "$@"
 }
 compile() { build "$@" -c -o "$work/object.o"; }
@@ -69,7 +83,7 @@ link() {
     for file; do
         build cc $options -c -o "$work/${file##*/}.o" "$file" || return
     done
-    "$zig" build-exe -target "$target.11.0" -fno-compiler-rt -fno-stack-protector -lc \
+    "$zig" build-exe -target "$target" -fno-compiler-rt -fno-stack-protector -lc \
         -femit-bin="$work/program" "$work"/*.c.o "$work/stubs.o"
 }
 
@@ -80,23 +94,23 @@ succeeds 'hiredis, OpenSSL, libevent and libuv are installed' borrow_libraries
 calls=tests/building/compile/calls
 strict='-Wpedantic -Wconversion -Wshadow'
 posix='-std=c99 -D_POSIX_C_SOURCE=200809L'
-for target in aarch64-macos x86_64-macos; do
+for target in $targets; do
     succeeds "$target: the stubs" build cc -w -c -o "$work/stubs.o" "$work/stubs.s"
-    for flags in '-std=c99 -DDLOCK_TLS' "$posix -D_DARWIN_C_SOURCE -DDLOCK_NO_THREADS"; do
+    for flags in '-std=c99 -DDLOCK_TLS' "$posix $unhide -DDLOCK_NO_THREADS"; do
         succeeds "$target: the header, $flags" link "$strict $flags" $calls.c
     done
-    for source in examples/*.c; do
+    for source in $examples; do
         succeeds "$target: $source" link -std=gnu11 "$source"
     done
     succeeds "$target: the command" link -std=gnu11 cli/*.c
     # To link C++, zig would first build all of libc++.
     succeeds "$target: the header, C++11, not linked" compile c++ $strict -std=c++11 $calls.cc
-    for source in examples/*.cc; do
+    for source in $examples_cxx; do
         succeeds "$target: $source, not linked" compile c++ -std=gnu++17 "$source"
     done
 done
 
-fails "$posix: the error names the flag to add" 'add -D_DARWIN_C_SOURCE' compile cc $posix $calls.c
-echo 'int eventfd(unsigned, int); int main(void) { return eventfd(0, 0); }' >"$work/linux.c"
-fails 'a function that only Linux has does not link' _eventfd link -w "$work/linux.c"
+fails "$posix: the error names the flag to add" "add $unhide" compile cc $posix $calls.c
+echo 'int epoll_create1(int); int main(void) { return epoll_create1(0); }' >"$work/linux.c"
+fails 'a function that only Linux has does not link' epoll_create1 link -w "$work/linux.c"
 report
