@@ -166,7 +166,8 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
         complain("%s", error->text);
         words_tell(settings, holder->factory);
     }
-    if (library_lacks_scripts(error) && !settings->no_scripts && !wants_sharing(settings)) {
+    if ((library_lacks_scripts(error) || library_lacks_time(error)) && !settings->no_scripts &&
+        !wants_sharing(settings)) {
         complain("if you need neither a fence nor a queue, try --no-scripts");
     }
 }

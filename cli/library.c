@@ -68,6 +68,11 @@ bool library_lacks_scripts(const dlock_error *error)
     return error->code == DLOCK_REFUSED && strstr(error->text, dlocki_says_scriptless) != NULL;
 }
 
+bool library_lacks_time(const dlock_error *error)
+{
+    return strstr(error->text, dlocki_cause_says(DLOCKI_CAUSE_NO_TIME)) != NULL;
+}
+
 bool library_is_denied(dlock_factory *factory, const char *command, const char *argument)
 {
     char unwanted = '\0';

@@ -33,8 +33,9 @@ const char *library_next_stranger(const dlock_factory *factory, int *i);
 int library_key_slot(const char *key);
 bool library_key_has_tag(const char *key);
 
-/* Is this the error of a server that forbids scripts? */
+/* Is this the error of a server that forbids scripts, or TIME in scripts? */
 bool library_lacks_scripts(const dlock_error *error);
+bool library_lacks_time(const dlock_error *error);
 
 /* Sends a command that dlock_server_command() does not offer. Does the server have it, and deny it
  * to this user? */

@@ -54,6 +54,9 @@ check 'doctor: its exclusive lock has a label, as that of the command has' \
 run 60 "$dlock" doctor -u "$(as -eval)"
 check 'EVALSHA without EVAL: a problem' eval 'finds problem rights && says "allow +eval"'
 
+run 20 "$dlock" -u "$(as -time)" "$key" true
+check 'no TIME: is named, with advice' eval 'says "allow TIME" && says "try --no-scripts"'
+
 url=$(as -zadd)
 run 60 "$dlock" doctor -u "$url"
 check 'no ZADD: doctor finds the lock that still works' finds problem 'lock  *only --no-scripts'
