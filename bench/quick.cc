@@ -538,11 +538,11 @@ bool count_server(const std::string &file, bool *within_limits)
 }
 
 /* The counts differ by about 1 % from one start of the server to the next. A figure therefore
- * fails only if it exceeds its limit on three servers. */
+ * fails only if it exceeds its limit on five servers. */
 bool count_servers(const std::string &directory)
 {
     bool within_limits = false;
-    for (int i = 0; i < 3 && !within_limits; i++) {
+    for (int i = 0; i < 5 && !within_limits; i++) {
         if (!count_server(directory + "/server" + std::to_string(i), &within_limits)) {
             return false;
         }

@@ -247,7 +247,9 @@
       "local reply = is_free and try('SET', lock_key, owner, 'PX', lease, 'NX') or\n" \
         "not is_free and try('SET', lock_key, owner, 'PX', lease)\n" \
       "if not reply or reply.err then return nil end\n" \
-      "if type(try('PUBLISH', inbox, message)) == 'number' then return (-1) end\n"  /* NO_SEAT */ \
+      "local heard = try('PUBLISH', inbox, message)\n" \
+      /* type() is slow */ \
+      "if heard == 1 or type(heard) == 'number' then return (-1) end\n"  /* NO_SEAT */ \
       "call('DEL', lock_key)\n"  /* the waiter cannot be notified, so undo the grant */ \
     "end\n"
 
@@ -366,7 +368,7 @@
     \
       "local ticket, score = owner .. ' ' .. expiry .. ' ' .. kind, old_score or now\n" \
       "local added = try('ZADD', queue_key, old_score and 'LT' or 'NX', score, ticket)\n" \
-      "if type(added) == 'table' then\n" \
+      "if added ~= 1 and added ~= 0 then\n" \
         "local code = string.match(added.err, '%u+')\n" \
         "local temporary = string.find('OOM MISCONF NOREPLICAS', code, 1, true)\n" \
         "return temporary and {0, lease, time, 0, 0, flags} or added\n"  /* BUSY */ \
@@ -390,12 +392,15 @@
       "if try('PUBSUB', 'NUMSUB', 'dlock:' .. string.sub(owner, 5, 20))[2] == 0 then\n" \
         "flags = flags + 2\n"  /* NOT_SUBSCRIBED */ \
       "end\n" \
-      "local keep = '600000'\n"  /* DLOCKI_QUEUE_MS */ \
+      /* A new ticket in a busy queue finds an expiry that is less than a second old. Reading */ \
+      /* it costs half as much as writing it. */ \
       "if lease > 540000 then\n"  /* DLOCKI_QUEUE_LEASE_MS */ \
-        "keep = math.min(lease, 2592000000) +\n"  /* DLOCK_EXPIRY_MAX_MS */ \
-          "(600000 - 540000)\n"  /* DLOCKI_QUEUE_MS, DLOCKI_QUEUE_LEASE_MS */ \
+        "call('PEXPIRE', queue_key, math.min(lease, 2592000000) +\n"  /* DLOCK_EXPIRY_MAX_MS */ \
+          "(600000 - 540000))\n"  /* DLOCKI_QUEUE_MS, DLOCKI_QUEUE_LEASE_MS */ \
+      /* DLOCKI_QUEUE_MS */ \
+      "elseif place == 1 or added == 0 or call('PTTL', queue_key) < 600000 - 1000 then\n" \
+        "call('PEXPIRE', queue_key, '600000')\n"  /* DLOCKI_QUEUE_MS */ \
       "end\n" \
-      "call('PEXPIRE', queue_key, keep)\n" \
       "if fence_span then\n"  /* the ticket has no room for it, so the hand-off cannot set it */ \
         DLOCKI_LUA_KEEP_FENCE \
         "keep_fence(fence_span)\n" \
@@ -996,13 +1001,13 @@
     DLOCKI_LUA_FINISH_RELEASE \
     "return flags + finish_release(stop, before, count, inbox)\n"
 
-#define DLOCKI_LUA_ACQUIRE_SHA1 "501bfad0a770deaa529e5bcc73bf581e361908ac"
+#define DLOCKI_LUA_ACQUIRE_SHA1 "101c1bff16cbee9332b6379405f6de5f3e5de215"
 #define DLOCKI_LUA_ADOPT_SHA1 "93bdeb7a75e8a56a8030e0aaa9d5207c70bb6551"
-#define DLOCKI_LUA_BREAK_SHA1 "4b5adb8326990cec623a33093ac76775a8563c55"
+#define DLOCKI_LUA_BREAK_SHA1 "2d2baa7d0d11d776b587dbe773bd14b58e42df07"
 #define DLOCKI_LUA_EXTEND_SHA1 "730af58055307c11296aafadf5d82e7404128c72"
 #define DLOCKI_LUA_INSPECT_SHA1 "6c0d6f4e2b3d7667450fb9b903d93bea90cbefb3"
-#define DLOCKI_LUA_JOIN_SHA1 "c81244723c3c1bfdb00640cc4bf8477150473e3d"
+#define DLOCKI_LUA_JOIN_SHA1 "b7fb820fc60d6f790b805dd10259bb2dd183bcce"
 #define DLOCKI_LUA_PROLONG_SHA1 "bcc9846484eb8f5ee37f6c50621ba14d4a23b62a"
-#define DLOCKI_LUA_RELEASE_SHA1 "8a833389e22d75ae1a50b14895a1e3e2d9be0830"
-#define DLOCKI_SCRIPT_MAX ((size_t)14111)   /* bytes of the longest script */
+#define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
+#define DLOCKI_SCRIPT_MAX ((size_t)14231)   /* bytes of the longest script */
 /* clang-format on */

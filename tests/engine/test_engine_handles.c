@@ -396,6 +396,35 @@ static void a_kept_handle_has_its_grant_after_its_record_was_reclaimed(void **st
     acquire(&copy, "k", ONCE);
 }
 
+static void delete_first_key(struct world *world)
+{
+    world_delete(world, "a");
+}
+
+static void ask_the_handle(struct world *world)
+{
+    (void)dlock_is_acquired(world->lock);
+}
+
+static void a_loss_during_acquire_all_does_not_count_for_the_next_grant(void **state)
+{
+    static const char *const keys[] = {"a", "b"};
+    dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
+    (void)state;
+    world_hold(&the_world, "b", 3 * SHORT);
+    world_at(&the_world, 10, delete_first_key);
+    the_world.lock = &locks[0];
+    the_world.on_wait = ask_the_handle;
+    assert_true(dlock_acquire_all(the_factory, locks, keys, 2,
+                                  OPTIONS(.expiry_ms = SHORT, .wait_ms = AGES)));
+    the_world.on_wait = NULL;
+    assert_int_equal(the_factory->stats.lost, 1);
+    uint64_t fence = dlock_fence(&locks[0]);
+    reclaim_all();
+    assert_false(has_record(&locks[0]));
+    assert_int_equal(dlock_fence(&locks[0]), fence);
+}
+
 static void a_lock_that_was_found_lost_never_gets_its_fence_back(void **state)
 {
     dlock_lock timed =
@@ -622,6 +651,7 @@ int main(void)
         WITH_FACTORY(a_move_takes_along_why_an_acquire_failed),
         WITH_FACTORY(callbacks_may_move_their_handle),
         WITH_FACTORY(a_kept_handle_has_its_grant_after_its_record_was_reclaimed),
+        WITH_FACTORY(a_loss_during_acquire_all_does_not_count_for_the_next_grant),
         WITH_FACTORY(a_lock_that_was_found_lost_never_gets_its_fence_back),
         WITH_FACTORY(the_lock_that_expired_first_is_reclaimed_first),
         WITH_FACTORY(a_record_stays_until_its_callbacks_have_run),

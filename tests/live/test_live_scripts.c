@@ -698,6 +698,20 @@ static void a_waiting_ask_keeps_its_place_and_refreshes_the_queue(void **state)
     live_end(live);
 }
 
+static void a_waiter_behind_others_refreshes_the_queue(void **state)
+{
+    struct live *live = live_of(state);
+    char text[160];
+    server_do(&live->server, "SET k %s PX 60000", OTHER);
+    ticket(live, 1, "dl1-000000000000000000000000000000cc 7000 g");
+    for (int again = 0; again < 2; again++) {
+        server_do(&live->server, "PEXPIRE {k}:queue 5000");
+        ask(live, WAITER, "g", "0", "1", text, sizeof text);
+        assert_in_range(server_integer(&live->server, "PTTL {k}:queue"), 590000, 600000);
+    }
+    live_end(live);
+}
+
 static void an_ask_that_finds_itself_first_in_line_is_granted(void **state)
 {
     struct live *live = live_of(state);
@@ -838,6 +852,7 @@ int main(void)
         LIVE(a_fence_is_kept_until_the_clock_has_passed_it_and_for_a_day),
         LIVE(a_script_is_known_by_the_sha1_in_the_header),
         LIVE(a_waiting_ask_keeps_its_place_and_refreshes_the_queue),
+        LIVE(a_waiter_behind_others_refreshes_the_queue),
         LIVE(an_ask_that_finds_itself_first_in_line_is_granted),
         LIVE(an_ask_again_by_the_holder_tells_what_is_left_and_changes_nothing),
         LIVE(a_quorums_ask_passes_the_line),

@@ -27,7 +27,8 @@ local function grant(owner, lease, kind, inbox, queued_at, now, sharers, is_free
   local reply = is_free and try('SET', lock_key, owner, 'PX', lease, 'NX') or
     not is_free and try('SET', lock_key, owner, 'PX', lease)
   if not reply or reply.err then return nil end
-  if type(try('PUBLISH', inbox, message)) == 'number' then return NO_SEAT end
+  local heard = try('PUBLISH', inbox, message)
+  if heard == 1 or type(heard) == 'number' then return NO_SEAT end  -- type() is slow
   call('DEL', lock_key)  -- the waiter cannot be notified, so undo the grant
 end
 

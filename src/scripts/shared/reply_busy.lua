@@ -14,7 +14,7 @@ local function reply_busy(owner, expiry, kind, old_score, now, holder, lease, fe
 
   local ticket, score = owner .. ' ' .. expiry .. ' ' .. kind, old_score or now
   local added = try('ZADD', queue_key, old_score and 'LT' or 'NX', score, ticket)
-  if type(added) == 'table' then
+  if added ~= 1 and added ~= 0 then
     local code = string.match(added.err, '%u+')
     local temporary = string.find('OOM MISCONF NOREPLICAS', code, 1, true)
     return temporary and {BUSY, lease, time, 0, 0, flags} or added
@@ -38,12 +38,14 @@ local function reply_busy(owner, expiry, kind, old_score, now, holder, lease, fe
   if try('PUBSUB', 'NUMSUB', 'dlock:' .. string.sub(owner, 5, 20))[2] == 0 then
     flags = flags + NOT_SUBSCRIBED
   end
-  local keep = '${DLOCKI_QUEUE_MS}'
+  -- A new ticket in a busy queue finds an expiry that is less than a second old. Reading
+  -- it costs half as much as writing it.
   if lease > DLOCKI_QUEUE_LEASE_MS then
-    keep = math.min(lease, DLOCK_EXPIRY_MAX_MS) +
-      (DLOCKI_QUEUE_MS - DLOCKI_QUEUE_LEASE_MS)
+    call('PEXPIRE', queue_key, math.min(lease, DLOCK_EXPIRY_MAX_MS) +
+      (DLOCKI_QUEUE_MS - DLOCKI_QUEUE_LEASE_MS))
+  elseif place == 1 or added == 0 or call('PTTL', queue_key) < DLOCKI_QUEUE_MS - 1000 then
+    call('PEXPIRE', queue_key, '${DLOCKI_QUEUE_MS}')
   end
-  call('PEXPIRE', queue_key, keep)
   if fence_span then  -- the ticket has no room for it, so the hand-off cannot set it
     local keep_fence = include 'shared/keep_fence'
     keep_fence(fence_span)
