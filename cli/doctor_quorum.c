@@ -61,7 +61,7 @@ static void check_clocks(struct report *report, const struct clock_offset *clock
     }
 }
 
-/* Returns the number of servers that count towards a majority, and how many of them have a queue. */
+/* Returns how many servers count towards a majority. `queues` gets how many have a queue. */
 static int check_servers(struct report *report, const dlock_factory *quorum, const char *used_key,
                          int *queues)
 {

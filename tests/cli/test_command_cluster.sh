@@ -105,11 +105,13 @@ ask 0 cluster delslots 8 9 >/dev/null
 ask 0 config set cluster-announce-hostname localhost >/dev/null
 run 120 "$dlock" doctor -u "redis+cluster://:hunter2@$(address_of 0)"
 check 'doctor: slots without a master' finds problem 'cluster  *no working master for [0-9]*'
-check 'doctor: ignores a host name that locks do not use' eval 'finds_at 0 ok role && ! says localhost'
+check 'doctor: ignores a host name that locks do not use' \
+    eval 'finds_at 0 ok role && ! says localhost'
 ask 0 config set cluster-preferred-endpoint-type hostname >/dev/null
 for scheme in redis+cluster redis; do
     run 120 "$dlock" doctor -u "$scheme://:hunter2@$(address_of 0)"
-    check "doctor, $scheme://: uses the host name that locks use" finds ok 'role  *localhost:[0-9]*:'
+    check "doctor, $scheme://: uses the host name that locks use" \
+        finds ok 'role  *localhost:[0-9]*:'
 done
 run 120 "$dlock" doctor -u "redis+cluster://:wrong@$(address_of 0)"
 check 'doctor: a wrong password: status 77' is "$status" 77

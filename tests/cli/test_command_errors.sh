@@ -107,7 +107,8 @@ done
 
 replies AUTH "-ERR unknown command 'AUTH', with args beginning with: 'ab cd ef'\r\n"
 run 20 "$dlock" -v -u "unix://:ab%0Acd%0Def@$work/front.sock" "$key" true
-check 'a password with line breaks is hidden' eval 'says "not accept AUTH" && says "with: *** *** ***"'
+check 'a password with line breaks is hidden' \
+    eval 'says "not accept AUTH" && says "with: *** *** ***"'
 
 for _ in 1 2 3 4 5 6 7 8; do
     port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 18000))

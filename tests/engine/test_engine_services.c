@@ -178,7 +178,7 @@ static void a_subscriber_that_scripts_do_not_see_polls(void **state)
     assert_polls_and_says("hides subscribers");
 }
 
-/* ---------------------------------------------------------------------------------------- proxies */
+/* -------------------------------------------------------------------------------------- proxies */
 
 static void a_proxy_without_its_server_is_an_outage(void **state)
 {
