@@ -2,6 +2,7 @@
 #include "tests/engine/scene.h"
 
 static const dlock_options waits = {.expiry_ms = LEASE, .wait_ms = AGES};
+static const dlock_options reads = {.expiry_ms = LEASE, .wait_ms = AGES, .holders = DLOCK_SHARED};
 /* The label is written by an extend, so each grant is confirmed. */
 static const dlock_options confirms = {.expiry_ms = LEASE, .wait_ms = AGES, .label = "job"};
 
@@ -63,10 +64,9 @@ static void the_new_owner_asks_before_the_old_one_is_undone(void **state)
     scene_end();
 }
 
-static void a_grant_waits_for_the_reply_that_it_overtook(void **state)
+static void grant_overtakes_reply(const dlock_options *options)
 {
-    struct call *call = scene_waiter(&waits);
-    (void)state;
+    struct call *call = scene_waiter(options);
     reply_late(ASK, 100);
     const struct seen *ask = seen_next(ASK);
     run(10);
@@ -78,12 +78,18 @@ static void a_grant_waits_for_the_reply_that_it_overtook(void **state)
     scene_end();
 }
 
-/* It may have been served, and after a long wait with a lease that was too short. */
-static void a_vanished_ticket_retires_its_owner(void **state)
+static void a_grant_waits_for_the_reply_that_it_overtook(void **state)
 {
     (void)state;
+    grant_overtakes_reply(&waits);
+    grant_overtakes_reply(&reads);
+}
+
+/* It may have been served, and after a long wait with a lease that was too short. */
+static void ticket_vanishes(const dlock_options *options)
+{
     for (int waited = 0; waited <= 3000; waited += 3000) {
-        struct call *call = scene_waiter(&waits);
+        struct call *call = scene_waiter(options);
         run(waited);
         world_delete(&the_world, "{k}:queue");
         const struct seen *old = seen_next(ASK);
@@ -97,6 +103,13 @@ static void a_vanished_ticket_retires_its_owner(void **state)
         assert_int_equal(call->told, 0);
         scene_end();
     }
+}
+
+static void a_vanished_ticket_retires_its_owner(void **state)
+{
+    (void)state;
+    ticket_vanishes(&waits);
+    ticket_vanishes(&reads);
 }
 
 static void a_break_wins_against_the_reply_that_it_overtook(void **state)
