@@ -312,6 +312,23 @@ static void a_cancel_leaves_a_pending_extend_alone(void **state)
     assert_yes(dlock_release(&lock), &lock);
 }
 
+static void cancel_the_handle(struct world *world)
+{
+    world_cancel(world, world->lock);
+}
+
+static void a_cancel_leaves_an_adoption_alone(void **state)
+{
+    dlock_lock lock = acquired("k", ONCE);
+    dlock_lock heir = DLOCK_INIT;
+    (void)state;
+    the_world.latency_ms = 5;
+    the_world.lock = &heir;
+    the_world.on_wait = cancel_the_handle;
+    assert_yes(dlock_adopt(the_factory, &heir, "k", dlock_owner(&lock), ONCE), &heir);
+    the_world.on_wait = NULL;
+}
+
 static void a_refused_move_changes_no_lock(void **state)
 {
     dlock_lock from = acquired("k", ONCE);
@@ -647,6 +664,7 @@ int main(void)
         WITH_FACTORY(a_move_takes_the_lock_and_on_lost_out_of_a_scope),
         WITH_FACTORY(on_lost_follows_a_move_without_another_call),
         WITH_FACTORY(a_cancel_leaves_a_pending_extend_alone),
+        WITH_FACTORY(a_cancel_leaves_an_adoption_alone),
         WITH_FACTORY(a_refused_move_changes_no_lock),
         WITH_FACTORY(a_move_takes_along_why_an_acquire_failed),
         WITH_FACTORY(callbacks_may_move_their_handle),

@@ -7,10 +7,20 @@ enum { ONE_SERVER, A_CLUSTER, A_QUORUM, SET_UPS };
 static const char *keys[DLOCK_KEYS_MAX];
 static dlock_lock locks[DLOCK_KEYS_MAX];
 
-/* The keys are m0000, m0001 and so on. */
+static int tear_down(void **state)
+{
+    (void)state;
+    while (the_crowd.factory_count > 0) {
+        dlock_close(the_crowd.factories[--the_crowd.factory_count]);
+    }
+    return 0;
+}
+
+/* Ends the previous scene. The keys are m0000, m0001 and so on. */
 static dlock_factory *set_up(int kind, int64_t trip_ms)
 {
     static char names[DLOCK_KEYS_MAX][8];
+    (void)tear_down(NULL);
     dlock_factory *factory =
         kind == A_CLUSTER ? cluster_begin(2) : quorum_begin(kind == A_QUORUM ? "..." : ".", 2);
     for (int i = 0; i < DLOCK_KEYS_MAX; i++) {
@@ -192,5 +202,5 @@ int main(void)
         cmocka_unit_test(a_seat_keeps_its_label_when_another_is_released),
         cmocka_unit_test(an_acquire_draws_once_on_the_budget_of_fences),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, tear_down);
 }

@@ -123,6 +123,24 @@ static void an_outage_is_not_taken_for_missing_notifications(void **state)
     scene_end();
 }
 
+/* The inbox fails several times before the first ask has timed out. */
+static void nor_is_a_server_that_leaves_every_ask_without_a_reply(void **state)
+{
+    (void)state;
+    ghost_hold(begin(), "k", AGES);
+    struct call *call = ask_for(0, PATIENT);
+    run(SETTLE);
+    world_fault(&the_world, FAULT_DEAF, ASK)->times = 0;
+    world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
+    world_cut(&the_world, ANY_SIDE, NULL);
+    run(60000);
+    assert_int_equal(mute.count, 0);
+    the_world.fault_count = 0;
+    ghost_release(&the_world);
+    assert_succeeds(3 * CHECK, call);
+    scene_end();
+}
+
 static void a_right_that_is_granted_later_is_used_and_its_loss_reported_again(void **state)
 {
     (void)state;
@@ -367,6 +385,7 @@ int main(void)
         cmocka_unit_test(a_proxy_that_hangs_up_on_subscribe_or_ignores_it_is_polled),
         cmocka_unit_test(two_broken_connections_prove_nothing),
         cmocka_unit_test(an_outage_is_not_taken_for_missing_notifications),
+        cmocka_unit_test(nor_is_a_server_that_leaves_every_ask_without_a_reply),
         cmocka_unit_test(a_right_that_is_granted_later_is_used_and_its_loss_reported_again),
         cmocka_unit_test(a_new_command_connection_gives_the_inbox_a_new_chance),
         cmocka_unit_test(a_subscriber_that_scripts_do_not_see_polls),
