@@ -67,7 +67,7 @@ static const char help[] =
     "                      the lock stays held until SECONDS after it was acquired\n"
     "      --on-lost WHAT  if the lock is lost: term (default), kill or ignore\n"
     "      --grace SECONDS time from TERM to KILL (default: 1/4 lease, at most 5)\n"
-    "      --no-scripts    without Lua, fence and queue;  --insecure: no TLS checks\n"
+    "      --no-scripts    if the server has no Lua;  --insecure: skip TLS checks\n"
     "  -v, --verbose;  -h, --help;  -V, --version;  --json (for status and doctor)\n"
     "hold    holds the lock until standard input (a pipe or terminal) ends\n"
     "status  shows the holders; exit status 0 if the lock is held, 1 if it is free\n"
