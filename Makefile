@@ -183,7 +183,26 @@ build/lua54/test_%: build/debug/test_%.o $(call WITH_LUA54,$(SHARED))
 	$(Q)$(CC) $(CFLAGS) $(call LINK,debug,$(LUA54_LIBS) -lm)
 build/lua54/sim: $(call WITH_LUA54,$(SIM))
 	$(Q)$(CC) $(CFLAGS) $(call LINK,debug,$(LUA54_LIBS) -lm)
--include $(foreach name,$(CONFIGURATIONS) lint lua54,$(wildcard \
+# The suites of the C++ layer: build/cxx/SUITE-COMPILER-STANDARD-CONFIGURATION. In the default list
+# each compiler meets each standard and each sanitizer.
+CXX_VARIANTS := gcc-11-asan gcc-17-tsan gcc-20-asan clang-11-tsan clang-17-asan clang-20-tsan
+CXX_SUITES := $(CXX_VARIANTS:%=build/cxx/test_cxx-%) build/cxx/test_cxx_bare-gcc-11-debug
+PART = $(word $(1),$(subst -, ,$*))
+AS_CXX = $(subst gcc,g++,$(subst clang,clang++,$(call PART,1))) -std=c++$(call PART,2)
+CXX_SUITE = $(Q)mkdir -p $(@D)/deps; echo '  CXX  $@'; $(AS_CXX) $(OUR_FLAGS) -Werror \
+    -MF $(@D)/deps/$(@F).d $($(call PART,3)_FLAGS) -g1 $(HIREDIS_CFLAGS) -o $@ \
+    $(filter %.cc %.o,$^) -lcmocka $(HIREDIS_LIBS) -lpthread
+CXX_SUPPORT := $(patsubst %,build/debug/%,$(filter-out %/model.o,$(SHARED)))
+build/cxx/%.o: tests/cxx/implementation.c | deps
+	@mkdir -p $(@D); echo '  CC   $@'
+	$(Q)$(call PART,1) $(OUR_FLAGS) $($(call PART,2)_FLAGS) $(HIREDIS_CFLAGS) -c -o $@ $<
+build/cxx/test_cxx_bare-%: tests/cxx/test_cxx_bare.cc $(CXX_SUPPORT)
+	$(CXX_SUITE) -fno-exceptions -fno-rtti
+.SECONDEXPANSION:
+build/cxx/test_cxx-%: tests/cxx/test_cxx.cc $(CXX_SUPPORT) \
+    build/cxx/$$(call PART,1)-$$(call PART,3).o
+	$(CXX_SUITE)
+-include $(foreach name,$(CONFIGURATIONS) lint lua54 cxx,$(wildcard \
     $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d)))
 
 # --- suites ------------------------------------------------------------------------------------
@@ -220,7 +239,7 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_network.sh build/debug/network' \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(TESTS))) \
     'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
-    $(SEEDED:%=build/release/%) $(call REPLAY,debug)
+    $(SEEDED:%=build/release/%) $(call REPLAY,debug) build/cxx/test_cxx-gcc-20-debug
 # make test-all: both, without the short runs of what REST runs at full length.
 ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS) \
     $(call CONTROLS,debug)
@@ -271,6 +290,7 @@ NEEDS_tsan := $(NEEDS_suites) $(NEEDS_sanitizers) openssl=openssl
 NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops)
 NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools \
     luac5.1=lua5.1 $(NEEDS_lua54)
+NEEDS_test-cxx := $(NEEDS_suites) $(NEEDS_compilers) $(NEEDS_clang_rt)
 NEEDS_dist := git=git
 NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
@@ -322,6 +342,9 @@ test-all: $(call BUILT_FOR,$(ALL)) $(call UNNAMED,debug)  ## run all tests
 
 test-rest: $(call BUILT_FOR,$(REST)) $(call UNNAMED,debug)  ## run what test-all adds to test
 	@$(RUNNER) build/debug/log $(REST)
+
+test-cxx: $(CXX_SUITES)  ## test the C++ layer with gcc and clang, and sanitizers (CXX_VARIANTS)
+	@$(RUNNER) build/cxx/log $^
 
 asan: $(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan)  ## run the tests under ASan and UBSan
 	@ASAN_OPTIONS=detect_stack_use_after_return=1 UBSAN_OPTIONS=print_stacktrace=1 \
@@ -406,6 +429,7 @@ CLANGXX_WARNINGS := $(CLANG_WARNINGS) -Wno-c++98-compat -Wno-c++98-compat-pedant
 LINT := $(foreach c,gcc clang,$(foreach std,c99 c11 c17,build/lint/$(c)-$(std).o)) \
     $(foreach c,g++ clang++,$(foreach std,c++11 c++17 c++20,build/lint/$(c)-$(std).o))
 LINT += $(LINT:%.o=%-tls.o)
+LINT += $(foreach c,g++ clang++,$(foreach std,c++11 c++20,build/lint/layer-$(c)-$(std).o))
 OTHERS := $(filter-out fuzz/% tests/building/%,$(SOURCES))
 OWN := $(patsubst %.c,build/lint/%.o,$(filter %.c,$(OTHERS)))
 OWN_SUITES := $(patsubst %.c,build/lint/%.o,$(wildcard tests/*/test_*.c))
@@ -435,13 +459,18 @@ build/lint/clang-%.o: tests/building/compile/calls.c
 	$(Q)clang $(CLANG_WARNINGS) $(STRICT)
 build/lint/clang++-%.o: tests/building/compile/calls.cc
 	$(Q)clang++ $(CLANGXX_WARNINGS) $(STRICT)
+build/lint/layer-g++-%.o: tests/building/compile/layer.cc
+	$(Q)g++ -O2 $(GCC_WARNINGS) $(STRICT)
+build/lint/layer-clang++-%.o: tests/building/compile/layer.cc
+	$(Q)clang++ $(CLANGXX_WARNINGS) $(STRICT)
 
 # `make lint/FILE` checks one file. A header is checked alone, so it must include what it uses.
 EXEMPT := $(shell grep -s '^[.a-z]' tools/lint-exempt.txt)
 GONE = $(filter-out $(SOURCES) $(SCRIPTS),$(EXEMPT))
 LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
 # A header is C++ if its folder has only C++ sources.
-IS_CXX = $(filter %.cc,$*)$(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc))
+IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h,$*) \
+    $(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc)))
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) $(if $(filter src/net/tls_%,$*),-DDLOCK_TLS) \
     $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \

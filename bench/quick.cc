@@ -20,6 +20,7 @@
 #include "dlock.h"
 
 #include "crowds.h"
+#include "layer.h"
 #include "questions.h"
 
 #include <climits>
@@ -51,6 +52,8 @@ enum {
     INSTRUCTIONS,
     INSTRUCTIONS_NO_FENCE,
     INSTRUCTIONS_CROWDED,
+    INSTRUCTIONS_CXX_LOCK,
+    INSTRUCTIONS_CXX_MUTEX,
     ALLOCATIONS,
     COMMANDS,
     SERVER_INSTRUCTIONS,
@@ -77,6 +80,8 @@ figure figures[FIGURES] = {
     {"instructions", 0, NAN, "", "", ""},
     {"instructions_no_fence", 0, NAN, "", "", ""},
     {"instructions_crowded", 0, NAN, "", "", ""},
+    {"instructions_cxx_lock", 3, NAN, "", "", ""},
+    {"instructions_cxx_mutex", 3, NAN, "", "", ""},
     {"allocations", 0, NAN, "", "", ""},
     {"commands", 2, NAN, "", "", ""},
     {"server_instructions", 0, NAN, "", "", ""},
@@ -429,10 +434,16 @@ extern "C" __attribute__((noinline)) bool quick_counted(dlock_factory *factory, 
     return run_pairs(factory, key, options, COUNTED);
 }
 
+extern "C" __attribute__((noinline)) bool quick_counted_layer(layer *through, bool is_mutex)
+{
+    return is_mutex ? through->mutex_pairs(COUNTED) : through->lock_pairs(COUNTED);
+}
+
 namespace {
 
 /* How this program calls itself. */
-const char *const CLIENTS[] = {"--default", "--no-fence", "--crowded"};
+const char *const CLIENTS[] = {"--default", "--no-fence", "--crowded",
+                               "--lock",    "--mutex",    "--like-mutex"};
 
 /* One of the handles holds the lock. The others do not retry while instructions are counted. */
 bool fill(crowd *handles)
@@ -448,9 +459,16 @@ bool fill(crowd *handles)
 int be_counted(const std::string &way, const char *url)
 {
     bool crowded = way == CLIENTS[2];
-    dlock_options options = dlock_options();
+    if (way == CLIENTS[3] || way == CLIENTS[4]) {
+        layer through(url);
+        bool is_mutex = way == CLIENTS[4];
+        bool warm = is_mutex ? through.mutex_pairs(WARM_UP) : through.lock_pairs(WARM_UP);
+        return warm && quick_counted_layer(&through, is_mutex) ? 0 : 1;
+    }
+    dlock_options options = way == CLIENTS[5] ? layer::mutex_options() : dlock_options();
     options.no_fence = way == CLIENTS[1];
     const char *key = crowded ? "orders:47" : options.no_fence ? "orders:45" : "orders:44";
+    key = options.auto_renew ? "orders:50" : key;
     crowd handles(url, crowded ? WAITING : 0);
     dlock_factory *factory = handles.factory();
     bool good = factory != nullptr && (!crowded || fill(&handles)) &&
@@ -488,10 +506,15 @@ bool count_client(const bench::server &server)
         failure = "callgrind did not run this program to its end";
         return false;
     }
-    int figure = INSTRUCTIONS;
+    std::vector<double> counts;
     for (const char *way : CLIENTS) {
-        figures[figure++].now = counted_in(server.directory() + "/client" + way) / COUNTED;
+        counts.push_back(counted_in(server.directory() + "/client" + way) / COUNTED);
     }
+    figures[INSTRUCTIONS].now = counts[0];
+    figures[INSTRUCTIONS_NO_FENCE].now = counts[1];
+    figures[INSTRUCTIONS_CROWDED].now = counts[2];
+    figures[INSTRUCTIONS_CXX_LOCK].now = counts[3] / counts[0];
+    figures[INSTRUCTIONS_CXX_MUTEX].now = counts[4] / counts[5];
     return failure.empty();
 }
 
@@ -553,7 +576,7 @@ bool count_servers(const std::string &directory)
 /* ------------------------------------------------------------------ allocations, commands, time */
 
 /* Of all pairs together: not even a rare one is wanted. */
-bool count_allocations(dlock_factory *factory)
+bool count_allocations(dlock_factory *factory, const char *url)
 {
     dlock_options options = dlock_options();
     options.no_fence = true;
@@ -561,9 +584,12 @@ bool count_allocations(dlock_factory *factory)
         failure = "heap allocations cannot be counted in this build";
         return false;
     }
+    layer through(url);
+    bool good = through.lock_pairs(WARM_UP) && through.mutex_pairs(WARM_UP);
     uint64_t before = bench_allocations;
-    bool good = run_pairs(factory, "orders:42", nullptr, COUNTED) &&
-                run_pairs(factory, "orders:42", &options, COUNTED);
+    good = good && run_pairs(factory, "orders:42", nullptr, COUNTED) &&
+           run_pairs(factory, "orders:42", &options, COUNTED) && through.lock_pairs(COUNTED) &&
+           through.mutex_pairs(COUNTED);
     figures[ALLOCATIONS].now = static_cast<double>(bench_allocations - before);
     return good;
 }
@@ -667,8 +693,8 @@ bool measure_all()
     if (failure.empty()) {
         bench::show_facts(bench::settings(), all.context(), "nothing is pinned");
     }
-    return all.warm_up() && count_allocations(all.factory()) && measure_server(&all) &&
-           count_client(server) && count_servers(server.directory()) &&
+    return all.warm_up() && count_allocations(all.factory(), server.url().c_str()) &&
+           measure_server(&all) && count_client(server) && count_servers(server.directory()) &&
            count_readers_served(server.url().c_str(), &figures[READERS_SERVED].now) &&
            bench::time_questions(all.factory(), &figures[QUESTION_TIME].now) &&
            print_sharing_times();

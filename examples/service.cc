@@ -8,82 +8,56 @@
  *     ./service redis://127.0.0.1:6379
  */
 #define DLOCK_IMPLEMENTATION
+#define DLOCK_CXX
 #include "dlock.h"
 
-#include <atomic>
-#include <chrono>
 #include <csignal>
 #include <cstdio>
+#include <future>
 #include <string>
 #include <thread>
-#include <vector>
 
-static const int shards = 4;
+using namespace std::chrono_literals;
 
-static dlock_factory *factory;
-static std::atomic<bool> ended(false);
-
-static void on_signal(int)
-{
-    ended = true;
-    dlock_stop(factory);   // no wait goes on, and none begins
-}
-
-static void rest(int ms)
-{
-    std::this_thread::sleep_for(std::chrono::milliseconds(ms));
-}
+static dlock_token ended = DLOCK_INIT;
 
 /* A piece of the work. It is short, so that the lock is looked at often. What it writes carries the
  * fence. */
-static void work(int shard, uint64_t fence)
+static void work(int /* shard */, uint64_t /* fence */)
 {
-    (void)shard;
-    (void)fence;
-    rest(50);
+    std::this_thread::sleep_for(50ms);
 }
 
-static void serve(int shard)
+static void serve(const dlock::factory *locks, int shard)
 {
-    const std::string key = "service:" + std::to_string(shard);
-    dlock_options options = {};
-    options.expiry_ms = 3000;
-    options.auto_renew = true;
-    options.wait_ms = DLOCK_FOREVER;
-    while (!ended) {
-        dlock::guard lock(factory, key.c_str(), options);
-        if (lock) {
+    const auto options = dlock::options().expiry(3s).renew().wait_forever().cancel_token(ended);
+    while (!dlock_token_is_cancelled(&ended)) {
+        if (dlock::lock lock = locks->acquire("service:" + std::to_string(shard), options)) {
             std::printf("shard %d: begins\n", shard);
-            while (lock && !ended) {
-                work(shard, dlock_fence(lock.get()));
+            while (lock && !dlock_token_is_cancelled(&ended)) {
+                work(shard, lock.fence());
             }
             std::printf("shard %d: ends%s\n", shard, lock ? "" : ", the lock is lost");
-        } else if (dlock_why(lock.get())->code != DLOCK_CANCELLED) {
-            std::fprintf(stderr, "service: %s\n", dlock_why(lock.get())->text);
-            rest(1000);
+        } else if (lock.error() != DLOCK_CANCELLED) {
+            std::fprintf(stderr, "service: %s\n", lock.why().text);
+            std::this_thread::sleep_for(1s);
         }
     }
 }
 
 int main(int argc, char **argv)
 {
-    dlock_error error;
-    factory = dlock_open(argc == 2 ? argv[1] : "", nullptr, &error);
-    if (factory == nullptr) {
-        std::fprintf(stderr, "service: %s\nusage: service URL\n", error.text);
+    std::error_code error;
+    const dlock::factory locks(argc == 2 ? argv[1] : "", error);
+    if (error) {
+        std::fprintf(stderr, "service: %s\nusage: service URL\n", locks.why().text);
         return 64;
     }
     std::setvbuf(stdout, nullptr, _IOLBF, BUFSIZ);
-    std::signal(SIGINT, on_signal);
-    std::signal(SIGTERM, on_signal);
-    std::vector<std::thread> threads;
-    for (int shard = 0; shard < shards; shard++) {
-        threads.emplace_back(serve, shard);
+    std::signal(SIGINT, [](int) { dlock_token_cancel(&ended); });
+    std::signal(SIGTERM, [](int) { dlock_token_cancel(&ended); });
+    std::future<void> threads[4];   // their destructors wait
+    for (int shard = 0; shard < 4; shard++) {
+        threads[shard] = std::async(std::launch::async, serve, &locks, shard);
     }
-    for (std::thread &thread : threads) {
-        thread.join();
-    }
-    std::signal(SIGINT, SIG_IGN);   // the handler needs the factory
-    std::signal(SIGTERM, SIG_IGN);
-    dlock_close(factory);
 }

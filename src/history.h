@@ -22,6 +22,8 @@ REVISION HISTORY
            cluster with 64 hosts or a database. The URL can set timeouts, replicas and client_name.
            The scripts also run in Lua 5.4, and set a free lock with NX. A lock with no fence and no
            queue needs no TIME. The header compiles for FreeBSD, and with OpenSSL 4.
+           New: dlock_token and options.cancel_token; with DLOCK_CXX, dlock::factory, dlock::lock
+           and dlock::mutex. A stopped factory grants no degraded lock during an outage.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

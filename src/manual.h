@@ -39,11 +39,13 @@ USE IT
     A lock that you do not release ends with its lease, or at dlock_close(). DLOCK_SCOPED(lock)
     declares a handle that is released when its block exits.
 
-    In other files, include the header without the macro. You need Linux or macOS, gcc or clang, and
-    at least C99 or C++11. Link with -lhiredis (0.14.1 or later) -lpthread. On Linux with -std=c99,
-    c11 or c17, add -D_POSIX_C_SOURCE=200809L. Only the implementation file needs the hiredis
-    headers. For TLS, compile that file with -DDLOCK_TLS, and link with -lssl -lcrypto (OpenSSL
-    1.1.1 or later).
+    In C++, also define DLOCK_CXX for dlock::factory, dlock::lock and dlock::mutex: see C++ LAYER.
+
+    In other files, include the header without DLOCK_IMPLEMENTATION. You need Linux or macOS, gcc or
+    clang, and at least C99 or C++11. Link with -lhiredis (0.14.1 or later) -lpthread. On Linux with
+    -std=c99, c11 or c17, add -D_POSIX_C_SOURCE=200809L. Only the implementation file needs the
+    hiredis headers. For TLS, compile that file with -DDLOCK_TLS, and link with -lssl -lcrypto
+    (OpenSSL 1.1.1 or later).
 
 WHAT IT GUARANTEES
     1. While dlock_is_acquired() is true and dlock_is_degraded() is false, no other client has been
@@ -173,7 +175,8 @@ WAITING
     1 s, and a factory tries at most five connections per second. Once it connects, all calls retry.
     If the server allows no subscription, or hides it from scripts, waiters poll in no particular
     order, and on_event receives one DLOCK_EVENT_MUTE with the cause.
-    dlock_cancel() ends one wait at once, and dlock_stop() ends all waits of a factory.
+    dlock_cancel() ends one wait at once. dlock_token_cancel() ends the current and future waits
+    that share a token, and dlock_stop() those of a factory.
 
     fail_open applies if the server does not reply, accepts no connection, or is not ready, also
     behind a proxy. It does not apply to a refusal, an unknown reply, or a wrong server such as a
@@ -239,7 +242,8 @@ THREADS
 
     No other thread starts until a blocking dlock_acquire() with auto_renew. That call starts a
     renewal thread, and a callback thread if you use on_lost or on_event. Both threads block all
-    signals, and dlock_close() ends them.
+    signals, and dlock_close() ends them. In a program without an event loop, the C++ layer's
+    asynchronous calls start them too, and a result thread that runs `done`.
 
     on_lost and on_event run one at a time, on_lost first, in the callback thread or in a thread
     that is inside a dlock call. A call runs the callbacks that became due during it, and only a few
@@ -289,6 +293,7 @@ MEMORY
 
 MACROS                       (define before the include)
     DLOCK_IMPLEMENTATION     compiles the implementation into this file
+    DLOCK_CXX                adds the C++ layer to this file; it includes <future> and <thread>
     DLOCK_STATIC             makes every function static; needs DLOCK_IMPLEMENTATION
     DLOCK_DEF                the linkage of each function (default: extern, or static)
     DLOCK_MALLOC(n), DLOCK_FREE(p)   the allocator (default: malloc, free); define both or neither
@@ -306,7 +311,7 @@ LIMITS OF THIS VERSION
 
 REVISIONS
     0.5.0  handles may be dropped, copied and moved; dlock_move, config.reserve_locks,
-           dlock_release_all, config.fence_keep_ms
+           dlock_release_all, config.fence_keep_ms; cancellation tokens; the C++ layer
     0.4.0  several holders and seats; dlock_acquire_all, dlock_adopt, margin_ms; Cluster; a quorum
            of servers; servers that forbid scripts
     0.3.0  macOS; failover fixes; all sentinels are asked; certificate files are reloaded;

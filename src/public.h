@@ -122,6 +122,12 @@ DLOCK_DEF int dlock_version(void);
 typedef struct dlock_lock dlock_lock;     /* the handle of one lock; see "public: handles"     */
 typedef struct dlock_event dlock_event;   /* passed to config.on_event; see "operators' tools" */
 
+/* Cancels the acquires that have it in their options: see dlock_token_cancel. Initialize it with
+ * DLOCK_INIT, and keep it in place until those acquires have ended. The member is private. */
+typedef struct dlock_token {
+    uintptr_t _state;
+} dlock_token;
+
 /* The settings of a factory. A zero selects the URL's value, or else the field's default.
  * dlock_open copies the struct and its strings.
  * `alloc`, `free` and `login` can run in any thread that is inside dlock. They must not block or
@@ -182,6 +188,7 @@ typedef struct dlock_options {
     int32_t holders;           /* how many may hold the lock at a time, or DLOCK_SHARED for any
                                   number; 0 or 1 = this client alone; see SEVERAL HOLDERS      */
     int64_t margin_ms;         /* the validity ends this much earlier; see RENEWAL; 0 = none   */
+    dlock_token *cancel_token; /* ends the acquire when it is cancelled; NULL = none           */
 } dlock_options;
 
 /* ----------------------------------------------------------------------------- public: handles */
@@ -343,11 +350,19 @@ DLOCK_DEF void dlock_forget(dlock_lock *lock);
 DLOCK_DEF bool dlock_move(dlock_lock *to, dlock_lock *from);
 
 /* Ends a pending acquire on this handle with CANCELLED.
- * If none is pending it has no effect, now or later, so use dlock_stop for shutdown.
+ * If none is pending it has no effect, now or later. A token or dlock_stop stays in effect.
  * Safe in any thread or signal handler while the handle and the factory exist: it does one atomic
  * store and one write to a descriptor, and preserves errno.
- * In a signal handler, any function other than dlock_cancel and dlock_stop can hang forever. */
+ * In a signal handler use only this function and the next three: any other can hang forever. */
 DLOCK_DEF void dlock_cancel(dlock_lock *lock);
+
+/* Ends all current and future acquires that have this token in their options with CANCELLED, on any
+ * factory. Locks that are already held are not affected. Does nothing for NULL.
+ * Safe in any thread or signal handler, even during or after dlock_close. Preserves errno. */
+DLOCK_DEF void dlock_token_cancel(dlock_token *token);
+
+/* Returns true once dlock_token_cancel has been called on this token; false for NULL. */
+DLOCK_DEF bool dlock_token_is_cancelled(const dlock_token *token);
 
 /* For shutdown: ends all current and future acquires of this factory with CANCELLED, whether
  * blocking or not. Held locks can still be renewed, extended and released. Does nothing for NULL.
@@ -530,6 +545,20 @@ DLOCK_DEF dlock_factory *dlocki_open(const char *url, const dlock_config *config
                                      dlock_error *error, size_t lock_size, int version);
 DLOCK_DEF void dlocki_scope_end(dlock_lock *lock);
 
+/* Private, for the C++ layer. The first two start a call that has no `done` yet. If there is no
+ * event loop and no thread can start, they block. */
+DLOCK_DEF void dlocki_async_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
+                                    const dlock_options *options);
+DLOCK_DEF void dlocki_async_release(dlock_lock *lock);
+/* Sets a started call's `done`. False: the call is over, and its result is in the handle. */
+DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user, bool cancels);
+/* Blocks until the handle has no pending call. A started call then ends in this thread. */
+DLOCK_DEF void dlocki_async_wait(dlock_lock *lock);
+/* False in a callback and in a forked child, where other calls may never return. */
+DLOCK_DEF bool dlocki_close_may_wait(dlock_factory *factory);
+/* Returns a random number, or 0 if the system has none. */
+DLOCK_DEF uint32_t dlocki_draw(dlock_factory *factory);
+
 DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *config,
                                         dlock_error *error)
 {
@@ -550,6 +579,20 @@ DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *con
 #ifndef DLOCKI_TOO_OLD
 #include <system_error>
 
+/* What dlock throws. A plain std::system_error would append the code's sentence to the text. This
+ * class is outside the namespace, so that `using namespace dlock` brings no further name. */
+class dlocki_exception : public std::system_error {
+public:
+    dlocki_exception(const dlock_error &why, const std::error_category &category)
+        : std::system_error(why.code, category), why_(why)
+    {
+    }
+    const char *what() const noexcept override { return why_.text; }
+
+private:
+    dlock_error why_;
+};
+
 namespace dlock {
 
 struct defer_t {};
@@ -561,8 +604,8 @@ static const defer_t defer = defer_t();
 
 /* Tries to acquire a lock in its constructor, and releases it in its destructor, which never
  * throws. A guard cannot be copied or moved.
- * With `defer` the constructor does not acquire; use that form with std::unique_lock and
- * std::shared_lock. After dlock_close a guard must not acquire again. The key is copied. */
+ * With `defer` the constructor does not acquire. After dlock_close a guard must not acquire again.
+ * The key is copied. For std::unique_lock and std::scoped_lock, use dlock::mutex instead. */
 class guard {
 public:
 #if __cplusplus >= 201703L
@@ -662,8 +705,7 @@ private:
         options.wait_ms = DLOCK_FOREVER;
         options.retry_count = 0;
         if (!dlock_acquire(factory_, &lock_, key_, &options)) {
-            throw std::system_error(std::error_code(dlock_why(&lock_)->code, category()),
-                                    dlock_why(&lock_)->text);
+            throw dlocki_exception(*dlock_why(&lock_), category());
         }
     }
 #endif

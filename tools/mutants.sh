@@ -163,7 +163,7 @@ trap tidy EXIT
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
         sentinels sim_shared sim_cluster sim_quorum sim_healing "$here"/tests/live/*.c \
-        lua54 unload kqueue replay mutex compile standards; do
+        cxx lua54 unload kqueue replay mutex compile standards; do
         suite=$(basename "$file" .c)
         echo "${suite#test_}"
     done
@@ -174,6 +174,7 @@ source_of() (
     cd "$here" || exit 1
     case $1 in
     guard) echo tests/building/compile/calls.cc ;;
+    cxx) echo tests/cxx/test_cxx.cc ;;
     sim | mutex) echo "stress/$1/$1.c" ;;
     sentinels | sim_*) echo stress/sim/sim.c ;;
     lua54) echo tests/model/model.c ;;
@@ -222,6 +223,12 @@ build() (
         script "$2" "exec sh $file tests/unit/test_transport.c tests/live/test_live_descriptors.c"
         ;;
     *.sh) script "$2" "exec sh $file" ;;
+    tests/cxx/*)
+        # shellcheck disable=SC2086 # flags are words
+        compile -c -o out/implementation.o tests/cxx/implementation.c &&
+            ${CXX:-g++} -std=c++20 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" \
+                out/implementation.o "$work"/*.o -lcmocka $hiredis_libs $tls_libs -lpthread
+        ;;
     *.cc)
         # shellcheck disable=SC2086 # flags are words
         ${CXX:-g++} -std=gnu++17 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" $hiredis_libs \

@@ -10,6 +10,7 @@
 #include "machine/phases.h"
 #include "factory/state.h"
 #include "factory/resources.h"
+#include "factory/tokens.h"
 #include "factory/calls.h"
 #include "factory/binding.h"
 #include "servers/quorum.h"
@@ -129,7 +130,10 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
         return dlocki_say(why, DLOCK_ARGUMENT, 0, "The key is empty or longer than %d bytes.",
                           DLOCK_KEY_MAX);
     }
-    dlocki_store(&handle->_wake_fd, factory->waker.write_fd);
+    dlocki_store(&handle->_wake_fd, dlocki_load(&factory->cancel_fd));
+    if (options->cancel_token != NULL) {
+        dlocki_token_join(options->cancel_token, factory->life);
+    }
     return request->starts || (!options->auto_renew && options->on_lost == NULL) ||
            dlocki_threads_start(factory, options, why);
 }

@@ -27,6 +27,7 @@ DLOCK_DEF int dlock_fd(dlock_factory *factory)
         failed = -dlocki_loop_open(factory);
     }
     fd = factory->loop_fd;
+    factory->callbacks.has_loop = factory->callbacks.has_loop || fd >= 0;
     dlocki_factory_unlock(factory);
     if (fd < 0) {
         errno = failed;
@@ -48,6 +49,7 @@ DLOCK_DEF void dlock_process(dlock_factory *factory)
     if (!factory->closing) {
         bool tells = !callbacks->telling || !dlocki_thread_is_self(callbacks->teller);
         bool calls = tells && !callbacks->processing;
+        callbacks->has_loop = true;
         if (tells) {
             callbacks->looped = true;
             callbacks->looper = dlocki_thread_self();

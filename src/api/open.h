@@ -80,6 +80,8 @@ static bool dlocki_handles_start(dlock_factory *factory, int32_t reserve)
     life->context = factory->context;
     life->mark = factory->mark = kernel->mark_open != NULL ? kernel->mark_open() : NULL;
     life->pid = factory->pid = kernel->pid(factory->context);
+    factory->cancel_fd = factory->waker.write_fd;
+    dlocki_store(&life->is_open, 1);
     return true;
 }
 
@@ -114,6 +116,7 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
     dlocki_condition_open(&factory->waits.left);
     dlocki_condition_open(&factory->waits.told);
     dlocki_condition_open(&factory->waits.tellable);
+    dlocki_condition_open(&factory->waits.answered);
     return true;
 }
 

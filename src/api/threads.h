@@ -1,4 +1,4 @@
-/* The factory's own two threads: one renews, and one runs callbacks. */
+/* The factory's own threads: one renews, one runs on_lost and on_event, and one runs `done`. */
 #pragma once
 #include "base/config.h"
 #include "base/kernel.h"
@@ -80,13 +80,72 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
     }
     return failed == 0;
 }
+
+/* Runs `done` until the program has an event loop. A coroutine may work here for long, so this is
+ * neither the renewer nor the thread that reports losses. */
+static void *dlocki_result_thread(void *argument)
+{
+    dlock_factory *factory = (dlock_factory *)argument;
+    dlocki_callbacks *callbacks = &factory->callbacks;
+    bool closes;
+    dlocki_factory_lock(factory);
+    while (!factory->crew.ends_threads && !dlocki_must_close(factory)) {
+        if (dlocki_results_due(factory)) {
+            callbacks->processing = true;
+            callbacks->processor = dlocki_thread_self();
+            factory->now = factory->kernel->now(factory->context);
+            dlocki_done_call(factory);
+            callbacks->processing = false;
+        } else {
+            dlocki_factory_sleep(factory, &factory->waits.answered);
+        }
+    }
+    closes = !factory->crew.ends_threads;
+    dlocki_factory_unlock(factory);
+    if (closes) {
+        dlock_close(factory);
+    }
+    return NULL;
+}
+
+/* Lets the factory's threads replace the event loop of a program that has none. The renewer then
+ * drives the started calls, and so it must also learn of cancels. False: no thread can start. */
+static bool dlocki_loop_provide(dlock_factory *factory, const dlock_options *options)
+{
+    dlock_options renewed = *options;
+    dlock_error unused;
+    bool provided;
+    renewed.auto_renew = true;
+    dlocki_factory_lock(factory);
+    provided = factory->callbacks.has_loop;
+    dlocki_factory_unlock(factory);
+    if (provided || !dlocki_threads_start(factory, &renewed, &unused)) {
+        return provided;
+    }
+    dlocki_factory_lock(factory);
+    if (!factory->waits.has_result_thread && !factory->closing) {
+        factory->waits.has_result_thread =
+            dlocki_thread_open(factory, &factory->crew.result_thread, dlocki_result_thread) == 0;
+        dlocki_store(&factory->cancel_fd, factory->crew.renewer_waker.write_fd);
+    }
+    provided = factory->waits.has_result_thread;
+    dlocki_factory_unlock(factory);
+    return provided;
+}
 #else
+static bool dlocki_loop_provide(dlock_factory *factory, const dlock_options *options)
+{
+    (void)options;
+    return factory->callbacks.has_loop;
+}
+
 static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *options,
                                  dlock_error *error)
 {
     (void)factory;
     return !options->auto_renew ||
            dlocki_say(error, DLOCK_ARGUMENT, 0,
-                      "Without threads only dlock_process can renew: use dlock_acquire_start.");
+                      "Without threads only dlock_process can renew: use dlock_acquire_start, or "
+                      "turn renewal off.");
 }
 #endif

@@ -213,6 +213,6 @@ DLOCK_DEF void dlock_stop(dlock_factory *factory)
 {
     if (dlocki_factory_fault(factory) == NULL) {
         dlocki_store(&factory->waits.stopped, 1);
-        dlocki_wake(factory->waker.write_fd);
+        dlocki_wake(dlocki_load(&factory->cancel_fd));
     }
 }

@@ -28,6 +28,12 @@ static bool dlocki_callbacks_due(const dlock_factory *factory)
            (callbacks->news.first != NULL || dlocki_lost_first(factory) != NULL);
 }
 
+/* Is a `done` due that no event loop will run? */
+static bool dlocki_results_due(const dlock_factory *factory)
+{
+    return factory->callbacks.done.first != NULL && !factory->callbacks.has_loop;
+}
+
 /* Queues an event for on_event, if that is set. `lock` is NULL for an event without a handle.
  * Entries are reused. If the backlog is full or memory runs out, the event is only counted. */
 static dlock_event *dlocki_note(dlock_factory *factory, const dlocki_record *lock, int kind,

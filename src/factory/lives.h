@@ -20,6 +20,7 @@ typedef struct dlocki_life {
     dlocki_gate gates[DLOCKI_GATES];
     int64_t epoch;             /* grows by DLOCKI_EPOCH at each close                   */
     int taken;                 /* atomic                                                */
+    int is_open;               /* atomic: the members from `factory` on are valid       */
     struct dlocki_life *next;
     dlock_factory *factory;
     const dlocki_kernel *kernel;   /* these four detect fork(), even while a child closes */
@@ -65,13 +66,14 @@ static void dlocki_life_end(dlocki_life *life, bool waits)
 {
     dlocki_gate *gate;
     bool visited = false;
+    dlocki_store(&life->is_open, 0);
     life->epoch += DLOCKI_EPOCH;
     for (gate = life->gates; gate < life->gates + DLOCKI_GATES; gate++) {
         (void)__atomic_add_fetch(&gate->state, DLOCKI_EPOCH, __ATOMIC_ACQ_REL);
         while (waits && dlocki_load_instant(&gate->state) != life->epoch) {
             (void)poll(NULL, 0, 1);
         }
-        visited = visited || dlocki_load_instant(&gate->state) != life->epoch;
+        visited = visited || (!waits && dlocki_load_instant(&gate->state) != life->epoch);
     }
     dlocki_store(&life->taken, visited);
 }

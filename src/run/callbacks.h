@@ -146,6 +146,6 @@ static void dlocki_done_call(dlock_factory *factory)
         done(handle, answer, user);
         dlocki_factory_lock(factory);
         factory->now = factory->kernel->now(factory->context);
-        more = more && factory->now < until;
+        more = more && factory->now < until && callbacks->done.first != NULL;
     }
 }

@@ -7,6 +7,7 @@
 #include "machine/phases.h"
 #include "machine/rules.h"
 #include "factory/state.h"
+#include "factory/tokens.h"
 #include "factory/lists.h"
 #include "factory/events.h"
 #include "factory/calls.h"
@@ -36,6 +37,10 @@ static bool dlocki_is_outage(dlock_factory *factory, const dlocki_record *lock)
 {
     bool by_key = factory->layout != NULL && factory->layout->outage != NULL;
     int64_t *until = by_key ? factory->layout->outage(lock) : &factory->outage_until;
+    if (dlocki_load(&factory->waits.stopped) != 0 ||
+        dlock_token_is_cancelled(lock->_options.cancel_token)) {
+        return false;   /* the acquire is about to be cancelled, and must not succeed before that */
+    }
     if (by_key && lock->_options.wait_ms > 0) {
         return dlocki_batch_has_outage(lock);
     }
@@ -127,6 +132,12 @@ static void dlocki_leave(dlock_factory *factory)
 }
 
 #ifndef DLOCK_NO_THREADS
+/* The thread may be the one that closes the factory. */
+static void dlocki_thread_end(dlocki_thread thread)
+{
+    (void)(dlocki_thread_is_self(thread) ? pthread_detach(thread) : pthread_join(thread, NULL));
+}
+
 /* Unlocks the mutex while it joins the threads, because they need it to exit. */
 static void dlocki_threads_end(dlock_factory *factory)
 {
@@ -135,16 +146,19 @@ static void dlocki_threads_end(dlock_factory *factory)
     if (crew->has_renewer) {
         dlocki_wake(crew->renewer_waker.write_fd);
         dlocki_condition_signal(&factory->waits.tellable);
+        dlocki_condition_signal(&factory->waits.answered);
         dlocki_factory_unlock(factory);
         (void)pthread_join(crew->renewer, NULL);
-        if (factory->waits.has_callback_thread && dlocki_thread_is_self(crew->callback_thread)) {
-            (void)pthread_detach(crew->callback_thread);
-        } else if (factory->waits.has_callback_thread) {
-            (void)pthread_join(crew->callback_thread, NULL);
+        if (factory->waits.has_callback_thread) {
+            dlocki_thread_end(crew->callback_thread);
+        }
+        if (factory->waits.has_result_thread) {
+            dlocki_thread_end(crew->result_thread);
         }
         dlocki_factory_lock(factory);
     }
     factory->waits.has_callback_thread = false;
+    factory->waits.has_result_thread = false;
 }
 #else
 static void dlocki_threads_end(dlock_factory *factory)

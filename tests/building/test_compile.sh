@@ -49,9 +49,13 @@ suite() {
     ! said=$(compile unnamed_guard.cc 2>&1) && echo "$said" | grep -q nodiscard
     verdict $? "$cxx: a guard without a name is warned of" "$said"
     cxx_std='c++11'
+    ! said=$(compile unnamed_lock.cc 2>&1) && echo "$said" | grep -q 'give the lock a name'
+    verdict $? "$cxx: so is a lock without a name" "$said"
+    works "$cxx: using namespace dlock brings no new name" using_namespace.cc
 
     flags='-fno-exceptions -fno-rtti'
     works "$cxx: $flags" no_exceptions.cc
+    works "$cxx: $flags, the C++ layer" unit_with.c layer.cc
 
     flags=-DDLOCK_NO_THREADS
     threads=

@@ -116,6 +116,9 @@ done
 # get every header, and are wrapped in a function if they have none of their own.
 # shellcheck disable=SC2086 # words
 ${CC:-cc} $HIREDIS_CFLAGS -DDLOCK_IMPLEMENTATION -x c -c -o "$work/dlock.o" dlock.h
+cxx_context() {
+    printf '%s\n' '#include <iostream>' '#include <mutex>' 'using namespace std::chrono_literals;'
+}
 blocks=0
 for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
     [ -f "$file" ] || continue
@@ -129,11 +132,12 @@ for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
     fi
     mv "$file" "$work/block"
     {
+        echo '#define DLOCK_CXX'
         echo '#include "dlock.h"'
         for name in errno poll pthread signal stdio stdlib string time unistd; do
             echo "#include <$name.h>"
         done
-        case $file in *.cc) echo '#include <mutex>' ;; esac
+        case $file in *.cc) cxx_context ;; esac
         if grep -q '^[a-z].*)$' "$work/block"; then
             cat "$work/block"
             grep -q 'main(' "$work/block" || echo 'int main() { return 0; }'
@@ -141,7 +145,9 @@ for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
             grep '^#' "$work/block"
             echo 'void sample(dlock_factory *factory, const char *key);'
             echo 'void sample(dlock_factory *factory, const char *key)'
-            echo '{ dlock_lock lock = DLOCK_INIT; dlock_options options = {}; {'
+            echo '{ dlock_lock lock = DLOCK_INIT; dlock_options options = {};'
+            case $file in *.cc) echo 'dlock::factory locks("redis://127.0.0.1:6379");' ;; esac
+            echo '{'
             grep -v '^#' "$work/block"
             echo '} }'
             echo 'int main(int argc, char **argv) {'
@@ -172,6 +178,16 @@ for first in README-1 preamble; do
     run 20 "$work/a.out"
     check "$first: a wrong URL gives status 1" is "$status" 1
     check "$first: and the error of dlock_open" says port
+done
+
+for file in "$work"/README-*.cc "$work"/cxx-*.cc; do
+    here "$file" >"$work/program.cc"
+    compiles "$(basename "$file"), with a server," "$work/program.cc" "$(
+        grep -q '^#define DLOCK_IMPLEMENTATION' "$file" || echo "$work/dlock.o"
+    )"
+    run 20 "$work/program" "unix://$socket"
+    check "$(basename "$file") runs" is "$status" 0
+    ! grep -q fence "$file" || check "$(basename "$file") acquires" says 'acquired, fence 1'
 done
 
 # Each of these prints a line once it holds its lock.
@@ -260,7 +276,9 @@ loop() {
     anchor=$(basename "${1%.*}" | sed 's/^event-loops-//')
     flags=$(column 4)
     case $flags in pkg-config*) flags=$($flags) ;; esac
-    here "$work/event-loops.c" "$1" >"$work/loop.${1##*.}"
+    first=$work/event-loops.c
+    ! grep -q '^int main' "$1" || first=/dev/null # it is a whole program by itself
+    here "$first" "$1" >"$work/loop.${1##*.}"
     # shellcheck disable=SC2086 # words
     said=$($(compiler "$1") $flags -I. $HIREDIS_CFLAGS -Wall -Wextra -Wno-unused -Werror \
         "$work/loop.${1##*.}" -o "$work/loop" ${HIREDIS_LIBS:--lhiredis} -lpthread $flags 2>&1)

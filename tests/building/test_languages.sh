@@ -16,6 +16,7 @@ done
 for cxx_std in c++17 c++11; do
     works "$cxx -std=$cxx_std" calls.cc
 done
+works "the C++ layer, $cxx -std=$cxx_std" unit_with.c layer.cc
 works 'two files, C and C++' unit_with.c unit_without.cc
 
 echo "$passed passed, $failed failed"

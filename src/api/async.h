@@ -1,0 +1,152 @@
+/* What the C++ layer needs beyond the public functions: calls that get their `done` later, and end
+ * with or without an event loop.
+ *
+ * Such a call is *parked* when it is over, until dlocki_async_then gives it a `done`. So the thread
+ * in which that runs does not depend on how fast the server is. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "base/errors.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/lists.h"
+#include "factory/binding.h"
+#include "run/waits.h"
+#include "run/callbacks.h"
+#include "run/driving.h"
+#include "api/handles.h"
+#include "api/threads.h"
+#include "api/checks.h"
+#include "api/verbs.h"
+#include "api/loop.h"
+
+/* The `done` of a parked call. The result stays in the handle. */
+static void dlocki_done_unclaimed(dlock_lock *handle, bool answer, void *user)
+{
+    (void)handle;
+    (void)answer;
+    (void)user;
+}
+
+DLOCK_DEF void dlocki_async_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
+                                    const dlock_options *options)
+{
+    if (dlocki_factory_fault(factory) == NULL && dlocki_loop_provide(factory, options)) {
+        (void)dlock_acquire_start(factory, lock, key, options, dlocki_done_unclaimed,
+                                  &factory->callbacks.parked);
+    } else {
+        (void)dlock_acquire(factory, lock, key, options);
+    }
+}
+
+DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
+{
+    int names;
+    const dlocki_record *record = dlocki_record_lock(lock, &names);
+    void *parked = NULL;
+    if (record != NULL) {
+        dlock_factory *factory = record->_factory;
+        dlocki_enter(factory);   /* so that dlock_close waits */
+        dlocki_factory_unlock(factory);
+        if (dlocki_loop_provide(factory, &dlocki_no_options)) {
+            parked = &factory->callbacks.parked;
+        }
+        dlocki_factory_lock(factory);
+        (void)dlocki_call_end(factory);
+    }
+    (void)(parked != NULL ? dlock_release_start(lock, dlocki_done_unclaimed, parked)
+                          : dlock_release(lock));
+}
+
+/* Returns the record of a started call whose `done` has yet to run, with the mutex locked; or NULL.
+ * In a forked child the call ends here, because it belongs to the parent. */
+static dlocki_record *dlocki_started_lock(dlock_lock *handle)
+{
+    int names;
+    dlocki_record *lock = dlocki_record_lock(handle, &names);
+    if (names == DLOCKI_NAMES_INHERITED && dlock_is_pending(handle)) {
+        (void)dlocki_say_argument(&handle->_result, dlocki_fork_fault);
+        dlocki_unbind(handle, DLOCKI_PHASE_UNUSED);
+        dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
+    }
+    if (lock != NULL && (lock->_caller != handle || lock->_done == NULL)) {
+        dlocki_factory_unlock(lock->_factory);
+        return NULL;
+    }
+    return lock;
+}
+
+DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user, bool cancels)
+{
+    dlocki_record *record = dlocki_started_lock(lock);
+    dlocki_callbacks *callbacks;
+    if (record == NULL) {
+        return false;
+    }
+    callbacks = &record->_factory->callbacks;
+    record->_done = done;
+    record->_done_user = user;
+    if (record->_in_done.list == &callbacks->parked) {
+        dlocki_list_append(&callbacks->done, &record->_in_done);
+    }
+    if (cancels) {   /* under the mutex, so that the factory cannot be closed meanwhile */
+        record->_options.cancel_token = NULL;   /* the program may free it now */
+        dlock_cancel(lock);
+    }
+    dlocki_factory_unlock(record->_factory);
+    return true;
+}
+
+/* Turns a started call into a blocking one, and then runs its `done`. Unlocks the mutex. */
+static void dlocki_call_take_over(dlock_factory *factory, dlocki_record *lock)
+{
+    dlock_lock *handle = lock->_caller;
+    dlock_done *done = lock->_done;
+    void *user = lock->_done_user;
+    bool answer;
+    lock->_done = NULL;
+    dlocki_list_remove(&lock->_in_done);
+    dlocki_enter(factory);
+    if (lock->_in_phase.list == &factory->handles.pending) {
+        dlocki_drive(factory, lock, factory->callbacks.risen);
+    }
+    answer = dlocki_answer_collect(factory, lock);
+    dlocki_settle(factory, lock);
+    dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
+    (void)dlocki_call_end(factory);
+    done(handle, answer, user);
+}
+
+DLOCK_DEF void dlocki_async_wait(dlock_lock *lock)
+{
+    while (dlock_is_pending(lock)) {
+        dlocki_record *record = dlocki_started_lock(lock);
+        if (record != NULL) {
+            dlocki_call_take_over(record->_factory, record);
+        } else if (dlock_is_pending(lock)) {   /* a blocking call of another thread */
+            (void)poll(NULL, 0, 1);
+        }
+    }
+}
+
+DLOCK_DEF bool dlocki_close_may_wait(dlock_factory *factory)
+{
+    bool may = dlocki_factory_fault(factory) == NULL;
+    if (may) {
+        dlocki_factory_lock(factory);
+        may = !dlocki_is_called_back(factory);
+        dlocki_factory_unlock(factory);
+    }
+    return may;
+}
+
+DLOCK_DEF uint32_t dlocki_draw(dlock_factory *factory)
+{
+    uint32_t random[2] = {0, 0};
+    if (dlocki_factory_fault(factory) == NULL) {
+        dlocki_factory_lock(factory);
+        (void)dlocki_random_draw(factory, (unsigned char *)random);
+        dlocki_factory_unlock(factory);
+    }
+    return random[0];
+}

@@ -1,0 +1,254 @@
+/* dlock::pending: a call that has started, and the three ways to get its result. */
+#pragma once
+#include "cxx/values.h"
+#include "cxx/options.h"
+
+namespace dlock {
+namespace detail {
+
+/* `to` must hold nothing. A move then fails only during a call on `from`: one that on_lost makes,
+ * or that the program has started through get(). */
+inline void move_handle(dlock_lock *to, dlock_lock *from) noexcept
+{
+    while (!dlock_move(to, from)) {
+        dlocki_async_wait(from);
+    }
+}
+
+/* A handle, and the function that its on_lost points to. It releases nothing by itself. */
+struct holding {
+    holding() = default;
+    holding(const holding &) = delete;
+    holding &operator=(const holding &) = delete;
+
+    void take(holding &from) noexcept
+    {
+        move_handle(&handle, &from.handle);
+        on_lost = std::move(from.on_lost);
+    }
+
+    /* Afterwards the handle may be freed, even if on_lost has made a call on it meanwhile. */
+    void release() noexcept
+    {
+        const bool is_empty = __atomic_load_n(&handle._seal, __ATOMIC_ACQUIRE) == 0 &&
+                              __atomic_load_n(&handle._claim, __ATOMIC_ACQUIRE) == 0;
+        if (is_empty || (handle._result.code == DLOCK_OK && dlock_release(&handle))) {
+            return;   /* the two common cases */
+        }
+        dlocki_async_wait(&handle);
+        dlocki_scope_end(&handle);
+        dlocki_async_wait(&handle);
+        dlock_forget(&handle);
+    }
+
+    /* As dlock_why, which has no reason for a lock whose factory is out of reach. */
+    const dlock_error &why() const noexcept
+    {
+        static const dlock_error closed = {
+            DLOCK_LOST, -1, 0, "The factory was closed, or it belongs to the parent process."};
+        const bool is_over = __atomic_load_n(&handle._seal, __ATOMIC_ACQUIRE) != 0 &&
+                             !dlock_is_acquired(&handle) && !dlock_is_pending(&handle);
+        const dlock_error *said = dlock_why(&handle);
+        return is_over && said->code == DLOCK_OK ? closed : *said;
+    }
+
+    void fail(const dlock_error &why) noexcept { handle._result = why; }
+
+    mutable dlock_lock handle = DLOCK_INIT;   /* dlock_why may write to it */
+    std::shared_ptr<loss_handler> on_lost;
+};
+
+/* An asynchronous call. It is on the heap, because its handle must stay in place until `done`. */
+struct call {
+    /* Releases a lock that no receiver has taken, without blocking an event loop. */
+    ~call()
+    {
+        if (!dlock_release_start(&held.handle, nullptr, nullptr)) {
+            dlock_forget(&held.handle);
+        }
+    }
+
+    /* Makes `next` run when the call is over. False: it is over already, and `next` has not run. */
+    static bool subscribe(const std::shared_ptr<call> &it, bool cancels) noexcept
+    {
+        it->is_subscribed = true;
+        it->self = it;
+        if (dlocki_async_then(&it->held.handle, done, it.get(), cancels)) {
+            return true;
+        }
+        it->self.reset();
+        return false;
+    }
+
+    /* The result is no longer wanted. */
+    static void abandon(const std::shared_ptr<call> &it) noexcept
+    {
+        if (it && !it->is_delivered.exchange(true)) {
+            (void)(it->is_subscribed ? dlocki_async_then(&it->held.handle, done, it.get(), true)
+                                     : subscribe(it, true));
+        }
+    }
+
+    static void done(dlock_lock *, bool, void *user) noexcept
+    {
+        const std::shared_ptr<call> it = std::move(static_cast<call *>(user)->self);
+        it->deliver();
+    }
+
+    void deliver() noexcept
+    {
+        if (!is_delivered.exchange(true)) {
+            const auto receiver = std::move(next);
+            (*receiver)(held);
+        }
+    }
+
+    holding held;
+    std::unique_ptr<stop_watch> stop;
+    std::unique_ptr<callback<holding &>> next;
+    bool is_subscribed = false;
+    std::atomic<bool> is_delivered{false};   /* or abandoned */
+    std::shared_ptr<call> self;              /* while `done` is yet to run */
+};
+
+/* Makes the result of a call from its handle. */
+template <class T> struct outcome {
+    static T of(holding &held) noexcept { return T(held); }
+};
+
+template <> struct outcome<result> {
+    static result of(holding &held) noexcept { return result(held.why()); }
+};
+
+}  // namespace detail
+
+/* A std::future whose get() and wait() do the I/O themselves. So they return even in the thread
+ * that would deliver the result: in a callback, a coroutine, or the program's event loop.
+ * If you drop it, its acquire is cancelled. */
+template <class T> class future : public std::future<T> {
+public:
+    future() = default;
+    future(future &&) noexcept = default;
+    future &operator=(future other) noexcept
+    {
+        std::swap<std::future<T>>(*this, other);
+        call_.swap(other.call_);
+        return *this;
+    }
+    ~future()
+    {
+        if (this->valid()) {   /* else it was read, or has become a plain std::future */
+            detail::call::abandon(call_);
+        }
+    }
+    T get()
+    {
+        finish();
+        return std::future<T>::get();
+    }
+    void wait() const
+    {
+        finish();
+        std::future<T>::wait();
+    }
+
+private:
+    template <class> friend class pending;
+    future(std::future<T> plain, std::shared_ptr<detail::call> call)
+        : std::future<T>(std::move(plain)), call_(std::move(call))
+    {
+    }
+    void finish() const noexcept
+    {
+        if (call_) {
+            dlocki_async_wait(&call_->held.handle);
+            call_->deliver();   /* in a forked child no `done` runs */
+        }
+    }
+    std::shared_ptr<detail::call> call_;
+};
+
+/* A call that has started. Get its result once: with co_await, future() or then(). If you drop an
+ * acquire instead, or destroy the coroutine that awaits it, it is cancelled.
+ *
+ * A callback runs, and a coroutine resumes, in factory::process() if the program has an event loop,
+ * and otherwise in the factory's result thread. The exceptions are a call that has ended without
+ * I/O, which continues in the caller, and calls that the factory's destructor ends. */
+template <class T> class pending {
+public:
+    pending(pending &&) noexcept = default;
+    pending &operator=(pending other) noexcept
+    {
+        call_.swap(other.call_);
+        return *this;
+    }
+    ~pending() { detail::call::abandon(call_); }
+
+    /* The function takes a T, and must not throw. */
+    template <class Function> void then(Function function)
+    {
+        (void)send_to(receiver<Function>{std::move(function)});
+    }
+
+    DLOCK_CXX_NODISCARD dlock::future<T> future()
+    {
+        std::promise<T> promise;
+        std::future<T> plain = promise.get_future();
+        return dlock::future<T>(std::move(plain), send_to(fulfiller{std::move(promise)}));
+    }
+
+    bool await_ready() const noexcept { return false; }
+    template <class Coroutine> bool await_suspend(Coroutine coroutine)
+    {
+        set_next(resumer<Coroutine>{coroutine});
+        const std::shared_ptr<detail::call> it = call_;   /* another thread may resume at once */
+        return detail::call::subscribe(it, false);
+    }
+    T await_resume() noexcept
+    {
+        const std::shared_ptr<detail::call> it = std::move(call_);
+        return detail::outcome<T>::of(it->held);
+    }
+
+private:
+    friend class factory;
+    friend class lock;
+
+    template <class Function> struct receiver {
+        Function function;
+        void operator()(detail::holding &held) { function(detail::outcome<T>::of(held)); }
+    };
+    struct fulfiller {
+        std::promise<T> promise;
+        void operator()(detail::holding &held) { promise.set_value(detail::outcome<T>::of(held)); }
+    };
+    template <class Coroutine> struct resumer {
+        Coroutine coroutine;
+        void operator()(detail::holding &) { coroutine.resume(); }
+    };
+
+    pending() : call_(std::make_shared<detail::call>()) {}
+
+    template <class Next> void set_next(Next next)
+    {
+        if (!call_) {
+            call_ = std::make_shared<detail::call>();
+            call_->held.fail(detail::error_of(DLOCK_ARGUMENT, "The result was already taken."));
+        }
+        call_->next.reset(new detail::callback_for<detail::holding &, Next>(std::move(next)));
+    }
+
+    template <class Next> std::shared_ptr<detail::call> send_to(Next next)
+    {
+        set_next(std::move(next));
+        std::shared_ptr<detail::call> it = std::move(call_);
+        if (!detail::call::subscribe(it, false)) {
+            it->deliver();
+        }
+        return it;
+    }
+
+    std::shared_ptr<detail::call> call_;
+};
+
+}  // namespace dlock

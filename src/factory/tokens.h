@@ -1,0 +1,56 @@
+/* Cancellation tokens: one atomic word that says "cancelled", or else which factory to wake. */
+#pragma once
+#include "base/config.h"
+#include "base/threads.h"
+#include "base/system.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/lives.h"
+
+/* Any other value except 0 is the address of a life. It is compared, and never followed, so a token
+ * may outlive its factory. */
+#define DLOCKI_TOKEN_CANCELLED UINTPTR_MAX
+#define DLOCKI_TOKEN_SEVERAL ((uintptr_t)1)   /* more than one factory has used it */
+
+DLOCK_DEF bool dlock_token_is_cancelled(const dlock_token *token)
+{
+    return token != NULL &&
+           __atomic_load_n(&token->_state, __ATOMIC_ACQUIRE) == DLOCKI_TOKEN_CANCELLED;
+}
+
+/* Call before an acquire first looks at its token. A later cancel then wakes this factory. */
+static void dlocki_token_join(dlock_token *token, const dlocki_life *life)
+{
+    uintptr_t state = 0;
+    uintptr_t next = (uintptr_t)life;
+    while (!DLOCKI_SWAP(&token->_state, &state, next) && state != DLOCKI_TOKEN_CANCELLED) {
+        next = state == 0 || state == (uintptr_t)life ? (uintptr_t)life : DLOCKI_TOKEN_SEVERAL;
+    }
+}
+
+/* Makes the factory look for cancelled acquires, if it is still open. Async-signal-safe. */
+static void dlocki_life_wake(dlocki_life *life)
+{
+    (void)__atomic_add_fetch(&life->gates[0].state, 1, __ATOMIC_ACQ_REL);   /* in any epoch */
+    if (dlocki_load(&life->is_open) != 0 &&
+        dlocki_is_opener(life->kernel, life->context, life->mark, life->pid)) {
+        dlocki_wake(dlocki_load(&life->factory->cancel_fd));
+    }
+    dlocki_gate_leave(&life->gates[0]);
+}
+
+/* Touches the token only once, because its owner may free it as soon as the acquire has ended. */
+DLOCK_DEF void dlock_token_cancel(dlock_token *token)
+{
+    dlocki_life *life;
+    uintptr_t state;
+    if (token == NULL) {
+        return;
+    }
+    state = __atomic_exchange_n(&token->_state, DLOCKI_TOKEN_CANCELLED, __ATOMIC_ACQ_REL);
+    for (life = __atomic_load_n(&dlocki_lives, __ATOMIC_ACQUIRE); life != NULL; life = life->next) {
+        if (state == (uintptr_t)life || state == DLOCKI_TOKEN_SEVERAL) {
+            dlocki_life_wake(life);
+        }
+    }
+}

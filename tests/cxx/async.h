@@ -1,0 +1,264 @@
+/* acquire_async and release_async, with and without an event loop. */
+#ifndef CXX_ASYNC_H
+#define CXX_ASYNC_H
+
+#include "tests/cxx/scene.h"
+
+#include <sys/mman.h>
+#ifdef __cpp_impl_coroutine
+#include <coroutine>
+#endif
+
+inline void futures_need_no_loop(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::lock first = locks.acquire_async("k").future().get();
+    std::future<dlock::lock> plain = locks.acquire_async("k", patient()).future();
+    SOON(s.waiters("k") == 1);
+    CHECK(first && plain.wait_for(ms(0)) == std::future_status::timeout);
+    CHECK(first.release_async().future().get() && !first);
+    dlock::lock second = plain.get();
+    CHECK(second);
+    s.remove("k");
+    const dlock::result lost = second.release_async().future().get();
+    CHECK(!lost && lost.error() == DLOCK_LOST && lost.why().text[0] != '\0');
+    CHECK(second.release_async().future().get().error() == DLOCK_ARGUMENT);
+    dlock::pending<dlock::lock> once = locks.acquire_async("k");
+    CHECK(!once.future().get().error() && mentions(once.future().get().why(), "already taken"));
+}
+
+inline void a_callback_runs_in_the_result_thread_however_late_it_comes(scene &s)
+{
+    const dlock::factory locks = s.open();
+    std::promise<std::thread::id> where;
+    dlock::pending<dlock::lock> started = locks.acquire_async("k");
+    SOON(s.has("k"));
+    pause_ms(100);
+    started.then([&](dlock::lock lock) {
+        CHECK(lock && lock.release_async().future().get());
+        where.set_value(std::this_thread::get_id());
+    });
+    CHECK(where.get_future().get() != std::this_thread::get_id());
+}
+
+inline void long_work_in_a_callback_is_renewed_and_learns_of_a_loss(scene &s)
+{
+    std::atomic<bool> lost{false};
+    std::atomic<int> stage{0};
+    const dlock::factory locks = s.open();
+    const auto how =
+        dlock::options().expiry(ms(3 * SHORT_MS)).renew().on_lost([&] { lost = true; });
+    locks.acquire_async("k", how).then([&](dlock::lock lock) {
+        pause_ms(4 * SHORT_MS);
+        CHECK(lock && !lost);
+        stage = 1;
+        SOON(lost);
+        stage = 2;
+    });
+    SOON(stage == 1);
+    s.remove("k");
+    SOON(stage == 2);
+}
+
+inline void a_loop_gets_all_results_and_no_thread(scene &s)
+{
+    const int before = threads();
+    const dlock::factory locks = s.open();
+    std::vector<dlock::lock> got;
+    bool released = false;
+    CHECK(locks.fd() >= 0);
+    for (int i = 0; i < 2; i++) {
+        locks.acquire_async("k", patient().renew()).then([&](dlock::lock lock) {
+            got.push_back(std::move(lock));
+        });
+    }
+    pause_ms(50);
+    CHECK(got.empty());
+    SOON(turn(locks) && got.size() == 1);
+    got[0].release_async().then([&](bool good) { released = good; });
+    SOON(turn(locks) && released && got.size() == 2);
+    CHECK(got[1] && !locks.acquire_async("j").future().get().error());
+    CHECK(threads() == before);
+}
+
+inline void a_loop_that_comes_late_takes_over(scene &s)
+{
+    const dlock::factory locks = s.open();
+    std::atomic<bool> got{false};
+    const std::thread::id loop = std::this_thread::get_id();
+    dlock::lock holder = locks.acquire("k");
+    locks.acquire_async("k", patient()).then([&](dlock::lock lock) {
+        CHECK(lock && std::this_thread::get_id() == loop);
+        got = true;
+    });
+    locks.process();
+    CHECK(holder.release());
+    pause_ms(100);
+    SOON(turn(locks) && got);
+}
+
+inline void a_dropped_call_leaves_nothing(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::lock holder = locks.acquire("busy", dlock::options().expiry(ms(AMPLE_MS)));
+    {
+        const auto waits = locks.acquire_async("busy", patient());
+        const auto has = locks.acquire_async("free", dlock::options().expiry(ms(AMPLE_MS)));
+        const auto unread = locks.acquire_async("busy", patient()).future();
+        SOON(s.waiters("busy") == 2 && s.has("free"));
+        pause_ms(50);
+    }
+    SOON(s.waiters("busy") == 0 && !s.has("free"));
+    holder.release_async();
+    SOON(!s.has("busy"));
+}
+
+inline void a_dropped_call_no_longer_reads_its_token(scene &s)
+{
+    const dlock::factory locks = s.open();
+    const auto page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
+    auto *token = static_cast<dlock_token *>(shared_memory(page));
+    s.occupy("k");
+    CHECK(locks.fd() >= 0);
+    {
+        const auto waits = locks.acquire_async("k", patient().cancel_token(*token));
+        SOON(turn(locks) && s.waiters("k") == 1);
+    }
+    CHECK(mprotect(token, page, PROT_NONE) == 0);
+    SOON(turn(locks) && s.waiters("k") == 0);
+}
+
+inline void the_factorys_end_ends_every_call(scene &s)
+{
+    std::error_code told;
+    std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
+    s.occupy("busy");
+    auto unclaimed = locks->acquire_async("busy", patient());
+    auto granted = locks->acquire_async("free");
+    std::future<dlock::lock> plain = locks->acquire_async("busy", patient()).future();
+    locks->acquire_async("busy", patient()).then([&](dlock::lock lock) { told = lock.error(); });
+    SOON(s.waiters("busy") == 3 && s.has("free"));
+    pause_ms(50);
+    locks.reset();
+    CHECK(told == DLOCK_CANCELLED && plain.get().error() == DLOCK_CANCELLED);
+    CHECK(unclaimed.future().get().error() == DLOCK_CANCELLED);
+    CHECK(granted.future().get().error() == DLOCK_CANCELLED);
+    CHECK(s.waiters("busy") == 0 && !s.has("free"));
+}
+
+inline void a_callback_may_destroy_the_factory(scene &s)
+{
+    const auto locks = std::make_shared<dlock::factory>(s.open());
+    CHECK(!locks->acquire_async("first").future().get().error());
+    const int running = threads();
+    std::atomic<bool> returned{false};
+    dlock::pending<dlock::lock> started = locks->acquire_async("k");
+    started.then([&](dlock::lock lock) {
+        std::error_code unused;
+        *locks = dlock::factory("", unused);
+        returned = static_cast<bool>(lock);
+    });
+    SOON(returned && threads() == running - 2 && !s.has("k"));
+}
+
+inline void a_forked_child_does_not_wait_for_its_parents_calls(scene &s)
+{
+    const dlock::factory locks = s.open();
+    CHECK(locks.fd() >= 0);
+    s.occupy("k");
+    dlock::future<dlock::lock> waits = locks.acquire_async("k", patient()).future();
+    const auto child = [](void *it) {
+        const dlock::lock none = static_cast<dlock::future<dlock::lock> *>(it)->get();
+        return mentions(none.why(), "fork") ? 0 : 1;
+    };
+    CHECK(child_wait(child_start(child, &waits)) == 0);
+    s.remove("k");
+    CHECK(!waits.get().error());
+}
+
+/* get() takes a call away from the result thread, which may be about to deliver it. */
+inline void waiting_threads_race_with_the_result_thread(scene &s)
+{
+    const dlock::factory locks = s.open();
+    std::vector<std::future<void>> workers(4);
+    int sections = 0;
+    for (std::future<void> &worker : workers) {
+        worker = std::async(std::launch::async, [&] {
+            for (unsigned i = 0; i < 100; i++) {
+                auto started = locks.acquire_async("k", patient()).future();
+                usleep(i % 2 * i * 5);
+                dlock::lock lock = started.get();
+                sections += lock ? 1 : 0;
+                CHECK(lock.release_async().future().get());
+            }
+        });
+    }
+    workers.clear();
+    CHECK(sections == 400);
+}
+
+#ifdef __cpp_impl_coroutine
+struct task {
+    struct promise_type {
+        task get_return_object()
+        {
+            return task(std::coroutine_handle<promise_type>::from_promise(*this));
+        }
+        std::suspend_never initial_suspend() { return {}; }
+        std::suspend_always final_suspend() noexcept { return {}; }
+        void return_void() {}
+        void unhandled_exception() { abort(); }
+    };
+    explicit task(std::coroutine_handle<> it) : frame(it) {}
+    task(task &&other) noexcept : frame(std::exchange(other.frame, nullptr)) {}
+    ~task()
+    {
+        if (frame) {
+            frame.destroy();
+        }
+    }
+    std::coroutine_handle<> frame;
+};
+
+inline task section(const dlock::factory &locks, std::atomic<int> &done, std::thread::id &where)
+{
+    CHECK((co_await locks.acquire_async("")).error() == DLOCK_ARGUMENT);
+    dlock::lock lock = co_await locks.acquire_async("k", patient());
+    where = std::this_thread::get_id();
+    const bool released = co_await lock.release_async();
+    done += released ? 1 : 0;
+}
+
+inline void coroutines_resume_where_the_manual_says(scene &s)
+{
+    for (const bool has_loop : {false, true}) {
+        std::vector<task> tasks;
+        std::atomic<int> done{0};
+        std::thread::id where;
+        const dlock::factory locks = s.open();
+        CHECK(!has_loop || turn(locks));
+        tasks.reserve(50);
+        while (tasks.size() < 50) {
+            tasks.push_back(section(locks, done, where));
+        }
+        SOON((!has_loop || turn(locks)) && done == 50);
+        CHECK((where == std::this_thread::get_id()) == has_loop);
+    }
+}
+
+inline void a_destroyed_coroutine_leaves_the_queue(scene &s)
+{
+    const dlock::factory locks = s.open();
+    std::atomic<int> done{0};
+    std::thread::id where;
+    s.occupy("k");
+    {
+        const task waits = turn(locks) ? section(locks, done, where) : task(nullptr);
+        SOON(turn(locks) && s.waiters("k") == 1);
+    }
+    SOON(turn(locks) && s.waiters("k") == 0);
+    CHECK(where == std::thread::id());
+}
+#endif
+
+#endif /* CXX_ASYNC_H */

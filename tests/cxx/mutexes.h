@@ -1,0 +1,291 @@
+/* dlock::mutex, as the standard library uses it. */
+#ifndef CXX_MUTEXES_H
+#define CXX_MUTEXES_H
+
+#include "tests/cxx/scene.h"
+
+#if __cplusplus >= 201402L
+#include <shared_mutex>
+#endif
+
+template <class Function> auto elsewhere(Function function) -> decltype(function())
+{
+    return std::async(std::launch::async, function).get();
+}
+
+/* ThreadSanitizer checks that the mutex orders the plain accesses. */
+inline void threads_share_one_mutex(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "k");
+    std::vector<std::future<void>> workers(8);
+    uint64_t last_fence = 0;
+    int sections = 0;
+    for (std::future<void> &worker : workers) {
+        worker = std::async(std::launch::async, [&] {
+            for (int i = 0; i < 25; i++) {
+                m.lock_shared();
+                CHECK(m.is_acquired() && m.fence() >= last_fence);
+                m.unlock_shared();
+                const std::lock_guard<dlock::mutex> inside(m);
+                CHECK(m.fence() > last_fence);
+                last_fence = m.fence();
+                sections++;
+            }
+        });
+    }
+    workers.clear();
+    CHECK(sections == 200 && !s.has("k") && !m.is_acquired() && !m.error());
+}
+
+inline void try_lock_makes_one_attempt_whatever_the_options_say(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "k", patient().retries(100));
+    CHECK(m.try_lock());
+    m.unlock();
+    s.occupy("k");
+    const int64_t before = server_scripts(&s.server);
+    CHECK(!m.try_lock() && m.error() == DLOCK_BUSY && !elsewhere([&] { return m.error(); }));
+    CHECK(!m.try_lock_for(ms(-1)) &&
+          !m.try_lock_until(std::chrono::system_clock::time_point::min()));
+    CHECK(server_scripts(&s.server) == before + 3 && !m.try_lock_shared());
+    const auto end = std::chrono::steady_clock::now() + ms(SHORT_MS);
+    CHECK(!m.try_lock_shared_until(end) && std::chrono::steady_clock::now() >= end);
+    CHECK(!m.try_lock_for(ms(SHORT_MS)) && m.error() == DLOCK_TIMEOUT);
+    s.remove("k");
+    CHECK(m.try_lock_until(std::chrono::steady_clock::time_point::max()) && !m.error());
+    m.unlock();
+    m.unlock();   /* one too many does no harm */
+    CHECK(m.try_lock_shared_for(std::chrono::hours::max()));
+}
+
+inline void readers_share_and_a_writer_waits(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "k");
+#if __cplusplus >= 201402L
+    std::shared_lock<dlock::mutex> reader(m);
+#else
+    m.lock_shared();
+#endif
+    CHECK(elsewhere([&] { return m.try_lock_shared() && (m.unlock_shared(), !m.try_lock()); }));
+    auto writer = std::async(std::launch::async, [&] { std::lock_guard<dlock::mutex> inside(m); });
+    SOON(s.waiters("k") == 1);
+    CHECK(m.is_acquired() && !elsewhere([&] { return m.try_lock_shared(); }));
+#if __cplusplus < 201402L
+    m.unlock_shared();
+#else
+    reader.unlock();
+#endif
+}
+
+inline void a_mutex_renews_unless_it_is_told_not_to(scene &s)
+{
+    const dlock::factory locks = s.open();
+    const auto how = dlock::options().expiry(ms(3 * SHORT_MS));
+    dlock::mutex renewed(locks, "a", how);
+    dlock::mutex expiring(locks, "b", dlock::options(how).renew(false));
+    const std::lock_guard<dlock::mutex> one(renewed);
+    const std::lock_guard<dlock::mutex> other(expiring);
+    SOON(!expiring.is_acquired());
+    CHECK(renewed.is_acquired() && expiring.error() == DLOCK_LOST);
+}
+
+inline void a_loss_is_reported_once_and_lets_no_second_thread_in(scene &s)
+{
+    std::atomic<int> losses{0};
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "k",
+                   dlock::options().expiry(ms(3 * SHORT_MS)).on_lost([&] { losses++; }));
+    std::atomic<bool> is_inside{true};
+    m.lock();
+    s.remove("k");
+    SOON(losses == 1);
+    CHECK(!m.is_acquired() && m.error() == DLOCK_LOST);
+    CHECK(elsewhere([&] { return !m.try_lock() && m.error() == DLOCK_BUSY; }) && !s.has("k"));
+    CHECK(elsewhere([&] { return !m.try_lock_shared_for(ms(SHORT_MS)); }));
+    auto next = std::async(std::launch::async, [&] {
+        const std::lock_guard<dlock::mutex> inside(m);
+        return !is_inside && m.is_acquired();
+    });
+    pause_ms(100);
+    is_inside = false;
+    m.unlock();
+    CHECK(next.get() && losses == 1);
+    m.lock();
+    s.remove("k");
+    m.unlock();   /* finds the loss before any renewal does */
+    CHECK(losses == 2 && m.error() == DLOCK_LOST);
+}
+
+template <class Function> bool throws(dlock_code code, const char *part, Function function)
+{
+    try {
+        function();
+    } catch (const std::system_error &error) {
+        return error.code() == code && strstr(error.what(), part) != nullptr;
+    }
+    return false;
+}
+
+inline void lock_throws_what_waiting_cannot_fix(scene &s)
+{
+    std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
+    dlock::mutex m(*locks, "k");
+    dlock::mutex data(*locks, "data");
+    dlock::mutex seats(*locks, "seats", dlock::options().holders(3));
+    std::error_code code;
+    server_do(&s.server, "RPUSH data x");
+    CHECK(throws(DLOCK_REFUSED, "", [&] { data.lock(); }));
+    CHECK(throws(DLOCK_ARGUMENT, "holders", [&] { seats.lock_shared(); }));
+    data.lock_shared(code);
+    CHECK(code == DLOCK_REFUSED);
+    m.lock(code);
+    CHECK(!code && !m.try_lock() && m.is_acquired());
+    CHECK(throws(DLOCK_ARGUMENT, "itself", [&] { m.lock(); }));
+    CHECK(throws(DLOCK_ARGUMENT, "itself", [&] { m.lock_shared(); }));
+    auto waits = std::async(std::launch::async,
+                            [&] { return throws(DLOCK_CANCELLED, "", [&] { m.lock(); }); });
+    std::atomic<bool> is_told{false};
+    locks->acquire_async("k", patient()).then([&](dlock::lock) {
+        pause_ms(100);
+        is_told = true;
+    });
+    SOON(s.waiters("k") == 2);
+    locks.reset();
+    CHECK(is_told && !s.has("k"));
+    CHECK(waits.get() && !m.is_acquired());
+    m.unlock();
+    CHECK(throws(DLOCK_CANCELLED, "closed", [&] { m.lock(); }));
+}
+
+/* The loss is noticed, and on_lost runs, inside the mutex's call. */
+inline void a_callback_may_destroy_the_factory_during_lock(scene &s)
+{
+    std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
+    dlock::mutex m(*locks, "k", dlock::options().renew(false));
+    const auto how = dlock::options().expiry(ms(SHORT_MS)).on_lost([&] { locks.reset(); });
+    s.occupy("k");
+    const dlock::lock other = locks->acquire("other");
+    const dlock::lock expiring = locks->acquire("expiring", how);
+    CHECK(throws(DLOCK_CANCELLED, "", [&] { m.lock(); }) && !s.has("other"));
+}
+
+inline void lock_tries_again_if_a_grant_expires_during_a_callback(scene &s)
+{
+    bool has_stalled = false;
+    dlock_config config = DLOCK_INIT;
+    config.user = &has_stalled;
+    config.on_event = [](const dlock_event *event, void *user) {
+        if (event->kind == DLOCK_EVENT_ACQUIRED && !*static_cast<bool *>(user)) {
+            *static_cast<bool *>(user) = true;
+            pause_ms(2 * SHORT_MS);
+        }
+    };
+    const dlock::factory locks(s.server.url, config);
+    dlock::mutex m(locks, "k", dlock::options().expiry(ms(SHORT_MS)).renew(false));
+    const std::lock_guard<dlock::mutex> inside(m);
+    CHECK(has_stalled && m.is_acquired());
+}
+
+/* The standard allows this while the first thread is still inside unlock(). */
+inline void the_last_user_may_destroy_the_mutex(scene &s)
+{
+    const dlock::factory locks = s.open();
+    for (int i = 0; i < 50; i++) {
+        auto *m = new dlock::mutex(locks, "k");
+        m->lock();
+        const auto last = std::async(std::launch::async, [m] {
+            m->lock();
+            delete m;   /* releases the lock */
+        });
+        SOON(s.waiters("k") == 1);
+        m->unlock();
+    }
+    CHECK(!s.has("k"));
+}
+
+/* --- two mutexes in opposite orders */
+
+enum { RIVALS = 8, SECTIONS = 20 };
+
+struct contest {
+    const char *url;
+    std::atomic<int> joined;
+    std::atomic<int> inside;
+    std::atomic<uint64_t> commands;
+
+    /* std::scoped_lock calls std::lock. */
+    void run(dlock::mutex &a, dlock::mutex &b)
+    {
+        const bool reversed = joined++ % 2 == 1;
+        SOON(joined == RIVALS);
+        for (int i = 0; i < SECTIONS; i++) {
+            std::lock(reversed ? b : a, reversed ? a : b);
+            CHECK(inside++ == 0);
+            pause_ms(2);
+            inside--;
+            a.unlock();
+            b.unlock();
+        }
+    }
+    void count(const dlock::factory &locks)
+    {
+        dlock_stats stats;
+        dlock_stats_get(locks.get(), &stats);
+        commands += stats.commands;
+    }
+    void judge(const char *who) const
+    {
+        printf("%s: %.1f commands for each section\n", who,
+               static_cast<double>(commands) / (RIVALS * SECTIONS));
+        CHECK(commands < 50 * RIVALS * SECTIONS);
+    }
+};
+
+inline void opposite_orders_make_progress_in_threads(scene &s)
+{
+    for (const bool shares : {true, false}) {
+        const dlock::factory locks = s.open();
+        contest it = {};
+        dlock::mutex a(locks, "a");
+        dlock::mutex b(locks, "b");
+        std::vector<std::future<void>> workers(RIVALS);
+        for (std::future<void> &worker : workers) {
+            worker = std::async(std::launch::async, [&] {
+                dlock::mutex own_a(locks, "a");
+                dlock::mutex own_b(locks, "b");
+                it.run(shares ? a : own_a, shares ? b : own_b);
+            });
+        }
+        workers.clear();
+        it.count(locks);
+        it.judge(shares ? "threads that share two mutexes" : "threads with their own mutexes");
+    }
+}
+
+inline void opposite_orders_make_progress_in_processes(scene &s)
+{
+    contest *it = new (shared_memory(sizeof *it)) contest();
+    const auto rival = [](void *shared) {
+        contest *ours = static_cast<contest *>(shared);
+        const dlock::factory locks(ours->url);
+        dlock::mutex a(locks, "a");
+        dlock::mutex b(locks, "b");
+        ours->run(a, b);
+        ours->count(locks);
+        return 0;
+    };
+    pid_t rivals[RIVALS];
+    it->url = s.server.url;
+    for (pid_t &pid : rivals) {
+        pid = child_start(rival, it);
+    }
+    for (const pid_t pid : rivals) {
+        CHECK(child_wait(pid) == 0);
+    }
+    it->judge("processes");
+}
+
+#endif /* CXX_MUTEXES_H */

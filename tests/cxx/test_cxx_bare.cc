@@ -1,0 +1,73 @@
+/* The C++ layer without threads, exceptions and RTTI. */
+#define DLOCK_NO_THREADS
+#define DLOCK_IMPLEMENTATION
+#include "tests/cxx/scene.h"
+
+#if defined(__cpp_exceptions) && !defined(__clang_analyzer__)
+#error "this suite is meant to be compiled with -fno-exceptions"
+#endif
+
+static void a_bad_url_gives_a_false_factory(scene & /* unused */)
+{
+    const dlock::factory locks("redis://127.0.0.1:port");
+    CHECK(!locks && locks.error() == DLOCK_ARGUMENT && mentions(locks.acquire("k").why(), "port"));
+}
+
+static void without_a_loop_an_asynchronous_call_blocks(scene &s)
+{
+    const dlock::factory locks = s.open();
+    bool released = false;
+    std::future<dlock::lock> plain = locks.acquire_async("k").future();
+    dlock::lock lock = plain.get();
+    CHECK(lock);
+    lock.release_async().then([&](bool good) { released = good; });
+    CHECK(released && !s.has("k") && threads() == 1);
+    CHECK(mentions(locks.acquire_async("k", dlock::options().renew()).future().get().why(),
+                   "Without threads"));
+}
+
+static void with_a_loop_it_does_not(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::lock holder = locks.acquire("k");
+    dlock::lock next;
+    CHECK(locks.fd() >= 0);
+    locks.acquire_async("k", patient().renew()).then([&](dlock::lock it) { next = std::move(it); });
+    SOON(turn(locks) && s.waiters("k") == 1);
+    CHECK(holder.release_async().future().get());
+    SOON(turn(locks) && next);
+}
+
+static void a_mutex_must_be_told_not_to_renew(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::mutex renewed(locks, "k");
+    dlock::mutex plain(locks, "k", dlock::options().renew(false));
+    std::error_code code;
+    renewed.lock(code);
+    CHECK(code == DLOCK_ARGUMENT && mentions(renewed.why(), "turn renewal off"));
+    const std::lock_guard<dlock::mutex> inside(plain);
+    CHECK(plain.is_acquired() && s.has("k"));
+}
+
+static void lock_does_not_return_without_the_lock(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "data", dlock::options().renew(false));
+    server_do(&s.server, "RPUSH data x");
+    server_do(&s.server, "PEXPIRE data %d", SHORT_MS);
+    m.lock();
+    CHECK(m.is_acquired());
+}
+
+int main()
+{
+    static const CMUnitTest tests[] = {
+        TEST(a_bad_url_gives_a_false_factory),
+        TEST(without_a_loop_an_asynchronous_call_blocks),
+        TEST(with_a_loop_it_does_not),
+        TEST(a_mutex_must_be_told_not_to_renew),
+        TEST(lock_does_not_return_without_the_lock),
+    };
+    return run_side_by_side(tests, COUNT(tests), 2);
+}

@@ -1,0 +1,117 @@
+/* A cancellation token ends the acquires that share it, now and later, and nothing else. */
+#include "tests/engine/scene.h"
+
+static dlock_token token;
+static const dlock_options waits = {.expiry_ms = LEASE, .wait_ms = AGES, .cancel_token = &token};
+
+static int token_reset(void **state)
+{
+    (void)state;
+    token = (dlock_token)DLOCK_INIT;
+    return 0;
+}
+
+static void cancel(void)
+{
+    the_world.woken = true;
+    dlock_token_cancel(&token);
+}
+
+static void a_cancel_ends_all_waits_with_the_token_and_no_other(void **state)
+{
+    struct call *first = scene_waiter(&waits);
+    struct call *second = start(&waits);
+    struct call *other = start(&(dlock_options){.wait_ms = AGES});
+    (void)state;
+    assert_false(dlock_token_is_cancelled(&token));
+    cancel();
+    run(SETTLE);
+    assert_true(dlock_token_is_cancelled(&token));
+    assert_no(first->answer, &first->lock, DLOCK_CANCELLED);
+    assert_no(second->answer, &second->lock, DLOCK_CANCELLED);
+    assert_int_equal(other->told, 0);
+    assert_int_equal(world_ticket_count(&the_world), 1);
+    scene_end();
+}
+
+static void a_cancelled_token_sends_nothing(void **state)
+{
+    struct call *call = crowd_call(crowd_begin(1, LATENCY), 0);
+    (void)state;
+    cancel();
+    assert_no(dlock_acquire(call->factory, &call->lock, "k", &waits), &call->lock, DLOCK_CANCELLED);
+    run(SETTLE);
+    assert_int_equal(seen_count(ASK), 0);
+    scene_end();
+}
+
+static void a_cancel_wins_over_a_grant_that_is_not_yet_read(void **state)
+{
+    struct call *call;
+    (void)state;
+    crowd_begin(1, LATENCY);
+    call = crowd_acquire(&the_crowd, 0, "k", &waits);
+    (void)seen_next(ASK);
+    world_sleep(&the_world, SETTLE);
+    cancel();
+    run(SETTLE);
+    assert_no(call->answer, &call->lock, DLOCK_CANCELLED);
+    scene_end();
+}
+
+static void a_held_lock_no_longer_looks_at_its_token(void **state)
+{
+    struct call *call = scene_holder(&waits);
+    (void)state;
+    cancel();
+    assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+    assert_yes(dlock_release(&call->lock), &call->lock);
+    scene_end();
+}
+
+static void an_outage_does_not_turn_a_cancel_into_a_degraded_lock(void **state)
+{
+    const dlock_options open = {.fail_open = true, .cancel_token = &token};
+    (void)state;
+    for (int stops = 0; stops <= 1; stops++) {
+        struct call *call = crowd_call(crowd_begin(1, LATENCY), 0);
+        dlock_lock *lock = &call->lock;
+        token_reset(NULL);
+        reply_late(ASK, AGES);
+        assert_true(dlock_acquire(call->factory, lock, "k", &open) && dlock_is_degraded(lock));
+        assert_true(dlock_release(lock));
+        stops ? dlock_stop(call->factory) : cancel();
+        assert_no(dlock_acquire(call->factory, lock, "k", &open), lock, DLOCK_CANCELLED);
+        scene_end();
+    }
+}
+
+static void a_token_may_outlive_its_factory_or_be_garbage(void **state)
+{
+    (void)state;
+    (void)scene_holder(&waits);
+    scene_end();
+    errno = ENOTTY;
+    dlock_token_cancel(&token);
+    memset(&token, 0x5a, sizeof token);
+    dlock_token_cancel(&token);
+    dlock_token_cancel(NULL);
+    assert_int_equal(errno, ENOTTY);
+    assert_true(dlock_token_is_cancelled(&token));
+    assert_false(dlock_token_is_cancelled(NULL));
+}
+
+#define TEST(test) cmocka_unit_test_setup(test, token_reset)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_cancel_ends_all_waits_with_the_token_and_no_other),
+        TEST(a_cancelled_token_sends_nothing),
+        TEST(a_cancel_wins_over_a_grant_that_is_not_yet_read),
+        TEST(a_held_lock_no_longer_looks_at_its_token),
+        TEST(an_outage_does_not_turn_a_cancel_into_a_degraded_lock),
+        TEST(a_token_may_outlive_its_factory_or_be_garbage),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
