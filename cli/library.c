@@ -115,6 +115,31 @@ dlock_error library_renewal_error(const dlock_lock *lock)
     return error;
 }
 
+bool library_list(dlock_factory *factory, const char *pattern,
+                  bool (*progress)(size_t found, void *user), dlock_each *each, void *user,
+                  dlock_error *error)
+{
+    const dlocki_audience audience = {each, progress, user};
+    return dlocki_list_locks(factory, pattern, true, &audience, error);
+}
+
+bool library_describe(dlock_factory *factory, const char *key, dlock_each *each, void *user,
+                      dlock_error *error)
+{
+    const dlocki_audience audience = {each, NULL, user};
+    return dlocki_list_locks(factory, key, false, &audience, error);
+}
+
+void library_relabel(dlock_lock *lock, const char *label)
+{
+    int names;
+    dlocki_record *record = dlocki_record_lock(lock, &names);
+    if (record != NULL) {
+        snprintf(record->_label, sizeof record->_label, "%s", label);
+        dlocki_factory_unlock(record->_factory);
+    }
+}
+
 bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
 {
     memcpy(text, factory->strange_error, STRANGE_ERROR_MAX);

@@ -53,6 +53,19 @@ dlock_error library_renewal_error(const dlock_lock *lock);
 /* Moves the last error that the library could not explain to `text`. False: there is none. */
 bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX]);
 
+/* As dlock_list. `progress` runs after each part of the search, with the number of locks found so
+ * far; if it returns false, the listing ends with CANCELLED. It may be NULL. */
+bool library_list(dlock_factory *factory, const char *pattern,
+                  bool (*progress)(size_t found, void *user), dlock_each *each, void *user,
+                  dlock_error *error);
+
+/* Calls `each` once, for this key, even if the lock is free. Needs no right to SCAN. */
+bool library_describe(dlock_factory *factory, const char *key, dlock_each *each, void *user,
+                      dlock_error *error);
+
+/* Replaces a held lock's label. The next extend or dlock_release_after writes it. */
+void library_relabel(dlock_lock *lock, const char *label);
+
 struct secret {
     const char *bytes;
     size_t length;
