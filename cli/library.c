@@ -76,7 +76,7 @@ bool library_lacks_time(const dlock_error *error)
 bool library_is_denied(dlock_factory *factory, const char *command, const char *argument)
 {
     char unwanted = '\0';
-    dlocki_query query = {command, {&unwanted, 1, 0}};
+    dlocki_query query = {.command = command, .reply = {.bytes = &unwanted, .size = 1}};
     dlock_error error;
     char text[STRANGE_ERROR_MAX];
     bool refused = !dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, &error) &&

@@ -23,7 +23,7 @@ typedef struct dlocki_request {
     int64_t lease_ms;                /* EXTEND, LEAVE                               */
     bool starts;                     /* it returns at once, and `done` is called    */
     dlock_done *done;
-    void *user;                      /* INSPECT, QUERY: the result; ADOPT: &owner   */
+    void *user;                      /* QUERY: the result; ADOPT: &owner            */
     dlock_factory *factory;          /* these three: only for calls that name a key */
     const char *key;
     const dlock_options *options;
@@ -97,6 +97,20 @@ static size_t dlocki_key_length(const char *key, const dlock_options *options)
                                       : strnlen(key, DLOCK_KEY_MAX + 1);
 }
 
+/* Checks the owner of an adopt, and the `info` of a watch. */
+static const char *dlocki_subject_fault(const dlocki_request *request)
+{
+    if (request->call == DLOCKI_EVENT_ADOPT) {
+        const char *owner = *(const char **)request->user;   /* it may end with a line break */
+        if (owner == NULL || !dlocki_is_owner(owner, dlocki_secret_length(owner))) {
+            return "The owner is not a string that dlock_owner() has returned.";
+        }
+    }
+    return request->call == DLOCKI_EVENT_INSPECT && request->options->user == NULL
+               ? "`info` is NULL."
+               : NULL;
+}
+
 /* Checks a call that names a key, without the mutex. */
 static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *request, size_t *length)
 {
@@ -116,11 +130,8 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
         fault = dlocki_quorum_fault(factory->quorums, request->call, options->holders,
                                     dlocki_expiry_of(options));
     }
-    if (fault == NULL && request->call == DLOCKI_EVENT_ADOPT) {
-        const char *owner = *(const char **)request->user;   /* it may end with a line break */
-        if (owner == NULL || !dlocki_is_owner(owner, dlocki_secret_length(owner))) {
-            fault = "The owner is not a string that dlock_owner() has returned.";
-        }
+    if (fault == NULL && request->call != DLOCKI_EVENT_ACQUIRE) {
+        fault = dlocki_subject_fault(request);
     }
     if (fault != NULL || (request->key == NULL && request->call != DLOCKI_EVENT_QUERY)) {
         return dlocki_say_argument(why, fault != NULL ? fault : "The key is NULL.");
@@ -138,6 +149,23 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
            dlocki_threads_start(factory, options, why);
 }
 
+/* Notes what a call other than an acquire is about. */
+static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request)
+{
+    const dlock_info *info = (const dlock_info *)lock->_options.user;
+    if (request->call == DLOCKI_EVENT_INSPECT && lock->_options.wait_ms != 0) {
+        lock->_watched = dlocki_holder_sum(info);
+        dlocki_store(&lock->_caller->_claim, DLOCKI_CLAIM_CANCELLABLE);
+    } else if (request->call == DLOCKI_EVENT_INSPECT) {
+        lock->_seat = info->seat;
+    } else if (request->call == DLOCKI_EVENT_ADOPT) {
+        memcpy(lock->_owner, *(const char **)request->user, DLOCKI_OWNER_LENGTH);
+    } else if (request->call == DLOCKI_EVENT_QUERY && request->factory->quorums != NULL) {
+        int server = ((const dlocki_query *)request->user)->server;
+        lock->_home = request->factory->nodes[server > 0 ? server - 1 : 0];
+    }
+}
+
 /* Sets up a record for a call that was checked. The caller has the mutex. NULL: out of memory. */
 static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
                                                      const dlocki_request *request, size_t length)
@@ -152,10 +180,8 @@ static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
     lock->_address = lock->_options.on_lost != NULL ? handle : NULL;
     memcpy(lock->_key, length > 0 ? request->key : "", length);
     lock->_key_length = (unsigned short)length;
-    if (request->call == DLOCKI_EVENT_INSPECT) {
-        lock->_seat = ((const dlock_info *)request->user)->seat;
-    } else if (request->call == DLOCKI_EVENT_ADOPT) {
-        memcpy(lock->_owner, *(const char **)request->user, DLOCKI_OWNER_LENGTH);
+    if (request->call != DLOCKI_EVENT_ACQUIRE) {
+        dlocki_record_aim(lock, request);
     }
     return lock;
 }

@@ -20,6 +20,7 @@ static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_
     dlocki_request request = {call, 0, false, NULL, result, factory, key, &options};
     bool answer;
     options.key_length = key_length;
+    options.user = result;
     answer = dlocki_perform(&lock, &request);
     if (error != NULL) {
         *error = lock._result;
@@ -62,6 +63,13 @@ DLOCK_DEF bool dlock_break(dlock_factory *factory, const char *key, size_t key_l
     return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, NULL, error);
 }
 
+DLOCK_DEF bool dlock_break_force(dlock_factory *factory, const char *key, size_t key_length,
+                                 dlock_error *error)
+{
+    bool forces = true;
+    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, &forces, error);
+}
+
 DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
                                     const char *argument, char *reply, size_t size,
                                     dlock_error *error)
@@ -69,8 +77,10 @@ DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
     static const char *const allowed[] = {"INFO", "CONFIG GET",   "TIME",
                                           "DEL",  "CLUSTER INFO", "CLUSTER NODES"};
     char unwanted;
-    dlocki_query query = {NULL, {&unwanted, 1, 0}};
+    dlocki_query query = DLOCK_INIT;
     size_t i;
+    query.reply.bytes = &unwanted;
+    query.reply.size = 1;
     if (reply != NULL && size > 0) {
         query.reply.bytes = reply;
         query.reply.size = size;

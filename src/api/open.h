@@ -7,6 +7,7 @@
 #include "base/errors.h"
 #include "base/scan.h"
 #include "base/sockets.h"
+#include "protocol/clients.h"
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "factory/lives.h"
@@ -94,6 +95,13 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
         return dlocki_say(error, DLOCK_UNREACHABLE, 0, "The system provides no random numbers.");
     }
     dlocki_hex(random, sizeof random, factory->id);
+    if (config->client_name == NULL && factory->client_name[0] == 0 &&
+        factory->kernel->identify != NULL) {
+        char host[DLOCKI_HOST_MAX + 2] = "";
+        const char *program = factory->kernel->identify(host, sizeof host);
+        dlocki_name_write(factory->own_name, factory->id, host,
+                          factory->kernel->pid(factory->context), program);
+    }
     if (!dlocki_nodes_start(factory, config, error)) {
         return false;
     }

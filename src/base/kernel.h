@@ -44,6 +44,8 @@ typedef struct dlocki_kernel {
     void *(*lookup_begin)(void *context, const char *host, int port);
     bool (*lookup_collect)(void *context, void *lookup, dlocki_found *found);   /* false: it runs */
     void (*lookup_drop)(void *context, void *lookup, bool forked);   /* even while it runs        */
+    /* Writes the host's name, and returns the program's. */
+    const char *(*identify)(char *host, size_t size);
 } dlocki_kernel;
 
 /* Wakes a thread that polls. For an eventfd both descriptors are the same. */

@@ -106,4 +106,5 @@ static const dlocki_kernel dlocki_system = {
     dlocki_lookup_begin,
     dlocki_lookup_collect,
     dlocki_lookup_drop,
+    dlocki_identify,
 };

@@ -64,6 +64,22 @@ static long dlocki_pid(void *context)
     return (long)getpid();
 }
 
+#ifdef __linux__
+/* glibc, musl and bionic all have this variable, but declare it only on request, or not at all. */
+extern const char *dlocki_program __asm__("__progname");
+#else
+#define dlocki_program getprogname()
+#endif
+
+static const char *dlocki_identify(char *host, size_t size)
+{
+    if (gethostname(host, size - 1) != 0) {
+        host[0] = 0;
+    }
+    host[size - 1] = 0;
+    return dlocki_program != NULL ? dlocki_program : "";
+}
+
 /* Detects fork() with a page that the kernel zeroes in the child. Process ids are not enough: in
  * containers, parent and child can both be process 1. */
 static const int *dlocki_mark_open(void)

@@ -8,6 +8,7 @@
 #include "machine/phases.h"
 #include "machine/rules.h"
 #include "machine/acquire.h"
+#include "machine/watch.h"
 
 #define DLOCKI_SAYS_LATE "The reply came so late that the new lease may have expired."
 #define DLOCKI_SAYS_EXPIRED "The lock's lease expired before it was renewed."
@@ -76,6 +77,9 @@ static unsigned dlocki_command_fail(dlocki_record *lock, const dlocki_event *in,
         return (code == DLOCK_REFUSED ? DLOCKI_GO(RELEASED) : DLOCKI_DO_UNDO | DLOCKI_GO(OWED)) |
                dlocki_finish(lock, false);
     default:
+        if (dlocki_watches(lock) && lock->_why.code == DLOCK_UNREACHABLE) {
+            return dlocki_watch_pause(lock, in);
+        }
         return DLOCKI_GO(UNUSED) | dlocki_finish(lock, false);
     }
 }
@@ -163,6 +167,9 @@ static unsigned dlocki_command_replied(dlocki_record *lock, const dlocki_event *
         return dlocki_adopt_replied(lock, in);
     case DLOCKI_PHASE_INSPECT:
         dlocki_say_ok(&lock->_why);   /* "it is free" is false, and no error */
+        if (dlocki_watches(lock)) {
+            return dlocki_watch_replied(lock, in);
+        }
         return DLOCKI_GO(UNUSED) | dlocki_finish(lock, reply->lease_ms != -2);
     case DLOCKI_PHASE_BREAK:
         dlocki_say_ok(&lock->_why);
@@ -280,6 +287,7 @@ static unsigned dlocki_call_begin(dlocki_record *lock, const dlocki_event *in)
         }
         return degraded ? DLOCKI_GO(RELEASED) | dlocki_finish(lock, true) : DLOCKI_GO(RELEASE);
     case DLOCKI_EVENT_INSPECT:
+        lock->_began_at = in->now;
         return DLOCKI_GO(INSPECT);
     case DLOCKI_EVENT_BREAK:
         return DLOCKI_GO(BREAK);
@@ -305,6 +313,8 @@ static unsigned dlocki_machine(dlocki_record *lock, const dlocki_event *in)
     case DLOCKI_PHASE_HELD:
     case DLOCKI_PHASE_DEGRADED:
         return dlocki_in_held(lock, in);
+    case DLOCKI_PHASE_WATCH:
+        return dlocki_in_watch(lock, in);
     default:
         DLOCK_ASSERT(dlocki_phases[lock->_phase].command != DLOCKI_NO_COMMAND);
         return dlocki_in_command(lock, in);

@@ -32,7 +32,7 @@ struct dlocki_record {
     int64_t _reclaim_at;              /* 0 = unsorted; never = not in the heap `expiring`         */
     dlock_factory *_factory;
     struct dlocki_node *_home;        /* the server that keeps this lock                          */
-    dlock_options _options;
+    dlock_options _options;           /* `user` is INSPECT's dlock_info, and set if BREAK forces  */
     /* Where the factory keeps it. Each acquire clears everything from here to _label. */
     struct dlocki_item _in_phase;     /* pending, held or lost                                    */
     struct dlocki_item _in_unsent;    /* its command waits to be sent                             */
@@ -56,7 +56,8 @@ struct dlocki_record {
     bool _resent;                     /* a command was sent again after a connection ended        */
     int _call;                        /* the event that began it, until the caller has the answer */
     dlock_done *_done;
-    void *_done_user;                 /* INSPECT, QUERY: where the result goes                    */
+    void *_done_user;                 /* QUERY: where the result goes                             */
+    uint64_t _watched;                /* dlock_watch: a checksum of the holder that is known      */
     struct dlocki_sleeper *_sleeper;  /* the caller, while another thread drives                  */
     int64_t _deadline;
     int64_t _wake_at;                 /* REST: when to ask; HELD: when to renew                   */

@@ -62,10 +62,11 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.seated = lock->_seat >= 0;
         command.seat = lock->_seat;
         command.mark = lock->_mark;
+        command.forces = lock->_options.user != NULL;
     }
     command.holders = lock->_options.holders;
     command.plain = lock->_plain;
-    command.label = lock->_label;
+    command.label = lock->_phase != DLOCKI_PHASE_ASK ? lock->_label : NULL;
     command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
     command.owner = lock->_owner;
     command.key = lock->_key;

@@ -98,6 +98,10 @@ static bool dlocki_feed_flights(dlocki_node *node, int cause, const dlock_error 
             dlocki_feed_kind(factory, flight->lock, kind, why);
             told = true;
         }
+        if (flight->kind == DLOCKI_COMMAND_SETNAME && link->proven && left &&
+            cause != DLOCKI_EVENT_OVERDUE) {
+            node->name_unsafe = true;   /* see dlocki_link_name */
+        }
         link->barrier = link->barrier || (left && cause != DLOCKI_EVENT_UNCONNECTED);
         /* An ask that arrived after its undo would queue, and win the lock, for a retired owner. */
         link->aborts = link->aborts || (left && dlocki_asks(flight->kind));

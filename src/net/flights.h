@@ -107,6 +107,15 @@ static void dlocki_put_auth(dlocki_link *link, const char *username, size_t user
     dlocki_flight_add(link, DLOCKI_COMMAND_AUTH);
 }
 
+static void dlocki_put_name(dlocki_link *link, const char *name)
+{
+    dlocki_put_frame(&link->out, '*', 3);
+    dlocki_put_text(&link->out, "CLIENT");
+    dlocki_put_text(&link->out, "SETNAME");
+    dlocki_put_text(&link->out, name);
+    dlocki_flight_add(link, DLOCKI_COMMAND_SETNAME);
+}
+
 /* Pub/sub ignores databases, so the inbox needs no SELECT. */
 static void dlocki_put_handshake(dlocki_link *link)
 {
@@ -126,11 +135,20 @@ static void dlocki_put_handshake(dlocki_link *link)
         dlocki_flight_add(link, DLOCKI_COMMAND_SELECT);
     }
     if (dlocki_sends_name(link->node)) {
-        dlocki_put_frame(&link->out, '*', 3);
-        dlocki_put_text(&link->out, "CLIENT");
-        dlocki_put_text(&link->out, "SETNAME");
-        dlocki_put_text(&link->out, factory->client_name);
-        dlocki_flight_add(link, DLOCKI_COMMAND_SETNAME);
+        dlocki_put_name(link, factory->client_name);
+    }
+}
+
+/* Tells operators who this is. Some proxies hang up on that, so it is not part of the handshake: a
+ * connection is named when it has worked for a lock, and a hang-up then costs only a reconnect. */
+static void dlocki_link_name(dlocki_link *link)
+{
+    const dlocki_node *node = link->node;
+    if (dlocki_link_has_room(link)) {
+        link->is_named = true;
+        if (node->factory->own_name[0] != 0 && !node->name_unsafe && !node->factory->closing) {
+            dlocki_put_name(link, node->factory->own_name);
+        }
     }
 }
 

@@ -115,6 +115,7 @@ static void dlocki_link_close(dlocki_link *link)
     link->flight_count = 0;
     link->proven = false;
     link->runs_scripts = false;
+    link->is_named = false;
     link->plain = DLOCKI_PLAIN_NO;
     link->scripts_sent = 0;
     link->scripts_missing = 0;

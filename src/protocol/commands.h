@@ -39,12 +39,18 @@ typedef struct dlocki_text {
     char *bytes;
     size_t size;   /* 1 or more */
     size_t length;
+    bool only_names;   /* of CLIENT LIST: keep just the names of dlock's connections */
 } dlocki_text;
 
-/* A call of dlock_server_command. */
+/* A call of dlock_server_command, or a step of dlock_list. */
 typedef struct dlocki_query {
     const char *command;
     dlocki_text reply;
+    int script;            /* runs instead of the command; 0 = none                        */
+    const char *cursor;    /* these two are the arguments of DLOCKI_SCRIPT_SCAN            */
+    const char *pattern;
+    int server;            /* a quorum's node or a cluster's member, from 1; 0 = any       */
+    bool by_key;           /* it goes to its key's server, and the key is not its argument */
 } dlocki_query;
 
 /* How a lock is released where scripts are forbidden, in the order in which they are tried. */
@@ -71,7 +77,8 @@ typedef struct dlocki_command {
     uint32_t mark;      /* BREAK: the number of the mark to leave; 0 = none       */
     int64_t score;      /* of an earlier ticket; 0 = none; or NEEDS_NO_CLOCK      */
     const char *owner;
-    const char *label;  /* EXTEND; NULL: none                                     */
+    const char *label;  /* ASK, EXTEND; NULL: none                                */
+    bool forces;        /* BREAK: even if the key holds data                      */
     dlocki_query *query;   /* QUERY                                               */
     uint64_t lift;      /* EXTEND: a fence for the server to remember; 0 = none   */
     int plain;          /* EXTEND, RELEASE: enum dlocki_plain                     */
@@ -86,8 +93,8 @@ typedef struct dlocki_command {
     size_t key_length;
 } dlocki_command;
 
-/* The longest command: a script, three keys, an owner, numbers and their frames. */
-#define DLOCKI_COMMAND_BYTES (DLOCKI_SCRIPT_MAX + 3 * (DLOCK_KEY_MAX + 32) + 512)
+/* The longest command: a script, four keys, an owner, numbers and their frames. */
+#define DLOCKI_COMMAND_BYTES (DLOCKI_SCRIPT_MAX + 4 * (DLOCK_KEY_MAX + 32) + 512)
 /* The send buffer must fit a handshake and two commands. */
 typedef char
     dlocki_out_fits[2 * DLOCKI_SECRET_MAX + 512 + 2 * DLOCKI_COMMAND_BYTES <= DLOCKI_OUT_MAX ? 1
@@ -195,12 +202,14 @@ static inline int dlocki_script_of(const dlocki_command *command)
         return DLOCKI_SCRIPT_INSPECT;
     case DLOCKI_COMMAND_BREAK:
         return DLOCKI_SCRIPT_BREAK;
+    case DLOCKI_COMMAND_QUERY:
+        return command->query->script;
     default:
         return DLOCKI_SCRIPT_NONE;
     }
 }
 
-/* Writes EVALSHA or EVAL up to its arguments. The keys are K; K L; K Q F; or K Q F L. */
+/* Writes EVALSHA or EVAL up to its arguments. The keys are none; K; K L; K Q F; or K Q F L. */
 static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, int key_count,
                               size_t argument_count)
 {
@@ -220,7 +229,9 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
     dlocki_put_words(out, "$1\r\n");
     out->bytes[out->to] = (unsigned char)('0' + key_count);
     dlocki_put_end(out, 1);
-    dlocki_put_bulk(out, command->key, command->key_length);
+    if (key_count > 0) {
+        dlocki_put_bulk(out, command->key, command->key_length);
+    }
     if (key_count >= 3) {
         size_t from = out->to;
         dlocki_put_helper(out, command, names->head, names->queue);
@@ -247,12 +258,14 @@ static void dlocki_put_ask(dlocki_out *out, const dlocki_command *command)
 {
     size_t count = command->letter == 0 ? 2 : command->score == 0 ? 3 : 4;
     char kind[24];
-    if (command->keep_ms != 0) {
+    if (command->label != NULL) {
+        count = 7;
+    } else if (command->keep_ms != 0) {
         count = 6;
     } else if (!command->fenced || command->holders > 0) {
         count = 5;
     }
-    dlocki_put_script(out, command, 3, count);
+    dlocki_put_script(out, command, 3 + (count == 7), count);
     dlocki_put_owner(out, command->owner);
     dlocki_put_number(out, command->expiry_ms);
     if (count >= 3) {
@@ -261,13 +274,16 @@ static void dlocki_put_ask(dlocki_out *out, const dlocki_command *command)
     if (count >= 4) {
         dlocki_put_number(out, command->score);
     }
-    if (count == 6 && command->holders <= 0) {
+    if (count >= 6 && command->holders <= 0 && command->fenced) {
         dlocki_put_text(out, "");
     } else if (count >= 5) {   /* for join the limit; for acquire 0, which means no fence */
         dlocki_put_number(out, command->holders);
     }
-    if (count == 6) {
+    if (count >= 6) {
         dlocki_put_number(out, command->keep_ms);
+    }
+    if (count == 7) {
+        dlocki_put_text(out, command->label);
     }
 }
 
@@ -374,13 +390,39 @@ static void dlocki_put_query(dlocki_out *out, const dlocki_command *command)
 {
     const char *name = command->query->command;
     const char *blank = strchr(name, ' ');
-    dlocki_put_frame(out, '*', 1u + (blank != NULL) + (command->key_length > 0));
+    bool has_argument = command->key_length > 0 && !command->query->by_key;
+    dlocki_put_frame(out, '*', 1u + (blank != NULL) + has_argument);
     dlocki_put_bulk(out, name, strcspn(name, " "));
     if (blank != NULL) {
         dlocki_put_text(out, blank + 1);
     }
-    if (command->key_length > 0) {
+    if (has_argument) {
         dlocki_put_bulk(out, command->key, command->key_length);
+    }
+}
+
+static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *command)
+{
+    bool scans = command->query->script == DLOCKI_SCRIPT_SCAN;
+    dlocki_put_script(out, command, scans ? 0 : 4, scans ? 3 : 0);
+    if (scans) {
+        dlocki_put_text(out, command->query->cursor);
+        dlocki_put_text(out, command->query->pattern);
+        dlocki_put_number(out, DLOCK_KEY_MAX);
+    }
+}
+
+static void dlocki_put_break(dlocki_out *out, const dlocki_command *command)
+{
+    dlocki_put_script(out, command, 3, command->forces ? 3 : command->mark != 0 ? 2 : 0);
+    if (command->mark != 0) {
+        dlocki_put_number(out, command->mark);
+        dlocki_put_number(out, command->expiry_ms);
+    } else if (command->forces) {
+        dlocki_put_words(out, "$0\r\n\r\n$0\r\n\r\n");
+    }
+    if (command->forces) {
+        dlocki_put_text(out, "force");
     }
 }
 
@@ -427,14 +469,10 @@ static bool dlocki_put_command(dlocki_out *out, const dlocki_command *command)
         }
         break;
     case DLOCKI_COMMAND_QUERY:
-        dlocki_put_query(out, command);
+        (command->query->script != 0 ? dlocki_put_query_script : dlocki_put_query)(out, command);
         break;
     case DLOCKI_COMMAND_BREAK:
-        dlocki_put_script(out, command, 3, command->mark != 0 ? 2 : 0);
-        if (command->mark != 0) {
-            dlocki_put_number(out, command->mark);
-            dlocki_put_number(out, command->expiry_ms);
-        }
+        dlocki_put_break(out, command);
         break;
     default:
         DLOCK_ASSERT(command->kind == DLOCKI_COMMAND_EXTEND ||

@@ -411,7 +411,8 @@
 /* src/scripts/acquire.lua */
 #define DLOCKI_LUA_ACQUIRE \
     DLOCKI_LUA_PRELUDE \
-    /* Acquires the lock alone, or queues for it. KEYS: lock, queue, fence. Replies: */ \
+    /* Acquires the lock alone, or queues for it. KEYS: lock, queue, fence; label if ARGV[7] */ \
+    /* has one for a grant. Replies: */ \
     /*   fence                         granted for a full lease. Cheaper than a table, and */ \
     /*                                 at least 2^32, so that no other reply looks like it. */ \
     /*   {GRANTED, fence, lease, now}  with no fence (0) or a small one; or granted earlier, */ \
@@ -424,7 +425,7 @@
     "local kind = ARGV[3] or ''\n"  /* of the ticket; '': do not queue */ \
     "local old_score = ARGV[4] ~= '0' and ARGV[4]\n"  /* of the caller's earlier ticket */ \
     "local fenced = ARGV[5] ~= '0'\n" \
-    "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */ \
+    "local fence_span = ARGV[6] ~= '0' and ARGV[6]\n"  /* nil: a little longer than the lease */ \
     \
     DLOCKI_LUA_READ_CLOCK \
     "local now, no_clock = read_clock()\n" \
@@ -469,6 +470,7 @@
       "if holder then return {1, fence, call('PTTL', lock_key), time + 0} end\n"  /* GRANTED */ \
     \
       "if call('SET', lock_key, owner, 'PX', expiry, 'NX') then\n" \
+        "if KEYS[4] then try('SET', KEYS[4], owner .. ' ' .. ARGV[7], 'PX', expiry) end\n" \
         "if fence >= 4294967296 then return fence end\n"  /* DLOCKI_BARE */ \
         "return {1, fence, expiry + 0, time + 0}\n"  /* GRANTED */ \
       "end\n" \
@@ -559,6 +561,15 @@
     "if ends_in < -86400000 then return 1 end\n"  /* DLOCKI_MARK_MS */ \
     "return {4, math.floor(call('ZSCORE', fence_key, 's')), ends_in}\n"  /* MARKED */
 
+/* src/scripts/shared/label_seat.lua */
+#define DLOCKI_LUA_LABEL_SEAT \
+    /* Stores a sharer's label. A hash from seats to labels replaces the string that a single */ \
+    /* holder has left. The caller sets its expiry. */ \
+    "local function label_seat(label_key, seat, owner, label)\n" \
+      "if type(try('GET', label_key)) == 'string' then try('DEL', label_key) end\n" \
+      "try('HSET', label_key, seat, owner .. ' ' .. label)\n" \
+    "end\n"
+
 /* src/scripts/prolong.lua */
 #define DLOCKI_LUA_PROLONG \
     DLOCKI_LUA_PRELUDE \
@@ -601,10 +612,9 @@
     "local expires_at = math.ceil(longest / 1000)\n" \
     "call('PEXPIREAT', lock_key, expires_at)\n" \
     \
-    /* A hash from seats to labels replaces the string that a single holder has left. */ \
     "if label_key and seat >= 0 then\n" \
-      "if type(try('GET', label_key)) == 'string' then try('DEL', label_key) end\n" \
-      "try('HSET', label_key, seat, owner .. ' ' .. label)\n" \
+      DLOCKI_LUA_LABEL_SEAT \
+      "label_seat(label_key, seat, owner, label)\n" \
       "try('PEXPIREAT', label_key, expires_at)\n" \
     "end\n" \
     "return 1\n"
@@ -685,7 +695,7 @@
     DLOCKI_LUA_PRELUDE \
     /* Releases the lock, whoever holds it, and notifies the holders. One script does it all, */ \
     /* so they cannot change midway. KEYS: lock, queue, fence. */ \
-    /* Replies as release does, or NOT_A_LOCK if the key has no expiry and may be data. */ \
+    /* Replies as release does; or NOT_A_LOCK if the key may be data, unless ARGV[3] is set. */ \
     /* A quorum passes the number and the span of a mark. If the mark cannot be stored, the */ \
     /* lock is still released, but the reply is that error. */ \
     "local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]\n" \
@@ -704,9 +714,18 @@
         "(#value == 20 or #value == 24) and string.find(value, '[%c\\128-\\255]')\n" \
     "end\n" \
     \
+    /* No library's token is this long, or JSON, markup, or serialized by PHP, Python or Java. */ \
+    "local function is_plainly_data(value)\n" \
+      "local function has(pattern) return string.find(value, pattern) end\n" \
+      "return #value > 256 or has('^%s*{%s*\\34.*}%s*$') or not looks_like_lock(value) and (\n" \
+        "has('^%s*%[.*%]%s*$') or value == '{}' or has('^%s*<.*>%s*$') or\n" \
+        "has('^[aO]:%d+:.*}$') or has('^[%w_]+|%a:%d') or has('^\\128[\\2-\\5].*%.$') or\n" \
+        "has('^\\172\\237'))\n" \
+    "end\n" \
+    \
     "local holder = call('GET', lock_key)\n" \
-    /* NO_EXPIRY */ \
-    "if holder and call('PTTL', lock_key) == (-1) and not looks_like_lock(holder) then\n" \
+    "if holder and not ARGV[3] and (is_plainly_data(holder) or\n" \
+      "call('PTTL', lock_key) == (-1) and not looks_like_lock(holder)) then\n"  /* NO_EXPIRY */ \
       "return 16\n"  /* NOT_A_LOCK */ \
     "end\n" \
     \
@@ -730,6 +749,62 @@
     "end\n" \
     "return unmarked or 1 + flag\n"  /* WAS_HELD */
 
+/* src/scripts/shared/label_of.lua */
+#define DLOCKI_LUA_LABEL_OF \
+    /* Returns the label in "owner label", or '' unless this holder wrote it. */ \
+    "local function label_of(holder, stored)\n" \
+      "if type(stored) ~= 'string' then return '' end\n" \
+      "if string.sub(stored, 1, #holder + 1) ~= holder .. ' ' then return '' end\n" \
+      "return string.sub(stored, #holder + 2, #holder + 1 + 64)\n"  /* TEXT_MAX */ \
+    "end\n"
+
+/* src/scripts/clients.lua */
+#define DLOCKI_LUA_CLIENTS \
+    DLOCKI_LUA_PRELUDE \
+    /* Lists a lock's sharers and waiters. KEYS: lock, queue, fence, label. Replies with lines: */ \
+    /*   t now                          the server's time, if this user may read it */ \
+    /*   s owner seat+1 lease label     a sharer; 0 for a reader */ \
+    /*   w owner kind waited is_dead    a waiter, in the order of the queue */ \
+    /* What this user may not read is left out. */ \
+    DLOCKI_LUA_READ_CLOCK \
+    DLOCKI_LUA_COMMON_FENCE \
+    DLOCKI_LUA_PARSE_TICKET \
+    DLOCKI_LUA_LABEL_OF \
+    \
+    "local now = read_clock()\n" \
+    "local lines = {'t ' .. (now or 0)}\n" \
+    "if not now then return lines end\n" \
+    \
+    "local function add(format, ...)\n" \
+      "lines[#lines + 1] = string.format(format, ...)\n" \
+    "end\n" \
+    \
+    "if common_fence(try('GETRANGE', lock_key, '0', '36')) then\n"  /* DLOCKI_OWNER_LENGTH */ \
+      "local sharers = try('ZRANGEBYSCORE', fence_key, '-inf', '(-' .. now, 'WITHSCORES',\n" \
+        "'LIMIT', '0', '500')\n"  /* DLOCK_LISTED_MAX */ \
+      "for i = 1, #sharers, 2 do\n" \
+        "local owner, ends = sharers[i], -sharers[i + 1]\n" \
+        "local score = tonumber(try('ZSCORE', fence_key, string.sub(owner, 5)) or nil)\n" \
+        /* NO_SEAT, DLOCKI_SEATS, DLOCKI_SEATS */ \
+        "local seat = math.floor(score or (-1) - 1048576) + 1048576\n" \
+        "local label = score and label_of(owner, try('HGET', KEYS[4], seat)) or ''\n" \
+        "add('s %s %.0f %.0f %s', owner, seat + 1, (ends - now) / 1000,\n" \
+          "(string.gsub(label, '%c', '?')))\n" \
+      "end\n" \
+    "end\n" \
+    \
+    /* DLOCK_LISTED_MAX */ \
+    "local tickets = try('ZRANGE', queue_key, '0', 500 - 1, 'WITHSCORES')\n" \
+    "for i = 1, #tickets, 2 do\n" \
+      "local owner, _, kind = parse_ticket(tickets[i])\n" \
+      "if owner then\n" \
+        "local heard = try('PUBSUB', 'NUMSUB', 'dlock:' .. string.sub(owner, 5, 20))[2]\n" \
+        "add('w %s %s %.0f %s', owner, kind or 'g', math.max(0, (now - tickets[i + 1]) / 1000),\n" \
+          "tonumber(heard) == 0 and '1' or '0')\n" \
+      "end\n" \
+    "end\n" \
+    "return lines\n"
+
 /* src/scripts/inspect.lua */
 #define DLOCKI_LUA_INSPECT \
     DLOCKI_LUA_PRELUDE \
@@ -740,6 +815,7 @@
     "local from_seat, label_key = ARGV[1], KEYS[4]\n" \
     \
     DLOCKI_LUA_COMMON_FENCE \
+    DLOCKI_LUA_LABEL_OF \
     \
     /* Returns the first seat from `seat` on that has a live holder, its owner and its lease. */ \
     "local function next_seated(seat, now)\n" \
@@ -754,13 +830,6 @@
         "if lease > 0 then return score + 1048576, owner, lease end\n"  /* DLOCKI_SEATS */ \
         "score = score + 1\n" \
       "end\n" \
-    "end\n" \
-    \
-    /* Returns the label in "owner label", or '' unless this holder wrote it. */ \
-    "local function label_of(holder, stored)\n" \
-      "if type(stored) ~= 'string' then return '' end\n" \
-      "if string.sub(stored, 1, #holder + 1) ~= holder .. ' ' then return '' end\n" \
-      "return string.sub(stored, #holder + 2, #holder + 1 + 64)\n"  /* TEXT_MAX */ \
     "end\n" \
     \
     "local lease = call('PTTL', lock_key)\n" \
@@ -804,7 +873,7 @@
 /* src/scripts/join.lua */
 #define DLOCKI_LUA_JOIN \
     DLOCKI_LUA_PRELUDE \
-    /* Acquire for a sharer. KEYS: lock, queue, fence. */ \
+    /* Acquire for a sharer. KEYS: lock, queue, fence; label if ARGV[7] has one for a seat. */ \
     /* Replies as acquire does, but always with a fence. A grant has the seat as its fifth */ \
     /* value, and a plain fence means seat 0 or none. If the lock is busy, `lease` is the one */ \
     /* that ends first. */ \
@@ -812,7 +881,7 @@
     "local kind = ARGV[3] or ''\n"  /* of the ticket; '': do not queue */ \
     "local old_score = ARGV[4] ~= '0' and ARGV[4]\n"  /* of the caller's earlier ticket */ \
     "local limit = ARGV[5] or ''\n"  /* of holders; '': any number */ \
-    "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */ \
+    "local fence_span = ARGV[6] ~= '0' and ARGV[6]\n"  /* nil: a little longer than the lease */ \
     \
     DLOCKI_LUA_READ_CLOCK \
     DLOCKI_LUA_COMMON_FENCE \
@@ -886,6 +955,11 @@
       "if fence_span and count > 0 then\n"  /* the first sharer may have set a shorter one */ \
         DLOCKI_LUA_KEEP_FENCE \
         "keep_fence(fence_span)\n" \
+      "end\n" \
+      "if KEYS[4] then\n" \
+        DLOCKI_LUA_LABEL_SEAT \
+        "label_seat(KEYS[4], seat, owner, ARGV[7])\n" \
+        "try('PEXPIRE', KEYS[4], call('PTTL', lock_key))\n" \
       "end\n" \
       "fence = fence + 0\n" \
       "if seat <= 0 and fence >= 4294967296 then return fence end\n"  /* DLOCKI_BARE */ \
@@ -1001,13 +1075,64 @@
     DLOCKI_LUA_FINISH_RELEASE \
     "return flags + finish_release(stop, before, count, inbox)\n"
 
-#define DLOCKI_LUA_ACQUIRE_SHA1 "101c1bff16cbee9332b6379405f6de5f3e5de215"
-#define DLOCKI_LUA_ADOPT_SHA1 "93bdeb7a75e8a56a8030e0aaa9d5207c70bb6551"
-#define DLOCKI_LUA_BREAK_SHA1 "2d2baa7d0d11d776b587dbe773bd14b58e42df07"
+/* src/scripts/scan.lua */
+#define DLOCKI_LUA_SCAN \
+    DLOCKI_LUA_PRELUDE \
+    /* Searches a part of the server's keys for held locks. It has no KEYS, because it finds */ \
+    /* them. ARGV: the cursor of SCAN, a pattern, and the length of the longest key. */ \
+    /* Replies {next cursor, key, ...} with percent codes for control bytes and '%'; or */ \
+    /* {'denied'}. Keys that this user may not read are left out. */ \
+    "local cursor, pattern, longest = ARGV[1], ARGV[2], ARGV[3] + 0\n" \
+    \
+    /* DLOCKI_SCAN_COUNT */ \
+    "local found = try('SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000')\n" \
+    "if found.err then return {'denied'} end\n" \
+    \
+    /* The same names as in protocol/keys.h. */ \
+    "local function helper_of(key, name)\n" \
+      "return string.find(key, '^[^{]*{[^}]+}') and key .. ':dlock:' .. name or\n" \
+        "'{' .. key .. '}:' .. name\n" \
+    "end\n" \
+    \
+    /* Reading a value counts as a use of its key, and would mislead eviction. So data without */ \
+    /* an expiry is not read. Another library's lock shows only by its queue. */ \
+    "local function is_lock(key)\n" \
+      "local lease = try('PTTL', key)\n" \
+      "if lease == (-1) then\n"  /* NO_EXPIRY */ \
+        "if try('EXISTS', helper_of(key, 'fence'), helper_of(key, 'queue')) == 0 then\n" \
+          "return false\n" \
+        "end\n" \
+      "elseif type(lease) ~= 'number' then\n" \
+        "return false\n" \
+      "end\n" \
+      "local value = try('GETRANGE', key, '0', '36')\n"  /* DLOCKI_OWNER_LENGTH */ \
+      "if type(value) ~= 'string' then return false end\n" \
+      "return #value == 36 and string.find(value, '^dl1%-%x+$') or\n"  /* DLOCKI_OWNER_LENGTH */ \
+        "try('EXISTS', helper_of(key, 'queue')) == 1\n" \
+    "end\n" \
+    \
+    "local function coded(byte)\n" \
+      "return string.format('%%%02x', string.byte(byte))\n" \
+    "end\n" \
+    \
+    "local reply, keys = {found[1] .. ''}, found[2]\n" \
+    "for i = 1, #keys do\n" \
+      "local key = keys[i]\n" \
+      "if #key <= longest and is_lock(key) then\n" \
+        "reply[#reply + 1] = string.gsub(key, '[%c%%]', coded)\n" \
+      "end\n" \
+    "end\n" \
+    "return reply\n"
+
+#define DLOCKI_LUA_ACQUIRE_SHA1 "8435bc642af784185728eff320edb25f4c897910"
+#define DLOCKI_LUA_ADOPT_SHA1 "e179313ad04b2749b9404d1350d1e38996215930"
+#define DLOCKI_LUA_BREAK_SHA1 "fa8d2f761de460fc2fabb5cae2caf9ee9cbbfa5f"
+#define DLOCKI_LUA_CLIENTS_SHA1 "f946b25a46fb92656d660f2b74a12f563e76aa8f"
 #define DLOCKI_LUA_EXTEND_SHA1 "730af58055307c11296aafadf5d82e7404128c72"
-#define DLOCKI_LUA_INSPECT_SHA1 "6c0d6f4e2b3d7667450fb9b903d93bea90cbefb3"
-#define DLOCKI_LUA_JOIN_SHA1 "b7fb820fc60d6f790b805dd10259bb2dd183bcce"
-#define DLOCKI_LUA_PROLONG_SHA1 "bcc9846484eb8f5ee37f6c50621ba14d4a23b62a"
+#define DLOCKI_LUA_INSPECT_SHA1 "e8e12f502e23c45f3ca39325868a2b1f25de6cb1"
+#define DLOCKI_LUA_JOIN_SHA1 "1b2954121713abf07413ce2a55eda950cb53d328"
+#define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
 #define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
-#define DLOCKI_SCRIPT_MAX ((size_t)14231)   /* bytes of the longest script */
+#define DLOCKI_LUA_SCAN_SHA1 "f981768f74b6e53c03354e1fe78231bf2a4cdc42"
+#define DLOCKI_SCRIPT_MAX ((size_t)14547)   /* bytes of the longest script */
 /* clang-format on */

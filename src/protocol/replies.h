@@ -27,12 +27,31 @@ static void *dlocki_reply_strange(const redisReadTask *task)
     return NULL;
 }
 
+/* Copies the names of dlock's connections out of the reply to CLIENT LIST, one on each line. */
+static void dlocki_names_copy(dlocki_text *copy, const char *bytes, size_t count)
+{
+    dlocki_part rest = {bytes, bytes + count};
+    while ((rest.from = dlocki_seek(rest, " name=dlock:")) < rest.to) {
+        size_t length;
+        rest.from += strlen(" name=");
+        length = (size_t)(dlocki_find(rest, ' ', false) - rest.from);
+        if (length <= DLOCKI_OWN_NAME_MAX && length + 1 < copy->size - copy->length) {
+            memcpy(copy->bytes + copy->length, rest.from, length);
+            copy->length += length + 1;
+            memcpy(copy->bytes + copy->length - 1, "\n", 2);
+        }
+        rest.from += length;
+    }
+}
+
 /* Appends a value to the copy of the reply. False: its index is too large for `values`. */
 static bool dlocki_reply_copy(const redisReadTask *task, const char *bytes, size_t count)
 {
     dlocki_text *copy = ((dlocki_reply *)task->privdata)->copy;
     int index = task->parent != NULL ? task->idx : 0;
-    if (copy != NULL) {
+    if (copy != NULL && copy->only_names) {
+        dlocki_names_copy(copy, bytes, count);
+    } else if (copy != NULL) {
         if (index == 0) {
             copy->length = 0;
         } else if (copy->length + 1 < copy->size) {

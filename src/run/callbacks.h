@@ -118,7 +118,7 @@ static bool dlocki_is_called_back(const dlock_factory *factory)
 /* Must this thread now finish a dlock_close that it deferred in a callback? */
 static bool dlocki_must_close(const dlock_factory *factory)
 {
-    return factory->close_called && !factory->closing &&
+    return factory->close_called && !factory->closing && factory->crew.listers == 0 &&
            dlocki_thread_is_self(factory->crew.closer) && !dlocki_is_called_back(factory);
 }
 

@@ -1,4 +1,5 @@
--- Acquires the lock alone, or queues for it. KEYS: lock, queue, fence. Replies:
+-- Acquires the lock alone, or queues for it. KEYS: lock, queue, fence; label if ARGV[7]
+-- has one for a grant. Replies:
 --   fence                         granted for a full lease. Cheaper than a table, and
 --                                 at least 2^32, so that no other reply looks like it.
 --   {GRANTED, fence, lease, now}  with no fence (0) or a small one; or granted earlier,
@@ -11,7 +12,7 @@ local owner, expiry = ARGV[1], ARGV[2]
 local kind = ARGV[3] or ''                    -- of the ticket; '': do not queue
 local old_score = ARGV[4] ~= '0' and ARGV[4]  -- of the caller's earlier ticket
 local fenced = ARGV[5] ~= '0'
-local fence_span = ARGV[6]                    -- nil: a little longer than the lease
+local fence_span = ARGV[6] ~= '0' and ARGV[6] -- nil: a little longer than the lease
 
 local read_clock = include 'shared/read_clock'
 local now, no_clock = read_clock()
@@ -54,6 +55,7 @@ if not busy then  -- the lock is free, or the caller holds it already
   if holder then return {GRANTED, fence, call('PTTL', lock_key), time + 0} end
 
   if call('SET', lock_key, owner, 'PX', expiry, 'NX') then
+    if KEYS[4] then try('SET', KEYS[4], owner .. ' ' .. ARGV[7], 'PX', expiry) end
     if fence >= DLOCKI_BARE then return fence end
     return {GRANTED, fence, expiry + 0, time + 0}
   end

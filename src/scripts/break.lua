@@ -1,6 +1,6 @@
 -- Releases the lock, whoever holds it, and notifies the holders. One script does it all,
 -- so they cannot change midway. KEYS: lock, queue, fence.
--- Replies as release does, or NOT_A_LOCK if the key has no expiry and may be data.
+-- Replies as release does; or NOT_A_LOCK if the key may be data, unless ARGV[3] is set.
 -- A quorum passes the number and the span of a mark. If the mark cannot be stored, the
 -- lock is still released, but the reply is that error.
 local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]
@@ -19,8 +19,18 @@ local function looks_like_lock(value)
     (#value == 20 or #value == 24) and string.find(value, '[%c\128-\255]')
 end
 
+-- No library's token is this long, or JSON, markup, or serialized by PHP, Python or Java.
+local function is_plainly_data(value)
+  local function has(pattern) return string.find(value, pattern) end
+  return #value > 256 or has('^%s*{%s*\34.*}%s*$') or not looks_like_lock(value) and (
+    has('^%s*%[.*%]%s*$') or value == '{}' or has('^%s*<.*>%s*$') or
+    has('^[aO]:%d+:.*}$') or has('^[%w_]+|%a:%d') or has('^\128[\2-\5].*%.$') or
+    has('^\172\237'))
+end
+
 local holder = call('GET', lock_key)
-if holder and call('PTTL', lock_key) == NO_EXPIRY and not looks_like_lock(holder) then
+if holder and not ARGV[3] and (is_plainly_data(holder) or
+  call('PTTL', lock_key) == NO_EXPIRY and not looks_like_lock(holder)) then
   return NOT_A_LOCK
 end
 

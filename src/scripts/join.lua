@@ -1,4 +1,4 @@
--- Acquire for a sharer. KEYS: lock, queue, fence.
+-- Acquire for a sharer. KEYS: lock, queue, fence; label if ARGV[7] has one for a seat.
 -- Replies as acquire does, but always with a fence. A grant has the seat as its fifth
 -- value, and a plain fence means seat 0 or none. If the lock is busy, `lease` is the one
 -- that ends first.
@@ -6,7 +6,7 @@ local owner, expiry = ARGV[1], ARGV[2]
 local kind = ARGV[3] or ''                    -- of the ticket; '': do not queue
 local old_score = ARGV[4] ~= '0' and ARGV[4]  -- of the caller's earlier ticket
 local limit = ARGV[5] or ''                   -- of holders; '': any number
-local fence_span = ARGV[6]                    -- nil: a little longer than the lease
+local fence_span = ARGV[6] ~= '0' and ARGV[6] -- nil: a little longer than the lease
 
 local read_clock = include 'shared/read_clock'
 local common_fence = include 'shared/common_fence'
@@ -78,6 +78,11 @@ if may_join and fits(count, limit) then
   if fence_span and count > 0 then  -- the first sharer may have set a shorter one
     local keep_fence = include 'shared/keep_fence'
     keep_fence(fence_span)
+  end
+  if KEYS[4] then
+    local label_seat = include 'shared/label_seat'
+    label_seat(KEYS[4], seat, owner, ARGV[7])
+    try('PEXPIRE', KEYS[4], call('PTTL', lock_key))
   end
   fence = fence + 0
   if seat <= 0 and fence >= DLOCKI_BARE then return fence end

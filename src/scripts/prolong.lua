@@ -37,10 +37,9 @@ local longest = -call('ZRANGE', fence_key, '0', '0', 'WITHSCORES')[2]
 local expires_at = math.ceil(longest / 1000)
 call('PEXPIREAT', lock_key, expires_at)
 
--- A hash from seats to labels replaces the string that a single holder has left.
 if label_key and seat >= 0 then
-  if type(try('GET', label_key)) == 'string' then try('DEL', label_key) end
-  try('HSET', label_key, seat, owner .. ' ' .. label)
+  local label_seat = include 'shared/label_seat'
+  label_seat(label_key, seat, owner, label)
   try('PEXPIREAT', label_key, expires_at)
 end
 return 1

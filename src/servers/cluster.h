@@ -270,6 +270,17 @@ static void dlocki_cluster_free(dlock_factory *factory)
     dlocki_deallocate(factory, factory->cluster, sizeof *factory->cluster);
 }
 
+/* The server of a plain URL is a node of a cluster. False: out of memory. */
+static bool dlocki_cluster_adopt(dlocki_node *node)
+{
+    if (!dlocki_cluster_start(node->factory)) {
+        return false;
+    }
+    node->factory->cluster->discovering = true;   /* other nodes are checked against its map */
+    node->member->has_passed = true;
+    return true;
+}
+
 /* A plain URL may turn out to lead into a cluster. The password for a unix socket must not be sent
  * over the network, so no redirection is followed from there. */
 static bool dlocki_cluster_discover(dlocki_node *node, const dlocki_flight *flight,
@@ -279,13 +290,11 @@ static bool dlocki_cluster_discover(dlocki_node *node, const dlocki_flight *flig
         (!dlocki_is_redirection(verdict) && verdict->cause != DLOCKI_CAUSE_SPLIT)) {
         return false;
     }
-    if (!dlocki_cluster_start(node->factory)) {
+    if (!dlocki_cluster_adopt(node)) {
         verdict->kind = DLOCKI_VERDICT_LATER;
         verdict->cause = DLOCKI_CAUSE_NO_MEMORY;
         return false;
     }
-    node->factory->cluster->discovering = true;   /* other nodes are checked against its map */
-    node->member->has_passed = true;
     if (dlocki_link_has_room(&node->link)) {
         dlocki_cluster_greet(&node->link);
     }

@@ -225,12 +225,16 @@ static dlocki_node *dlocki_route(dlocki_node *from, dlocki_member *member)
 
 static dlocki_node *dlocki_lock_route(const dlocki_record *lock)
 {
+    const dlocki_query *query =
+        lock->_call == DLOCKI_EVENT_QUERY ? (const dlocki_query *)lock->_done_user : NULL;
     dlocki_node *home = lock->_home;
     if (lock->_detour.named && home->member->doubt == 0) {
         return home;
     }
-    if (lock->_call == DLOCKI_EVENT_QUERY &&
-        strcmp(((dlocki_query *)lock->_done_user)->command, "DEL") != 0) {
+    if (query != NULL && query->server > 0) {   /* no other node has its keys */
+        return dlocki_route(home, &home->factory->cluster->members[query->server - 1]);
+    }
+    if (query != NULL && !query->by_key && strcmp(query->command, "DEL") != 0) {
         bool stays = home->member->doubt == 0 && home->member->listed && home->member->has_passed;
         return dlocki_route(home, stays ? home->member : NULL);
     }

@@ -75,6 +75,9 @@ static void dlocki_quorum_grant(dlock_factory *factory, dlocki_quorum *quorum)
     for (i = 0; i < factory->node_count; i++) {
         verdict.now_us = dlocki_most(verdict.now_us, quorum->parts[i]._given_us);
         quorum->trusted |= (unsigned)DLOCKI_HOLDS(quorum->parts[i]._phase) << i;
+        if (DLOCKI_HOLDS(quorum->parts[i]._phase)) {   /* so that its release removes the label */
+            memcpy(quorum->parts[i]._label, parent->_label, sizeof parent->_label);
+        }
     }
     quorum->doubted = 0;
     quorum->unbroken_at = factory->now;

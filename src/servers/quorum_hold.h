@@ -221,7 +221,9 @@ static void dlocki_inquiry_send(dlock_factory *factory, dlocki_quorum *quorum)
         part->_seat = quorum->parent->_seat;
         part->_mark = mark;
         part->_lease_ms = dlocki_break_ms(factory) + dlocki_drift_ms(dlocki_break_ms(factory));
-        part->_done_user = &quorum->seen[i];
+        part->_options.user = quorum->parent->_call == DLOCKI_EVENT_INSPECT
+                                  ? &quorum->seen[i]
+                                  : quorum->parent->_options.user;
         dlocki_part_call(part, quorum->parent->_call, 0);
     }
 }
@@ -281,7 +283,7 @@ static void dlocki_inquiry_conclude(dlock_factory *factory, dlocki_quorum *quoru
     } else if (parent->_phase == DLOCKI_PHASE_BREAK) {
         dlocki_parent_flags(parent, tally.yes > 0);
     } else {
-        dlock_info *info = (dlock_info *)parent->_done_user;
+        dlock_info *info = (dlock_info *)parent->_options.user;
         dlocki_verdict verdict = DLOCK_INIT;
         dlocki_infos_merge(factory, quorum, info);
         verdict.kind = DLOCKI_VERDICT_SEEN;

@@ -90,8 +90,9 @@ static void dlocki_quorum_detach(dlocki_record *parent, bool undoes)
  * caller may be going through the factory's lists. */
 static void dlocki_quorum_notice(dlock_factory *factory, dlocki_record *lock, int phase)
 {
-    bool ends = dlocki_phases[phase].listing != DLOCKI_IN_PENDING && phase != DLOCKI_PHASE_HELD &&
-                phase != DLOCKI_PHASE_RENEW;
+    bool ends = (dlocki_phases[phase].listing != DLOCKI_IN_PENDING && phase != DLOCKI_PHASE_HELD &&
+                 phase != DLOCKI_PHASE_RENEW) ||
+                phase == DLOCKI_PHASE_WATCH;
     if (lock->_quorum == NULL) {
         return;
     }

@@ -3,7 +3,7 @@
 
 static const dlock_options waits = {.expiry_ms = LEASE, .wait_ms = AGES};
 static const dlock_options reads = {.expiry_ms = LEASE, .wait_ms = AGES, .holders = DLOCK_SHARED};
-/* The label is written by an extend, so each grant is confirmed. */
+/* A waiter's label is written by an extend, so each grant is confirmed. */
 static const dlock_options confirms = {.expiry_ms = LEASE, .wait_ms = AGES, .label = "job"};
 
 static bool accepts_short_lease(const char *owner)

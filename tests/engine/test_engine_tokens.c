@@ -88,9 +88,10 @@ static void an_outage_does_not_turn_a_cancel_into_a_degraded_lock(void **state)
 
 static void a_token_may_outlive_its_factory_or_be_garbage(void **state)
 {
+    const dlocki_life *life = scene_holder(&waits)->factory->life;
     (void)state;
-    (void)scene_holder(&waits);
     scene_end();
+    assert_false(life->is_open);   /* or the cancel would read the freed factory */
     errno = ENOTTY;
     dlock_token_cancel(&token);
     memset(&token, 0x5a, sizeof token);

@@ -43,7 +43,7 @@ static inline void request_look_script(const struct request *request, int at, st
         }
         return;
     }
-    assert_in_range(request->count, at + 2, at + 6);
+    assert_in_range(request->count, at + 2, at + 6 + asks);
     seen->expiry_ms = number_at(request, at + 1);
     if (asks && request->count > at + 2) {
         assert_in_range(request->lengths[at + 2], 0, request->words[at + 2][0] == 's' ? 8 : 1);
@@ -64,8 +64,9 @@ static inline void request_look(const struct request *request, struct seen *seen
     if (script != NULL) {
         int keys = (int)number_at(request, 2);   /* there may be one more, for the label */
         bool extends = seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_ADOPT;
+        bool labels = seen->kind == DLOCKI_COMMAND_ASK && request->count == 3 + keys + 7;
         int least = extends && request->count >= 3 + keys + 5 ? 3 : script->keys;   /* a fence */
-        assert_in_range(keys, least, least + (extends || seen->kind == DLOCKI_COMMAND_RELEASE));
+        assert_in_range(keys, least, least + (extends || labels || seen->kind == DLOCKI_COMMAND_RELEASE));
         seen->whole = word_is(request, 0, "EVAL");
         request_look_script(request, 3 + keys, seen);
     } else if (seen->kind == DLOCKI_COMMAND_SET) {

@@ -1,0 +1,236 @@
+/* Finds the keys of all held locks, on every server that stores some. */
+#pragma once
+#include "base/config.h"
+#include "base/scan.h"
+#include "base/errors.h"
+#include "protocol/commands.h"
+#include "protocol/clients.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "servers/cluster.h"
+#include "servers/quorum.h"
+#include "api/inspect.h"
+
+/* Who receives a listing. */
+typedef struct dlocki_audience {
+    dlock_each *each;
+    bool (*progress)(size_t found, void *user);   /* may be NULL; false cancels */
+    void *user;
+} dlocki_audience;
+
+typedef struct dlocki_found_key {
+    size_t length;
+    char bytes[DLOCK_KEY_MAX + 1];
+} dlocki_found_key;
+
+typedef struct dlocki_search {
+    dlock_factory *factory;
+    const dlocki_audience *audience;
+    dlock_error why;
+    int server_count;
+    int servers[DLOCKI_MEMBERS_MAX];   /* as in dlocki_query; those that fail are removed */
+    dlocki_found_key *keys;
+    size_t key_count;
+    size_t key_room;
+    char reply[2 * DLOCKI_SCAN_COUNT * (DLOCK_KEY_MAX + 64)];
+} dlocki_search;
+
+static bool dlocki_search_goes_on(dlocki_search *search)
+{
+    return dlocki_load(&search->factory->waits.stopped) == 0 ||
+           dlocki_say(&search->why, DLOCK_CANCELLED, 0, "%s", dlock_code_text(DLOCK_CANCELLED));
+}
+
+/* Sends a query, about `key` unless that is NULL. Without a buffer of its own, the reply goes to
+ * the search's. */
+static bool dlocki_search_ask(dlocki_search *search, dlocki_query *query,
+                              const dlocki_found_key *key)
+{
+    if (query->reply.bytes == NULL) {
+        query->reply.bytes = search->reply;
+        query->reply.size = sizeof search->reply;
+        search->reply[0] = 0;
+    }
+    query->by_key = key != NULL;
+    return dlocki_search_goes_on(search) &&
+           dlocki_question(search->factory, key != NULL ? key->bytes : NULL,
+                           key != NULL ? key->length : 0, DLOCKI_EVENT_QUERY, query, &search->why);
+}
+
+static bool dlocki_search_say(dlocki_search *search, const char *command)
+{
+    dlocki_query query = DLOCK_INIT;
+    query.command = command;
+    return dlocki_search_ask(search, &query, NULL);
+}
+
+/* Reads a cluster's map again, because a former master would show no locks. A plain URL may lead
+ * into a cluster too, and no redirection would reveal that. */
+static bool dlocki_map_refresh(dlocki_search *search, bool *is_cluster)
+{
+    dlock_factory *factory = search->factory;
+    bool is_direct = factory->url.is_sentinel || factory->url.places->is_unix;
+    bool is_known;
+    int i;
+    *is_cluster = !is_direct && dlocki_search_say(search, "CLUSTER INFO");
+    if (!is_direct && !*is_cluster && search->why.code != DLOCK_REFUSED) {
+        return false;
+    }
+    dlocki_factory_lock(factory);
+    factory->strange_error[0] = 0;   /* it only says that there is no cluster */
+    is_known = factory->cluster != NULL || (*is_cluster && dlocki_cluster_adopt(&factory->node));
+    for (i = 0; is_known && i < factory->node_count; i++) {
+        dlocki_link *link = &factory->nodes[i]->link;
+        if (link->state == DLOCKI_LINK_UP && !link->barrier && dlocki_link_has_room(link)) {
+            dlocki_node_activate(link->node);
+            dlocki_cluster_greet(link);
+        }
+    }
+    dlocki_factory_unlock(factory);
+    return !is_known || dlocki_search_say(search, "PING") || search->why.code == DLOCK_REFUSED;
+}
+
+/* Lists the servers of a quorum, the masters of a cluster, or the only server. */
+static bool dlocki_servers_find(dlocki_search *search, bool needs_masters)
+{
+    dlock_factory *factory = search->factory;
+    bool is_master[DLOCKI_MEMBERS_MAX + 1] = {false};
+    bool is_cluster = false;
+    int i;
+    for (i = 0; factory->quorums != NULL && i < factory->quorums->count; i++) {
+        search->servers[search->server_count++] = i + 1;
+    }
+    if (factory->quorums == NULL && needs_masters) {
+        if (!dlocki_map_refresh(search, &is_cluster)) {
+            return false;
+        }
+        dlocki_factory_lock(factory);
+        is_cluster = is_cluster || (factory->cluster != NULL && factory->cluster->count > 1);
+        for (i = 0; factory->cluster != NULL && factory->cluster->mapped && i < DLOCKI_SLOTS; i++) {
+            int number = factory->cluster->slots[i];
+            if (number > 0 && !is_master[number]) {
+                is_master[number] = true;
+                search->servers[search->server_count++] = number;
+            }
+        }
+        dlocki_factory_unlock(factory);
+    }
+    if (search->server_count == 0 && is_cluster) {
+        return dlocki_say(&search->why, DLOCK_REFUSED, 0,
+                          "The cluster does not name its masters. To list locks, this user needs "
+                          "the right to CLUSTER SLOTS: +cluster|slots.");
+    }
+    search->server_count += search->server_count == 0;
+    return true;
+}
+
+/* Returns room for one more key, or NULL. */
+static dlocki_found_key *dlocki_key_add(dlocki_search *search)
+{
+    if (search->key_count == search->key_room) {
+        size_t room = search->key_room > 0 ? 2 * search->key_room : 16;
+        void *more = room <= SIZE_MAX / sizeof *search->keys
+                         ? dlocki_allocate(search->factory, room * sizeof *search->keys)
+                         : NULL;
+        if (more == NULL) {
+            (void)dlocki_say_memory(&search->why);
+            return NULL;
+        }
+        if (search->keys != NULL) {
+            memcpy(more, search->keys, search->key_count * sizeof *search->keys);
+            dlocki_deallocate(search->factory, search->keys, 0);
+        }
+        search->keys = (dlocki_found_key *)more;
+        search->key_room = room;
+    }
+    return &search->keys[search->key_count++];
+}
+
+/* Reads the reply of scan.lua: the next cursor, and the keys. */
+static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, char *cursor,
+                             size_t size)
+{
+    dlocki_part rest = {reply->bytes, reply->bytes + reply->length};
+    const dlocki_part first = dlocki_part_next(&rest, '\n');
+    bool is_valid = reply->length + 1 < reply->size && first.from < first.to &&
+                    strspn(first.from, "0123456789") == dlocki_length(first) &&
+                    dlocki_length(first) < size;
+    if (dlocki_begins(first, "denied")) {
+        return dlocki_say(&search->why, DLOCK_REFUSED, 0,
+                          "The server does not allow SCAN. To list locks, this user needs +scan.");
+    }
+    dlocki_part_print(first, cursor, size);
+    while (is_valid && rest.from < rest.to) {
+        dlocki_found_key *key = dlocki_key_add(search);
+        if (key == NULL) {
+            return false;
+        }
+        is_valid =
+            dlocki_decode(dlocki_part_next(&rest, '\n'), key->bytes, DLOCK_KEY_MAX, &key->length) &&
+            key->length > 0;
+        search->key_count -= !is_valid;
+    }
+    return is_valid || dlocki_say(&search->why, DLOCK_PROTOCOL, 0,
+                                  "The server's reply to SCAN is invalid, or too long.");
+}
+
+static bool dlocki_server_scan(dlocki_search *search, int server, const char *pattern)
+{
+    const dlocki_audience *audience = search->audience;
+    char cursor[24] = "0";
+    do {
+        dlocki_query query = DLOCK_INIT;
+        query.command = "SCAN";
+        query.script = DLOCKI_SCRIPT_SCAN;
+        query.server = server;
+        query.cursor = cursor;
+        query.pattern = pattern;
+        if (!dlocki_search_ask(search, &query, NULL) ||
+            !dlocki_scan_read(search, &query.reply, cursor, sizeof cursor)) {
+            return false;
+        }
+        if (audience->progress != NULL && !audience->progress(search->key_count, audience->user)) {
+            return dlocki_say(&search->why, DLOCK_CANCELLED, 0, "The listing was cancelled.");
+        }
+    } while (strcmp(cursor, "0") != 0);
+    return true;
+}
+
+/* Forgets a server that has failed. False: the others cannot replace it. A held lock is on a
+ * majority of a quorum, so any majority knows it. */
+static bool dlocki_server_drop(dlocki_search *search, int place)
+{
+    const dlocki_quorums *quorums = search->factory->quorums;
+    int code = search->why.code;
+    if (quorums == NULL || search->server_count == quorums->need || code == DLOCK_CANCELLED ||
+        code == DLOCK_MEMORY) {
+        return false;
+    }
+    search->servers[place] = search->servers[--search->server_count];
+    return true;
+}
+
+static int dlocki_found_compare(const void *one, const void *other)
+{
+    const dlocki_found_key *a = (const dlocki_found_key *)one;
+    const dlocki_found_key *b = (const dlocki_found_key *)other;
+    int order = memcmp(a->bytes, b->bytes, a->length < b->length ? a->length : b->length);
+    return order != 0 ? order : (a->length > b->length) - (a->length < b->length);
+}
+
+/* Collects and sorts the keys. SCAN and a quorum may each give a key several times. */
+static bool dlocki_keys_find(dlocki_search *search, const char *pattern)
+{
+    int place = 0;
+    while (place < search->server_count) {
+        if (dlocki_server_scan(search, search->servers[place], pattern)) {
+            place++;
+        } else if (!dlocki_server_drop(search, place)) {
+            return false;
+        }
+    }
+    if (search->key_count > 1) {
+        qsort(search->keys, search->key_count, sizeof *search->keys, dlocki_found_compare);
+    }
+    return true;
+}

@@ -1,0 +1,31 @@
+/* dlock_watch and dlock_watch_start. */
+#pragma once
+#include "api/checks.h"
+#include "api/verbs.h"
+
+static bool dlocki_watch(dlock_lock *watch, dlocki_request request, dlock_info *info)
+{
+    const dlock_options *given = request.options != NULL ? request.options : &dlocki_no_options;
+    dlock_options options = DLOCK_INIT;
+    options.wait_ms = given->wait_ms != 0 ? given->wait_ms : DLOCK_FOREVER;
+    options.key_length = given->key_length;
+    options.cancel_token = given->cancel_token;
+    options.user = info;
+    request.options = &options;
+    return dlocki_perform(watch, &request);
+}
+
+DLOCK_DEF bool dlock_watch(dlock_factory *factory, dlock_lock *watch, const char *key,
+                           dlock_info *info, const dlock_options *options)
+{
+    dlocki_request request = {DLOCKI_EVENT_INSPECT, 0, false, NULL, NULL, factory, key, options};
+    return dlocki_watch(watch, request, info);
+}
+
+DLOCK_DEF bool dlock_watch_start(dlock_factory *factory, dlock_lock *watch, const char *key,
+                                 dlock_info *info, const dlock_options *options, dlock_done *done,
+                                 void *user)
+{
+    dlocki_request request = {DLOCKI_EVENT_INSPECT, 0, true, done, user, factory, key, options};
+    return dlocki_watch(watch, request, info);
+}

@@ -1,0 +1,82 @@
+/* The names of clients, and the lines in which the script clients.lua describes them. */
+#pragma once
+#include "base/config.h"
+#include "base/scan.h"
+#include "base/errors.h"
+#include "protocol/verdicts.h"
+
+/* Cuts off and returns the text before the next `separator`. */
+static dlocki_part dlocki_part_next(dlocki_part *rest, char separator)
+{
+    dlocki_part first = {rest->from, dlocki_find(*rest, separator, false)};
+    rest->from = first.to + (first.to < rest->to);
+    return first;
+}
+
+static void dlocki_part_print(dlocki_part part, char *to, size_t size)
+{
+    size_t length = dlocki_length(part) < size ? dlocki_length(part) : size - 1;
+    memcpy(to, part.from, length);
+    to[length] = 0;
+    dlocki_make_printable(to);
+}
+
+/* Writes a connection's name, "dlock:ID:HOST:PID:PROGRAM". It may contain no blank. */
+static void dlocki_name_write(char *name, const char *id, const char *host, long pid,
+                              const char *program)
+{
+    char *c;
+    (void)snprintf(name, DLOCKI_OWN_NAME_MAX + 1, "dlock:%.16s:%.44s:%d:%.24s", id, host, (int)pid,
+                   program);
+    for (c = name; *c != 0; c++) {
+        *c = (char)(*c <= ' ' || *c > '~' ? '_' : *c);
+    }
+}
+
+/* Finds the name of the client's factory among `names`, which has one on each line. */
+static void dlocki_client_name(const char *names, dlock_client *client)
+{
+    char prefix[24];
+    const char *found;
+    char *colon;
+    (void)snprintf(prefix, sizeof prefix, "dlock:%.16s:", client->owner + 4);
+    found = client->owner[0] != 0 ? strstr(names, prefix) : NULL;
+    if (found != NULL) {
+        const dlocki_part name = {found + strlen(prefix), found + strcspn(found, "\n")};
+        dlocki_part_print(name, client->name, sizeof client->name);
+        colon = strchr(client->name, ':');
+        colon = colon != NULL ? strchr(colon + 1, ':') : NULL;
+        if (colon != NULL) {
+            *colon = ' ';
+        }
+    }
+}
+
+/* Reads a sharer's or a waiter's line, after its letter. False: it is malformed. */
+static bool dlocki_client_read(dlocki_part line, bool waits, dlock_client *client)
+{
+    const dlocki_part owner = dlocki_part_next(&line, ' ');
+    const dlocki_part kind = dlocki_part_next(&line, ' ');
+    int64_t seat = 0;
+    int64_t ms = 0;
+    if (!dlocki_is_owner(owner.from, dlocki_length(owner)) ||
+        !dlocki_number(dlocki_part_next(&line, ' '), DLOCKI_NUMBER_MAX, &ms) ||
+        (!waits && !dlocki_number(kind, DLOCKI_SEATS, &seat))) {
+        return false;
+    }
+    memset(client, 0, sizeof *client);
+    dlocki_part_print(owner, client->owner, sizeof client->owner);
+    client->seat = (int32_t)seat - 1;
+    client->remaining_ms = waits ? -1 : ms;
+    client->waited_ms = waits ? ms : -1;
+    if (waits) {
+        client->dead = dlocki_begins(line, "1");
+        client->mode = !dlocki_begins(kind, "s") ? DLOCK_MODE_EXCLUSIVE
+                       : dlocki_length(kind) > 1 ? DLOCK_MODE_SEAT
+                                                 : DLOCK_MODE_READER;
+    } else {
+        client->mode = seat > 0 ? DLOCK_MODE_SEAT : DLOCK_MODE_READER;
+        dlocki_part_print(line, client->label, sizeof client->label);
+    }
+    return true;
+}

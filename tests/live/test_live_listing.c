@@ -1,0 +1,361 @@
+/* dlock_list and dlock_watch, names, and the break of data, on real servers of each set-up. */
+#include "tests/support/library.h"
+#include "tests/servers/nodes.h"
+
+#include <unistd.h>
+
+enum { ONE_SERVER, CLUSTER, QUORUM, SET_UPS, SEEN_MAX = 40, CLIENTS_MAX = 4 };
+
+static const dlock_config config = {
+    .connect_timeout_ms = 30000, .command_timeout_ms = 30000, .abstain_ms = DLOCK_NO_ABSTAIN};
+static const dlock_options lease = {.expiry_ms = AMPLE_MS};
+
+/* Each test runs in a process of its own. */
+static struct nodes nodes;
+static dlock_factory *factory;
+static dlock_factory *operator_;
+static dlock_error error;
+static const char *program;
+static int seen_count;
+static struct {
+    dlock_listing lock;
+    char key[DLOCK_KEY_MAX + 1];
+    dlock_client holders[CLIENTS_MAX];
+    dlock_client waiters[CLIENTS_MAX];
+} seen[SEEN_MAX];
+
+#define assert_done(step) assert_string_equal((step) ? "" : nodes.why, "")
+
+static void begin(int set_up)
+{
+    const struct nodes_plan plans[SET_UPS] = {
+        {.servers = 1}, {.masters = 3, .replicas = 1}, {.servers = 3}};
+    watchdog(120);
+    assert_done(nodes_open(&nodes, &plans[set_up]));
+    factory = open_factory(nodes.url, &config);
+    operator_ = open_factory(nodes.url, &config);
+}
+
+static void end(void)
+{
+    dlock_close(factory);
+    dlock_close(operator_);
+    nodes_close(&nodes);
+}
+
+static const char *ask(int node, const char *command)
+{
+    static char text[4096];
+    assert_done(nodes_ask(&nodes, node, text, sizeof text, command));
+    return text;
+}
+
+static bool keep(const dlock_listing *lock, void *user)
+{
+    assert_true(seen_count < SEEN_MAX && lock->key[lock->key_length] == '\0');
+    assert_true(lock->holder_count <= CLIENTS_MAX && lock->waiter_count <= CLIENTS_MAX);
+    seen[seen_count].lock = *lock;
+    memcpy(seen[seen_count].key, lock->key, lock->key_length + 1);
+    memcpy(seen[seen_count].holders, lock->holders, lock->holder_count * sizeof *lock->holders);
+    memcpy(seen[seen_count].waiters, lock->waiters, lock->waiter_count * sizeof *lock->waiters);
+    seen_count++;
+    return user == NULL;
+}
+
+static int list(const char *pattern)
+{
+    seen_count = 0;
+    (void)dlock_list(operator_, pattern, keep, NULL, &error);
+    assert_string_equal(error.text, "");
+    return seen_count;
+}
+
+static void assert_is_us(const dlock_client *client)
+{
+    char expected[64];
+    (void)snprintf(expected, sizeof expected, ":%d %.24s", (int)getpid(), program);
+    assert_non_null(strstr(client->name, expected));
+}
+
+static void hold(int count)
+{
+    for (int i = count - 1; i >= 0; i--) {
+        char key[32];
+        dlock_lock lock = DLOCK_INIT;
+        (void)snprintf(key, sizeof key, "orders:%02d", i);
+        assert_yes(dlock_acquire(factory, &lock, key, &lease), &lock);
+    }
+}
+
+static void every_lock_is_listed_once_and_in_order(void **state)
+{
+    (void)state;
+    for (int set_up = 0; set_up < SET_UPS; set_up++) {
+        dlock_lock odd = DLOCK_INIT;
+        const dlock_options bare = {.expiry_ms = AMPLE_MS, .no_fence = true, .key_length = 6};
+        begin(set_up);
+        assert_int_equal(list(NULL), 0);
+        hold(30);
+        assert_yes(dlock_acquire(factory, &odd, "\0%41\n\xff", &bare), &odd);
+        assert_int_equal(list(NULL), 31);
+        assert_memory_equal(seen[0].key, "\0%41\n\xff", 7);
+        assert_int_equal(seen[0].lock.held_ms, -1);
+        assert_int_equal(list("orders:1*"), 10);
+        for (int i = 0; i < 10; i++) {
+            assert_int_equal(seen[i].key[8], '0' + i);
+            assert_in_range(seen[i].lock.held_ms, 0, 120000);
+            assert_int_equal(seen[i].lock.holder_count, 1);
+            assert_is_us(seen[i].holders);
+        }
+        seen_count = 0;
+        assert_true(dlock_list(operator_, NULL, keep, &seen, NULL));   /* `keep` ends it */
+        assert_int_equal(seen_count, 1);
+        end();
+    }
+}
+
+static void a_listing_follows_a_failover_and_needs_no_cluster_url(void **state)
+{
+    char url[NODES_URL_MAX];
+    (void)state;
+    begin(CLUSTER);
+    hold(30);
+    dlock_close(operator_);
+    operator_ = open_factory(nodes_url_of(&nodes, 1, url), &config);
+    assert_int_equal(list(NULL), 30);
+    assert_done(nodes_failover(&nodes, 3, "") && nodes_await(&nodes, 0, 0, AMPLE_MS) == 3);
+    assert_int_equal(list(NULL), 30);
+    member_kill(&nodes.members[2]);
+    assert_false(dlock_list(operator_, NULL, keep, NULL, &error));   /* not silently fewer */
+    assert_int_equal(error.code, DLOCK_UNREACHABLE);
+    end();
+}
+
+static void a_quorum_lists_what_a_majority_holds(void **state)
+{
+    (void)state;
+    begin(QUORUM);
+    hold(3);
+    while (strcmp(ask(2, "EXISTS orders:00 orders:01 orders:02"), "3") != 0 ||
+           strcmp(ask(1, "EXISTS orders:00 orders:01 orders:02"), "3") != 0) {
+        (void)loop_for(factory, 10);
+    }
+    (void)ask(0, "DEL orders:00 orders:01");
+    (void)ask(1, "DEL orders:00");
+    assert_int_equal(list(NULL), 2);
+    member_kill(&nodes.members[0]);
+    assert_int_equal(list("orders:02"), 1);
+    member_kill(&nodes.members[1]);
+    assert_false(dlock_list(operator_, NULL, keep, NULL, &error));
+    assert_int_equal(error.code, DLOCK_UNREACHABLE);
+    end();
+}
+
+static void data_is_not_listed(void **state)
+{
+    (void)state;
+    begin(ONE_SERVER);
+    hold(2);
+    (void)ask(0, "SET session secret EX 1000");
+    (void)ask(0, "SET forever secret");
+    (void)ask(0, "RPUSH list secret");
+    (void)ask(0, "SET theirs secret EX 1000");
+    (void)ask(0, "ZADD {theirs}:queue 1 ticket");
+    (void)ask(0, "PERSIST orders:01");
+    assert_int_equal(list(NULL), 3);
+    assert_int_equal(seen[1].lock.info.remaining_ms, -1);
+    assert_string_equal(seen[2].key, "theirs");
+    assert_true(seen[2].lock.info.foreign);
+    assert_string_equal(seen[2].lock.info.owner, "");
+    assert_string_equal(seen[2].holders[0].owner, "");
+    assert_null(strstr(ask(0, "INFO commandstats"), "cmdstat_keys"));
+    end();
+}
+
+static void sharers_and_waiters_are_described(void **state)
+{
+    const dlock_options modes[] = {{.holders = DLOCK_SHARED, .wait_ms = AMPLE_MS},
+                                   {.holders = 5, .label = "first", .wait_ms = AMPLE_MS},
+                                   {.wait_ms = AMPLE_MS}};
+    static dlock_lock locks[4];
+    static struct told told;
+    (void)state;
+    begin(ONE_SERVER);
+    for (int i = 0; i < 2; i++) {
+        assert_yes(dlock_acquire(factory, &locks[i], "k", &modes[i]), &locks[i]);
+    }
+    assert_true(dlock_acquire_start(factory, &locks[2], "k", &modes[2], tell, &told));
+    assert_true(dlock_acquire_start(factory, &locks[3], "k", &modes[0], tell, &told));
+    while (strcmp(ask(0, "ZCARD {k}:queue"), "2") != 0) {
+        (void)loop_for(factory, 10);
+    }
+    (void)ask(0, "EVAL return(redis.call('ZADD','{k}:queue',1,'dl1-'..string.rep('a',32).."
+                 "'\\0329\\032s5')) 0");
+    assert_int_equal(list("k"), 1);
+    const dlock_client *holders = seen[0].holders;
+    const dlock_client *waiters = seen[0].waiters;
+    assert_true(seen[0].lock.holder_count == 2 && seen[0].lock.waiter_count == 3);
+    assert_true(holders[0].mode == DLOCK_MODE_SEAT && holders[0].seat == 0);
+    assert_string_equal(holders[0].label, "first");
+    assert_true(holders[1].mode == DLOCK_MODE_READER && holders[1].seat == -1);
+    assert_in_range(holders[1].remaining_ms, 1, DLOCK_DEFAULT_EXPIRY_MS);
+    assert_is_us(&holders[1]);
+    assert_true(waiters[0].dead && waiters[0].mode == DLOCK_MODE_SEAT && waiters[0].name[0] == 0);
+    assert_true(!waiters[1].dead && waiters[1].mode == DLOCK_MODE_EXCLUSIVE);
+    assert_true(!waiters[2].dead && waiters[2].mode == DLOCK_MODE_READER);
+    assert_in_range(waiters[2].waited_ms, 0, waiters[1].waited_ms);
+    assert_is_us(&waiters[1]);
+    end();
+}
+
+static void missing_rights_are_named_or_cost_only_the_names(void **state)
+{
+    (void)state;
+    begin(ONE_SERVER);
+    (void)ask(0, "ACL SETUSER default -client");
+    hold(12);
+    assert_int_equal(list(NULL), 12);
+    assert_string_equal(seen[0].holders[0].name, "");
+    (void)ask(0, "ACL SETUSER default resetkeys ~orders:1* ~{orders:1*");
+    assert_int_equal(list(NULL), 2);
+    (void)ask(0, "ACL SETUSER default -scan");
+    assert_false(dlock_list(operator_, NULL, keep, NULL, &error));
+    assert_true(error.code == DLOCK_REFUSED && strstr(error.text, "+scan") != NULL);
+    assert_false(dlock_list(operator_, "", keep, NULL, &error) || error.code != DLOCK_ARGUMENT);
+    assert_false(dlock_list(operator_, NULL, NULL, NULL, &error) || error.code != DLOCK_ARGUMENT);
+    dlock_stop(operator_);
+    assert_false(dlock_list(operator_, NULL, keep, NULL, &error) || error.code != DLOCK_CANCELLED);
+    end();
+}
+
+/* The reply to CLIENT LIST is then longer than any other that dlock accepts. */
+static void names_are_found_among_many_connections(void **state)
+{
+    enum { MANY = 400 };
+    redisContext *others[MANY];
+    (void)state;
+    begin(ONE_SERVER);
+    for (int i = 0; i < MANY; i++) {
+        others[i] = redisConnect("127.0.0.1", nodes.members[0].port);
+        freeReplyObject(redisCommand(others[i], "CLIENT SETNAME dlock:%064d", i));
+    }
+    hold(1);
+    assert_int_equal(list(NULL), 1);
+    assert_is_us(seen[0].holders);
+    for (int i = 0; i < MANY; i++) {
+        redisFree(others[i]);
+    }
+    end();
+}
+
+static void close_operator(const dlock_event *event, void *user)
+{
+    (void)event;
+    (void)user;
+    dlock_close(operator_);
+}
+
+static void a_callback_may_close_the_factory_during_a_listing(void **state)
+{
+    (void)state;
+    begin(ONE_SERVER);
+    dlock_close(operator_);
+    operator_ = open_factory(nodes.url, &(dlock_config){.on_event = close_operator});
+    assert_false(dlock_list(operator_, NULL, keep, NULL, &error) || error.code != DLOCK_CANCELLED);
+    operator_ = NULL;
+    end();
+}
+
+static void a_label_costs_no_command(void **state)
+{
+    const dlock_options labelled[] = {{.label = "me"},
+                                      {.label = "me", .no_fence = true},
+                                      {.label = "me", .wait_ms = AMPLE_MS},
+                                      {.label = "me", .holders = 2}};
+    (void)state;
+    for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
+        begin(set_up);
+        for (size_t i = 0; i < COUNT(labelled) - (set_up == QUORUM); i++) {
+            dlock_lock lock = DLOCK_INIT;
+            assert_true(dlock_acquire(factory, &lock, "k", &labelled[i]) && dlock_release(&lock));
+            (void)loop_for(factory, 50);
+            uint64_t before = stats_of(factory).commands;
+            assert_yes(dlock_acquire(factory, &lock, "k", &labelled[i]), &lock);
+            assert_in_range(stats_of(factory).commands - before, 1, nodes.count);
+            assert_int_equal(list("k"), 1);
+            assert_string_equal(seen[0].holders[0].label, "me");
+            assert_yes(dlock_release(&lock), &lock);
+        }
+        end();
+    }
+}
+
+static void a_break_refuses_plain_data_unless_it_is_forced(void **state)
+{
+    static const char *const data[] = {"{\"user\":1}",   "[1,2]",     "<p>page</p>",   "{}",
+                                       "a:1:{i:0;i:1;}", "user|i:1;", "\x80\x04K\x01."};
+    static const char *const tokens[] = {"1", "web1:4242", "1797617462.456",
+                                         "{0b5c6f3e-6a52-4c1e-9d0c-2f1b7f5e8a11}"};
+    (void)state;
+    for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
+        begin(set_up);
+        for (size_t i = 0; i < COUNT(data) + COUNT(tokens); i++) {
+            bool is_data = i < COUNT(data);
+            for (int node = 0; node < nodes.count; node++) {
+                assert_done(nodes_ask(&nodes, node, NULL, 0, "SET k %s EX 1000",
+                                      is_data ? data[i] : tokens[i - COUNT(data)]));
+            }
+            assert_int_equal(dlock_break(factory, "k", 0, &error), !is_data);
+            if (is_data) {
+                assert_true(error.code == DLOCK_REFUSED && strstr(error.text, "--force") != NULL);
+                assert_true(dlock_break_force(factory, "k", 0, &error));
+            }
+            assert_false(dlock_inspect(factory, "k", 0, NULL, NULL));
+        }
+        end();
+    }
+}
+
+static void a_watch_follows_the_holder_on_each_set_up(void **state)
+{
+    const dlock_options briefly = {.expiry_ms = 3 * SHORT_MS, .label = "host:1"};
+    (void)state;
+    for (int set_up = 0; set_up < SET_UPS; set_up++) {
+        static struct told told;
+        dlock_lock lock = DLOCK_INIT;
+        dlock_lock watch = DLOCK_INIT;
+        dlock_info info = DLOCK_INIT;
+        begin(set_up);
+        assert_true(dlock_watch_start(operator_, &watch, "k", &info, NULL, tell, &told));
+        (void)loop_for(operator_, SHORT_MS);
+        assert_int_equal(told.count, set_up);
+        assert_yes(dlock_acquire(factory, &lock, "k", &briefly), &lock);
+        (void)loop_until(operator_, &told.count, set_up + 1);
+        assert_true(told.answer && info.held && info.fence >= dlock_fence(&lock));
+        assert_string_equal(info.label, "host:1");
+        while (info.held) {   /* a quorum's last server may change the fence that it shows */
+            assert_yes(dlock_watch(operator_, &watch, "k", &info, NULL), &watch);
+        }
+        end();
+    }
+}
+
+int main(int argc, char **argv)
+{
+    static const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_lock_is_listed_once_and_in_order),
+        cmocka_unit_test(a_watch_follows_the_holder_on_each_set_up),
+        cmocka_unit_test(a_listing_follows_a_failover_and_needs_no_cluster_url),
+        cmocka_unit_test(a_quorum_lists_what_a_majority_holds),
+        cmocka_unit_test(data_is_not_listed),
+        cmocka_unit_test(sharers_and_waiters_are_described),
+        cmocka_unit_test(missing_rights_are_named_or_cost_only_the_names),
+        cmocka_unit_test(names_are_found_among_many_connections),
+        cmocka_unit_test(a_callback_may_close_the_factory_during_a_listing),
+        cmocka_unit_test(a_label_costs_no_command),
+        cmocka_unit_test(a_break_refuses_plain_data_unless_it_is_forced),
+    };
+    (void)argc;
+    program = strrchr(argv[0], '/') != NULL ? strrchr(argv[0], '/') + 1 : argv[0];
+    return run_side_by_side(tests, COUNT(tests), 3);
+}
