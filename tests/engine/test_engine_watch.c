@@ -3,6 +3,7 @@
 
 enum { INSPECT = DLOCKI_COMMAND_INSPECT, SECOND = 1000 };
 
+static const dlock_options lease = {.expiry_ms = LEASE};
 static dlock_info info;
 
 static struct call *watch(const dlock_options *options)
@@ -45,12 +46,12 @@ static void a_new_holder_and_an_expiry_are_reported_within_a_second(void **state
 
 static void the_same_factory_with_a_new_fence_is_a_change(void **state)
 {
-    struct call *holder = start(NULL);
+    struct call *holder = start(&lease);
     (void)state;
     assert_true(watch(NULL)->answer);
     struct call *call = watch(NULL);
     assert_yes(dlock_release(&holder->lock), &holder->lock);
-    holder = start(NULL);
+    holder = start(&lease);
     run(SECOND);
     assert_true(call->answer && info.fence == dlock_fence(&holder->lock));
     assert_yes(dlock_release(&holder->lock), &holder->lock);

@@ -184,10 +184,12 @@ static void sharers_and_waiters_are_described(void **state)
     for (int i = 0; i < 2; i++) {
         assert_yes(dlock_acquire(factory, &locks[i], "k", &modes[i]), &locks[i]);
     }
-    assert_true(dlock_acquire_start(factory, &locks[2], "k", &modes[2], tell, &told));
-    assert_true(dlock_acquire_start(factory, &locks[3], "k", &modes[0], tell, &told));
-    while (strcmp(ask(0, "ZCARD {k}:queue"), "2") != 0) {
-        (void)loop_for(factory, 10);
+    for (int i = 0; i < 2; i++) {
+        assert_true(
+            dlock_acquire_start(factory, &locks[2 + i], "k", &modes[2 - 2 * i], tell, &told));
+        while (ask(0, "ZCARD {k}:queue")[0] != '1' + i) {
+            (void)loop_for(factory, 10);
+        }
     }
     (void)ask(0, "EVAL return(redis.call('ZADD','{k}:queue',1,'dl1-'..string.rep('a',32).."
                  "'\\0329\\032s5')) 0");

@@ -66,7 +66,8 @@ static inline void request_look(const struct request *request, struct seen *seen
         bool extends = seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_ADOPT;
         bool labels = seen->kind == DLOCKI_COMMAND_ASK && request->count == 3 + keys + 7;
         int least = extends && request->count >= 3 + keys + 5 ? 3 : script->keys;   /* a fence */
-        assert_in_range(keys, least, least + (extends || labels || seen->kind == DLOCKI_COMMAND_RELEASE));
+        assert_in_range(keys, least,
+                        least + (extends || labels || seen->kind == DLOCKI_COMMAND_RELEASE));
         seen->whole = word_is(request, 0, "EVAL");
         request_look_script(request, 3 + keys, seen);
     } else if (seen->kind == DLOCKI_COMMAND_SET) {
