@@ -392,7 +392,7 @@ static void command_check(const dlocki_command *command, const char *bytes, size
     }
     if (command->kind == DLOCKI_COMMAND_ASK) {
         FUZZ_CHECK(seen.fenced == command->fenced && seen.letter == command->letter);
-        FUZZ_CHECK(seen.holders == command->holders);
+        FUZZ_CHECK(seen.holders == command->holders && seen.has_label == (command->label != NULL));
     } else if (command->kind == DLOCKI_COMMAND_RELEASE) {
         FUZZ_CHECK(seen.letter == command->letter);
     } else if (command->kind == DLOCKI_COMMAND_EXTEND) {

@@ -24,6 +24,8 @@ REVISION HISTORY
            queue needs no TIME. The header compiles for FreeBSD, and with OpenSSL 4.
            New: dlock_token and options.cancel_token; with DLOCK_CXX, dlock::factory, dlock::lock
            and dlock::mutex. A stopped factory grants no degraded lock during an outage.
+           New: dlock_list, dlock_watch and dlock_break_force. dlock_break refuses plain data that
+           has an expiry. Connections have a name. A label travels with the acquire.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

@@ -2,8 +2,8 @@
 
 CONTENTS
     WHAT IT IS - USE IT - WHAT IT GUARANTEES - WHAT IT DOES NOT - SET-UPS - CONCEPTS - WAITING -
-    SEVERAL HOLDERS - RENEWAL - EVENT LOOP - THREADS - HOW LONG A CALL TAKES - MEMORY - MACROS -
-    LIMITS OF THIS VERSION - REVISIONS
+    SEVERAL HOLDERS - RENEWAL - EVENT LOOP - THREADS - NAMES - HOW LONG A CALL TAKES - MEMORY -
+    MACROS - LIMITS OF THIS VERSION - REVISIONS
 
 WHAT IT IS
     A lock that works across machines, in one header. The lock is a key on a Redis (6.2 or later) or
@@ -268,6 +268,12 @@ THREADS
     turns OpenSSL's own exit handler off before main(). If OpenSSL is in use earlier (this code is
     loaded by dlopen(), say), or you call OPENSSL_cleanup(), close every factory first.
 
+NAMES
+    After its first lock on a connection, a factory names that connection with its host, process id
+    and program. dlock_list() reads those names with CLIENT LIST. A name is unavailable if the
+    client has disconnected, has set config.client_name, is older than 0.5.0 or is behind a proxy,
+    or if the server denies either command. With a client_name of "" no name is sent.
+
 HOW LONG A CALL TAKES
     A single-attempt acquire, an extend, a release, an inspect and a break each take at most
     connect_timeout_ms + command_timeout_ms, plus replicas_timeout_ms with config.replicas. For
@@ -311,7 +317,8 @@ LIMITS OF THIS VERSION
 
 REVISIONS
     0.5.0  handles may be dropped, copied and moved; dlock_move, config.reserve_locks,
-           dlock_release_all, config.fence_keep_ms; cancellation tokens; the C++ layer
+           dlock_release_all, config.fence_keep_ms; cancellation tokens; the C++ layer;
+           dlock_list, dlock_watch, dlock_break_force
     0.4.0  several holders and seats; dlock_acquire_all, dlock_adopt, margin_ms; Cluster; a quorum
            of servers; servers that forbid scripts
     0.3.0  macOS; failover fixes; all sentinels are asked; certificate files are reloaded;

@@ -98,7 +98,7 @@ static bool dlocki_feed_flights(dlocki_node *node, int cause, const dlock_error 
             dlocki_feed_kind(factory, flight->lock, kind, why);
             told = true;
         }
-        if (flight->kind == DLOCKI_COMMAND_SETNAME && link->proven && left &&
+        if (flight->kind == DLOCKI_COMMAND_SETNAME && link->is_named && left &&
             cause != DLOCKI_EVENT_OVERDUE) {
             node->name_unsafe = true;   /* see dlocki_link_name */
         }
