@@ -184,18 +184,20 @@ build/lua54/test_%: build/debug/test_%.o $(call WITH_LUA54,$(SHARED))
 build/lua54/sim: $(call WITH_LUA54,$(SIM))
 	$(Q)$(CC) $(CFLAGS) $(call LINK,debug,$(LUA54_LIBS) -lm)
 # The suites of the C++ layer: build/cxx/SUITE-COMPILER-STANDARD-CONFIGURATION. In the default list
-# each compiler meets each standard and each sanitizer.
+# each compiler meets each standard and each sanitizer. The compiler "own" is CC and CXX.
 CXX_VARIANTS := gcc-11-asan gcc-17-tsan gcc-20-asan clang-11-tsan clang-17-asan clang-20-tsan
-CXX_SUITES := $(CXX_VARIANTS:%=build/cxx/test_cxx-%) build/cxx/test_cxx_bare-gcc-11-debug
+CXX_SUITES := $(CXX_VARIANTS:%=build/cxx/test_cxx-%)
 PART = $(word $(1),$(subst -, ,$*))
-AS_CXX = $(subst gcc,g++,$(subst clang,clang++,$(call PART,1))) -std=c++$(call PART,2)
+AS_C = $(patsubst own,$(CC),$(call PART,1))
+AS_CXX = $(patsubst own,$(CXX),$(subst gcc,g++,$(subst clang,clang++,$(call PART,1)))) \
+    -std=c++$(call PART,2)
 CXX_SUITE = $(Q)mkdir -p $(@D)/deps; echo '  CXX  $@'; $(AS_CXX) $(OUR_FLAGS) -Werror \
     -MF $(@D)/deps/$(@F).d $($(call PART,3)_FLAGS) -g1 $(HIREDIS_CFLAGS) -o $@ \
     $(filter %.cc %.o,$^) -lcmocka $(HIREDIS_LIBS) -lpthread
 CXX_SUPPORT := $(patsubst %,build/debug/%,$(filter-out %/model.o,$(SHARED)))
 build/cxx/%.o: tests/cxx/implementation.c | deps
 	@mkdir -p $(@D); echo '  CC   $@'
-	$(Q)$(call PART,1) $(OUR_FLAGS) $($(call PART,2)_FLAGS) $(HIREDIS_CFLAGS) -c -o $@ $<
+	$(Q)$(AS_C) $(OUR_FLAGS) $($(call PART,2)_FLAGS) $(HIREDIS_CFLAGS) -c -o $@ $<
 build/cxx/test_cxx_bare-%: tests/cxx/test_cxx_bare.cc $(CXX_SUPPORT)
 	$(CXX_SUITE) -fno-exceptions -fno-rtti
 .SECONDEXPANSION:
@@ -239,7 +241,8 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_network.sh build/debug/network' \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(TESTS))) \
     'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
-    $(SEEDED:%=build/release/%) $(call REPLAY,debug) build/cxx/test_cxx-gcc-20-debug
+    $(SEEDED:%=build/release/%) $(call REPLAY,debug) \
+    build/cxx/test_cxx-own-20-debug build/cxx/test_cxx_bare-own-11-debug
 # make test-all: both, without the short runs of what REST runs at full length.
 ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS) \
     $(call CONTROLS,debug)

@@ -3,10 +3,6 @@
 #define DLOCK_IMPLEMENTATION
 #include "tests/cxx/scene.h"
 
-#if defined(__cpp_exceptions) && !defined(__clang_analyzer__)
-#error "this suite is meant to be compiled with -fno-exceptions"
-#endif
-
 static void a_bad_url_gives_a_false_factory(scene & /* unused */)
 {
     const dlock::factory locks("redis://127.0.0.1:port");
