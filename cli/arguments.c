@@ -19,7 +19,12 @@ enum {
     OPTION_KEEP,
     OPTION_HOLDERS,
     OPTION_NO_SCRIPTS,
-    OPTION_INSECURE
+    OPTION_INSECURE,
+    OPTION_MATCH,
+    OPTION_WATCH,
+    OPTION_PROMETHEUS,
+    OPTION_MAX_LOCKS,
+    OPTION_FORCE
 };
 
 /* '+' stops at the first word that is not an option. ':' reports a missing value differently from
@@ -29,6 +34,8 @@ static const struct option names[] = {
     {"nonblock", no_argument, NULL, 'n'},
     {"nb", no_argument, NULL, 'n'},
     {"wait", required_argument, NULL, 'w'},
+    {"w", required_argument, NULL, 'w'},   /* these two abbreviations are older than --watch */
+    {"wa", required_argument, NULL, 'w'},
     {"timeout", required_argument, NULL, 'w'},
     {"conflict-exit-code", required_argument, NULL, 'E'},
     {"command", required_argument, NULL, 'c'},
@@ -50,18 +57,22 @@ static const struct option names[] = {
     {"no-scripts", no_argument, NULL, OPTION_NO_SCRIPTS},
     {"insecure", no_argument, NULL, OPTION_INSECURE},
     {"json", no_argument, NULL, OPTION_JSON},
+    {"match", required_argument, NULL, OPTION_MATCH},
+    {"watch", no_argument, NULL, OPTION_WATCH},
+    {"prometheus", no_argument, NULL, OPTION_PROMETHEUS},
+    {"max-locks", required_argument, NULL, OPTION_MAX_LOCKS},
+    {"force", no_argument, NULL, OPTION_FORCE},
     {NULL, 0, NULL, 0},
 };
 
 static const char help[] =
     "usage: dlock [OPTION...] [--] KEY COMMAND [ARG...]   or   KEY -c 'SHELL LINE'\n"
-    "       dlock [OPTION...] hold KEY | status KEY | break KEY | doctor [PREFIX]\n"
+    "       dlock [OPTION...] hold KEY | status [KEY] | break KEY | doctor [PREFIX]\n"
     "Runs COMMAND while holding the lock KEY, shared by all hosts that use one Redis.\n"
     "  -u, --url URL       the Redis servers (default: $DLOCK_URL, then $REDIS_URL)\n"
     "  -w, --wait SECONDS  wait at most this long;  -n, --nonblock: do not wait\n"
     "  -s, --shared        lock for reading;  -x, --exclusive: for writing (default)\n"
     "      --holders N     allow N holders at a time, each with a seat from 0 to N-1\n"
-    "  -E CODE             exit status if the lock is held (default: 1)\n"
     "      --lease SECONDS the lock expires this soon if the host dies (default: 30)\n"
     "      --keep SECONDS  for cron on many hosts: implies -n; if COMMAND succeeds,\n"
     "                      the lock stays held until SECONDS after it was acquired\n"
@@ -70,12 +81,13 @@ static const char help[] =
     "      --no-scripts    if the server has no Lua;  --insecure: skip TLS checks\n"
     "  -v, --verbose;  -h, --help;  -V, --version;  --json (for status and doctor)\n"
     "hold    holds the lock until standard input (a pipe or terminal) ends\n"
-    "status  shows the holders; exit status 0 if the lock is held, 1 if it is free\n"
-    "break   takes the lock from its holders; exit status 1 if it was free\n"
+    "status  shows holders and waiters; exit status 0 if KEY is held, 1 if it is free\n"
+    "        without KEY: all locks, or --match PATTERN;  also --watch, --prometheus\n"
+    "break   takes the lock from its holders, or exits with 1;  --force: even data\n"
     "doctor  checks the server; exit status 0 if fine, 1 for warnings, 2 for problems\n"
     "COMMAND gets $DLOCK_KEY, $DLOCK_FENCE, $DLOCK_OWNER and $DLOCK_SEAT.\n"
-    "Exit status: COMMAND's, or 1 lock is held, 64 usage, 69 no server, 71 system\n"
-    "error, 75 lock lost, 77 refused, 126 or 127 cannot run COMMAND, 128+n signal n.\n"
+    "Exit status: COMMAND's, or 1 lock is held (or -E CODE), 64 usage, 69 no server,\n"
+    "71 system error, 75 lock lost, 77 refused, 126/127 cannot run, 128+n signal n.\n"
     "If the lock is lost or dlock is killed, COMMAND and its descendants are ended.\n"
     "See man dlock for the limits: other users' processes, suspend, a killed guard.\n";
 
@@ -178,6 +190,21 @@ static void read_long_option(struct settings *settings, int option, char **argv)
     case OPTION_JSON:
         settings->json = true;
         break;
+    case OPTION_MATCH:
+        settings->match = optarg;
+        break;
+    case OPTION_WATCH:
+        settings->watch = true;
+        break;
+    case OPTION_PROMETHEUS:
+        settings->prometheus = true;
+        break;
+    case OPTION_MAX_LOCKS:
+        settings->max_locks = read_number("--max-locks needs a number", optarg, 0, 1000000);
+        break;
+    case OPTION_FORCE:
+        settings->force = true;
+        break;
     default:
         refuse_option(option, argv);
     }
@@ -277,6 +304,36 @@ static bool read_action(struct settings *settings, const char *word)
     return false;
 }
 
+/* Do these words after a key name a command? Options there have always been an error. */
+static bool has_command(char **rest, const char *line)
+{
+    return line != NULL ||
+           (*rest != NULL && (**rest != '-' || strcmp(*rest, "--") == 0 ||
+                              strcmp(*rest, "-c") == 0 || strcmp(*rest, "--command") == 0));
+}
+
+/* "help" and "list" are keys, unless there is no command to run. False: the word is a key. */
+static bool read_alias(struct settings *settings, int argc, char **argv, char **line)
+{
+    const char *word = argv[optind - 1];
+    bool is_plain;
+    if (has_command(argv + optind, *line)) {
+        return false;
+    }
+    if (strcmp(word, "help") == 0 && optind == argc) {
+        fputs(help, stdout);
+        exit(STATUS_FINE);
+    }
+    if (strcmp(word, "list") != 0) {
+        return false;
+    }
+    if (next_word(settings, argc, argv, line, &is_plain) != NULL || *line != NULL) {
+        usage("list takes only options; to use it as a key, put the options before it");
+    }
+    settings->action = ACTION_STATUS;
+    return true;
+}
+
 /* What follows the key: a command, or -c and a line for the shell. */
 static void read_command(struct settings *settings, char **rest, char *line)
 {
@@ -323,6 +380,29 @@ static void check_holders(const struct settings *settings)
     }
     if ((settings->seats > 0 || settings->mode == MODE_SHARED) && is_about_all) {
         usage("status and break apply to all holders, so they take neither -s nor --holders");
+    }
+}
+
+static void check_status(const struct settings *settings)
+{
+    if (settings->action != ACTION_STATUS &&
+        (settings->match != NULL || settings->watch || settings->prometheus)) {
+        usage("--match, --watch and --prometheus work only with status");
+    }
+    if (settings->action != ACTION_BREAK && settings->force) {
+        usage("--force works only with break");
+    }
+    if (settings->match != NULL && settings->key != NULL) {
+        usage("status takes a key or --match, not both; put a pattern in quotes");
+    }
+    if (settings->match != NULL && settings->match[0] == '\0') {
+        usage("--match needs a pattern, such as 'orders:*'");
+    }
+    if (settings->prometheus && (settings->json || settings->watch)) {
+        usage("--prometheus cannot be combined with --json or --watch");
+    }
+    if (settings->max_locks >= 0 && !settings->prometheus) {
+        usage("--max-locks works only with --prometheus");
     }
 }
 
@@ -384,6 +464,7 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     *settings = (struct settings){.wait_ms = DLOCK_FOREVER,
                                   .lease_ms = LEASE_MS,
                                   .grace_ms = -1,
+                                  .max_locks = -1,
                                   .busy_status = STATUS_BUSY,
                                   .title = argv[0],
                                   .title_size = strlen(argv[0]) + 1};
@@ -396,16 +477,19 @@ void read_arguments(struct settings *settings, int argc, char **argv)
         if (next_word(settings, argc, argv, &line, &is_plain) != NULL || line != NULL) {
             usage("%s takes no command; to use it as a key, put -- before it", word);
         }
-    } else {
+    } else if (word == NULL || is_plain || !read_alias(settings, argc, argv, &line)) {
         settings->key = word;
+        settings->is_two_words = !is_plain && line == NULL && optind == argc - 1;
     }
-    if (settings->action != ACTION_DOCTOR || settings->key != NULL) {
+    if ((settings->action != ACTION_DOCTOR && settings->action != ACTION_STATUS) ||
+        settings->key != NULL) {
         check_key(settings->key);
     }
     if (settings->action == ACTION_RUN) {
         read_command(settings, argv + optind, line);
     }
     check_holders(settings);
+    check_status(settings);
     check_keep(settings);
     if (settings->grace_ms < 0) {
         settings->grace_ms = settings->lease_ms / 4 < GRACE_MS ? settings->lease_ms / 4 : GRACE_MS;

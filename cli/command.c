@@ -14,7 +14,9 @@ void complain(const char *format, ...)
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     for (char *c = text; *c != '\0'; c++) {
-        if ((unsigned char)*c < ' ' || *c == 127) {   /* from a key or an argument */
+        if ((unsigned char)c[0] == 0xc2 && ((unsigned char)c[1] & 0xe0) == 0x80) {
+            c[0] = c[1] = '?';   /* U+0080 to U+009F are controls, too */
+        } else if ((unsigned char)*c < ' ' || *c == 127) {   /* from a key or an argument */
             *c = '?';
         }
     }
@@ -70,14 +72,4 @@ dlock_factory *open_factory(const struct settings *settings)
         exit(status_of(settings, error.code));
     }
     return factory;
-}
-
-void print_json_string(const char *text)
-{
-    putchar('"');
-    for (const char *c = text; *c != '\0'; c++) {
-        bool plain = (unsigned char)*c >= ' ' && *c != '"' && *c != '\\' && *c != 127;
-        printf(plain ? "%c" : "\\u%04x", (unsigned char)*c);
-    }
-    putchar('"');
 }

@@ -6,9 +6,14 @@
  *   signals      blocks and reads signals       tools      break, hold
  *   doctor       checks the servers             server     reads INFO, settings and clocks
  *   processes    lists all processes            system     what differs between systems
- *   library      compiles dlock.h               status     shows the holders
+ *   library      compiles dlock.h               status     shows one lock
  *   command      messages and exit statuses     clock      reads the time
- *   words        shows a server's own errors */
+ *   words        shows a server's own errors    overview   picks the form of status
+ *   snapshot     copies the library's listing   describe   words and JSON for a lock
+ *   table        prints locks as a table        metrics    prints them for Prometheus
+ *   watch        repeats status                 changes    prints what has changed
+ *   screen       draws on a terminal            text       escapes keys, formats times
+ *   slips        refuses a guessed action */
 #ifndef COMMAND_H
 #define COMMAND_H
 
@@ -45,18 +50,25 @@ struct settings {
     enum on_lost on_lost;
     char *url;            /* allocated; never printed, because it may hold a password           */
     const char *key;      /* ACTION_DOCTOR: the prefix of its test key, or NULL                 */
+                       /* ACTION_STATUS: NULL = all locks                                    */
+    const char *match;    /* --match; NULL = not given                                          */
     char **command;       /* ends with NULL                                                     */
     int64_t wait_ms;      /* 0 = one attempt; DLOCK_FOREVER                                     */
     int64_t lease_ms;
     int64_t keep_ms;      /* --keep; 0 = release the lock when the command ends                 */
     int64_t grace_ms;     /* from TERM to KILL                                                  */
     int32_t seats;        /* --holders; 0 = not given                                           */
+    int max_locks;        /* --max-locks; -1 = not given                                        */
     enum mode mode;
     int busy_status;
     bool no_scripts;
     bool insecure;        /* for dlock_config.tls_insecure                                      */
     bool verbose;
     bool json;
+    bool watch;
+    bool prometheus;
+    bool force;
+    bool is_two_words;    /* KEY COMMAND, without "--", -c or arguments                         */
     char *title;          /* the memory of argv, which ps shows                                 */
     size_t title_size;
 };
@@ -84,9 +96,6 @@ int status_of(const struct settings *settings, int code);
 /* Exits if the URL is invalid. */
 dlock_factory *open_factory(const struct settings *settings);
 
-/* Prints the text as a JSON string on standard output. */
-void print_json_string(const char *text);
-
 /* Milliseconds since boot, including time in suspend. The library uses the same clock. */
 int64_t clock_ms(void);
 #define NEVER INT64_MAX
@@ -102,10 +111,14 @@ void set_private(const int ends[2], int flags);
 /* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
 void read_arguments(struct settings *settings, int argc, char **argv);
 
+/* Exits if a user at a terminal has mistaken a key for an action, as in `dlock unlock backup`. */
+void refuse_slip(const struct settings *settings);
+
 /* Each of these performs one action and returns the exit status. */
 int run_command(const struct settings *settings);
 int hold_lock(const struct settings *settings);
 int show_status(const struct settings *settings);
+int watch_status(const struct settings *settings);
 int break_lock(const struct settings *settings);
 int examine_server(const struct settings *settings);
 

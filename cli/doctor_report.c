@@ -1,5 +1,6 @@
 /* Prints the doctor's findings, and opens the server that they are about. */
 #include "doctor.h"
+#include "text.h"
 #include "words.h"
 
 #include <stdarg.h>

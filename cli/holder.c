@@ -1,7 +1,10 @@
 #include "holder.h"
 
+#include "describe.h"
 #include "library.h"
+#include "snapshot.h"
 #include "system.h"
+#include "text.h"
 #include "words.h"
 
 #include <errno.h>
@@ -65,16 +68,19 @@ enum { LABEL_MAX = 64, RETRY_MS = 200 };
 
 /* "HOST:PID COMMAND", for `dlock status`. Arguments are left out, because they may be secret. A
  * label that is too long loses the command first: host and pid are enough to find the holder. */
-static void write_label(char label[LABEL_MAX + 1], const struct settings *settings)
+static void write_label(char label[LABEL_MAX + 1], const struct settings *settings,
+                        const char *suffix)
 {
+    int room = LABEL_MAX - (int)strlen(suffix);
     char host[LABEL_MAX + 1] = "";
     char process[24];
     const char *command = settings->command != NULL ? settings->command[0] : "dlock hold";
     const char *slash = strrchr(command, '/');
     int length = snprintf(process, sizeof process, ":%ld", (long)getpid());
     gethostname(host, sizeof host - 1);
-    snprintf(label, LABEL_MAX + 1, "%.*s%s %s", LABEL_MAX - length, host, process,
+    snprintf(label, (size_t)room + 1, "%.*s%s %s", room - length, host, process,
              slash != NULL ? slash + 1 : command);
+    memcpy(label + strlen(label), suffix, strlen(suffix) + 1);
     for (char *c = label; *c != '\0'; c++) {
         if (*c < ' ' || *c > '~') {
             *c = '?';
@@ -86,7 +92,7 @@ static void write_label(char label[LABEL_MAX + 1], const struct settings *settin
 static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signal)
 {
     char label[LABEL_MAX + 1];
-    write_label(label, holder->settings);
+    write_label(label, holder->settings, "");
     bool no_scripts = holder->settings->no_scripts;
     dlock_options options = {.expiry_ms = holder->settings->lease_ms,
                              .wait_ms = wait_ms,
@@ -112,6 +118,46 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signa
     return true;
 }
 
+/* Cuts off the library's advice, which names the options of C programs. */
+static dlock_error without_advice(dlock_error error)
+{
+    char *advice = strstr(error.text, " Only one attempt was made");
+    if (advice != NULL) {
+        *advice = '\0';
+    }
+    return error;
+}
+
+/* For -v. Prints nothing if the server does not tell, or if the lock has become free. */
+static void tell_holders(const struct holder *holder)
+{
+    struct snapshot snapshot = {.locks = NULL};
+    dlock_error error;
+    if (!holder->settings->no_scripts &&
+        snapshot_of_key(&snapshot, holder->factory, holder->settings->key, &error) &&
+        snapshot.count > 0 && snapshot.locks->info.held) {
+        struct holders_text holders = describe_holders(snapshot.locks);
+        int64_t held_ms = snapshot.locks->held_ms;
+        complain("%s is held by %s%s%s%s", holder->settings->key, holders.first, holders.note,
+                 held_ms >= 0 ? ", for " : "", held_ms >= 0 ? text_duration(held_ms).text : "");
+    }
+    (void)words_take(holder->factory);   /* they explain no later failure */
+    snapshot_free(&snapshot);
+}
+
+static void tell_waiting(const struct holder *holder, const dlock_error *error)
+{
+    const struct settings *settings = holder->settings;
+    complain("waiting for %s: %s", settings->key, without_advice(*error).text);
+    words_tell(settings, holder->factory);
+    if (error->code == DLOCK_BUSY) {
+        tell_holders(holder);
+    }
+    if (settings->wait_ms == DLOCK_FOREVER) {
+        complain("there is no time limit; -w SECONDS sets one, and -n does not wait");
+    }
+}
+
 /* The first attempt shows whether the server is reachable, so that dlock does not wait forever for
  * a mistyped host name. With -w, dlock waits for the server too. `error` receives the result. */
 static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_error *error)
@@ -129,8 +175,7 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
         return true;
     }
     if (settings->verbose) {
-        complain("waiting for %s: %s", settings->key, why->text);
-        words_tell(settings, holder->factory);
+        tell_waiting(holder, error);
     }
     if (wait_ms != DLOCK_FOREVER) {
         wait_ms -= clock_ms() - began;
@@ -159,12 +204,29 @@ static void tell_acquired(const struct holder *holder, int64_t took_ms)
              (double)took_ms / 1000, dlock_fence(&holder->lock), seat);
 }
 
+static void tell_gave_up(const struct holder *holder)
+{
+    const struct settings *settings = holder->settings;
+    tell_holders(holder);
+    if (settings->keep_ms > 0) {
+        complain("--keep does not wait");
+    } else if (settings->wait_ms == 0) {
+        complain("-n does not wait; -w SECONDS does");
+    } else if (settings->wait_ms != DLOCK_FOREVER) {
+        complain("the %.3f s of -w have passed", (double)settings->wait_ms / 1000);
+    }
+}
+
 static void tell_not_acquired(const struct holder *holder, const dlock_error *error)
 {
     const struct settings *settings = holder->settings;
-    if (settings->verbose || (error->code != DLOCK_BUSY && error->code != DLOCK_TIMEOUT)) {
-        complain("%s", error->text);
+    bool is_held = error->code == DLOCK_BUSY || error->code == DLOCK_TIMEOUT;
+    if (settings->verbose || !is_held) {
+        complain("%s", without_advice(*error).text);
         words_tell(settings, holder->factory);
+    }
+    if (settings->verbose && is_held) {
+        tell_gave_up(holder);
     }
     if ((library_lacks_scripts(error) || library_lacks_time(error)) && !settings->no_scripts &&
         !wants_sharing(settings)) {
@@ -221,6 +283,11 @@ static bool keep(struct holder *holder, int64_t until)
 {
     int64_t lease_ends = holder_valid_until(holder);
     int64_t gives_up_at = lease_ends < until ? lease_ends : until;
+    if (!holder->settings->no_scripts) {
+        char label[LABEL_MAX + 1];
+        write_label(label, holder->settings, FINISHED_SUFFIX);
+        library_relabel(&holder->lock, label);
+    }
     for (;;) {
         struct signal signal;
         int64_t left_ms = until - clock_ms();

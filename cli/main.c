@@ -30,6 +30,7 @@ int main(int argc, char **argv)
     struct settings settings;
     occupy_standard_descriptors();
     read_arguments(&settings, argc, argv);
+    refuse_slip(&settings);
     int status = actions[settings.action](&settings);
     free(settings.url);
     return status;

@@ -1,19 +1,16 @@
-/* The action status. */
-#include "command.h"
+/* See status.h. */
+#include "status.h"
+
+#include "describe.h"
+#include "text.h"
 #include "words.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { READS_MAX = 3 };
-
-struct status {
-    dlock_info lock;
-    dlock_info *seats;   /* allocated; one for each holder that has a seat */
-    int64_t seat_count;
-    int64_t readers;
-};
 
 static bool is_shared(const dlock_info *lock)
 {
@@ -29,8 +26,8 @@ static void add_seat(struct status *status, const dlock_info *seat)
 
 /* Each seat takes one request. A holder that releases its seat meanwhile would count as a reader,
  * so the seats are read again if the number of holders has changed. */
-static bool read_status(dlock_factory *factory, const char *key, struct status *status,
-                        dlock_error *error)
+static bool read_seats(dlock_factory *factory, const char *key, struct status *status,
+                       dlock_error *error)
 {
     int64_t holders = -1;
     for (int reads = 0;
@@ -49,7 +46,7 @@ static bool read_status(dlock_factory *factory, const char *key, struct status *
             add_seat(status, &seat);
         }
         if (error->code == DLOCK_REFUSED) {   /* a user with the rights for exclusive locks only */
-            complain("cannot list the holders: %s", error->text);
+            status->incomplete = *error;
             return true;
         }
         if (error->code != DLOCK_OK) {
@@ -64,20 +61,57 @@ static bool read_status(dlock_factory *factory, const char *key, struct status *
     return error->code == DLOCK_OK;
 }
 
+static bool is_same_grant(const dlock_info *one, const dlock_info *other)
+{
+    return one->held == other->held && one->foreign == other->foreign &&
+           one->fence == other->fence && (one->foreign || strcmp(one->owner, other->owner) == 0);
+}
+
+/* The details come from later requests. They are left out rather than shown with the wrong holder,
+ * if the lock keeps changing hands. */
+bool status_read(struct status *status, dlock_factory *factory, const char *key, dlock_error *error)
+{
+    for (int reads = 0; reads < READS_MAX; reads++) {
+        status_free(status);
+        if (!read_seats(factory, key, status, error)) {
+            return false;
+        }
+        dlock_error why;
+        if (!snapshot_of_key(&status->snapshot, factory, key, &why)) {
+            status->incomplete = why;
+            break;
+        }
+        if (status->snapshot.count > 0 &&
+            is_same_grant(&status->lock, &status->snapshot.locks->info)) {
+            status->details = *status->snapshot.locks;
+            return true;
+        }
+    }
+    status->details = (dlock_listing){.info = status->lock, .held_ms = -1};
+    return true;
+}
+
+void status_free(struct status *status)
+{
+    free(status->seats);
+    snapshot_free(&status->snapshot);
+    *status = (struct status){.seats = NULL};
+}
+
 static void print_json_holder(const dlock_info *holder)
 {
     fputs("\"owner\": ", stdout);
     print_json_string(holder->owner);
     fputs(", \"label\": ", stdout);
-    print_json_string(holder->label);
+    print_json_string(describe_label(holder->label).text);
     printf(", \"remaining_ms\": %" PRId64, holder->remaining_ms);
 }
 
 static void print_json(const char *key, const struct status *status)
 {
     const dlock_info *lock = &status->lock;
-    fputs("{\"key\": ", stdout);
-    print_json_string(key);
+    putchar('{');
+    describe_json_key(key, strlen(key));
     printf(", \"held\": %s, \"foreign\": %s, ", lock->held ? "true" : "false",
            lock->foreign ? "true" : "false");
     print_json_holder(lock);
@@ -87,66 +121,135 @@ static void print_json(const char *key, const struct status *status)
     for (int64_t i = 0; i < status->seat_count; i++) {
         printf("%s{\"seat\": %" PRId32 ", ", i > 0 ? ", " : "", status->seats[i].seat);
         print_json_holder(&status->seats[i]);
-        putchar('}');
+        printf(", \"finished\": %s}",
+               describe_label(status->seats[i].label).finished ? "true" : "false");
     }
-    puts("]}");
+    fputs("], ", stdout);
+    describe_json_details(&status->details);
+    puts("}");
 }
 
-static void print_holders(const struct status *status)
+/* Adds nothing to a label that already begins with the same host and process id, nor to a finished
+ * job, whose process has ended. */
+static void print_name(FILE *out, const struct status *status, const dlock_info *holder)
+{
+    static const dlock_client unknown;
+    const dlock_client *client = &unknown;
+    for (size_t i = 0; i < status->details.holder_count; i++) {
+        if (strcmp(status->details.holders[i].owner, holder->owner) == 0) {
+            client = &status->details.holders[i];
+        }
+    }
+    bool repeats = client->name[0] != '\0' &&
+                   strncmp(holder->label, client->name, strcspn(client->name, " ") + 1) == 0;
+    if (!repeats && !describe_label(holder->label).finished) {
+        fprintf(out, "  process  %s\n", describe_name(client));
+    }
+}
+
+static void print_reader(FILE *out, const dlock_client *reader)
+{
+    fprintf(out, "  reader   %s, for %.3f s\n",
+            reader->label[0] != '\0' ? reader->label : describe_name(reader),
+            (double)reader->remaining_ms / 1000);
+}
+
+static void print_holders(FILE *out, const struct status *status)
 {
     const dlock_info *lock = &status->lock;
     if (!is_shared(lock)) {
         if (lock->label[0] != '\0') {
-            printf("  by       %s\n", lock->label);
+            fprintf(out, "  by       %s\n", lock->label);
         }
-        printf("  owner    %s%s\n", lock->owner, lock->foreign ? " (not set by dlock)" : "");
+        if (!lock->foreign) {
+            print_name(out, status, lock);
+        }
+        fprintf(out, "  owner    %s%s\n", lock->owner, lock->foreign ? " (not set by dlock)" : "");
         return;
     }
     for (int64_t i = 0; i < status->seat_count; i++) {
         const dlock_info *seat = &status->seats[i];
-        printf("  seat %-3" PRId32 " %s, for %.3f s\n", seat->seat,
-               seat->label[0] != '\0' ? seat->label : seat->owner,
-               (double)seat->remaining_ms / 1000);
+        fprintf(out, "  seat %-3" PRId32 " %s, for %.3f s\n", seat->seat,
+                seat->label[0] != '\0' ? seat->label : seat->owner,
+                (double)seat->remaining_ms / 1000);
+        print_name(out, status, seat);
     }
     if (status->readers > 0) {
-        printf("  readers  %" PRId64 "\n", status->readers);
+        fprintf(out, "  readers  %" PRId64 "\n", status->readers);
+    }
+    for (size_t i = 0; i < status->details.holder_count; i++) {
+        if (status->details.holders[i].mode == DLOCK_MODE_READER) {
+            print_reader(out, &status->details.holders[i]);
+        }
     }
 }
 
-static void print_text(const char *key, const struct status *status)
+static void print_waiters(FILE *out, const dlock_listing *lock)
+{
+    static const char *const wishes[] = {
+        [DLOCK_MODE_EXCLUSIVE] = "", [DLOCK_MODE_READER] = ", to read", [DLOCK_MODE_SEAT] = ""};
+    for (size_t i = 0; i < lock->waiter_count; i++) {
+        const dlock_client *waiter = &lock->waiters[i];
+        fprintf(out, "  %6zu.  %s, waits %s%s, %s\n", i + 1, describe_name(waiter),
+                waiter->waited_ms >= 0 ? text_duration(waiter->waited_ms).text : "?",
+                wishes[waiter->mode], waiter->dead ? "dead" : "alive");
+    }
+}
+
+void status_print(FILE *out, const char *key, const struct status *status)
 {
     const dlock_info *lock = &status->lock;
-    printf("%s: %s\n", key, lock->held ? "held" : "free");
+    int64_t held_ms = status->details.held_ms;
+    char *escaped = text_escape(key, strlen(key));
+    fprintf(out, "%s: %s\n", escaped, lock->held ? "held" : "free");
+    free(escaped);
     if (lock->held) {
-        print_holders(status);
+        print_holders(out, status);
+        if (held_ms >= 0) {
+            fprintf(out, "  since    %s, %s ago\n", text_time(held_ms).text,
+                    text_duration(held_ms).text);
+        }
         if (lock->remaining_ms < 0) {
-            printf("  for      ever, unless it is released\n");
+            fprintf(out, "  for      ever, unless it is released\n");
         } else {
-            printf("  for      %.3f s, unless it is renewed\n", (double)lock->remaining_ms / 1000);
+            fprintf(out, "  for      %.3f s, unless it is renewed\n",
+                    (double)lock->remaining_ms / 1000);
         }
     }
     if (lock->fence != 0) {
-        printf("  fence    %" PRIu64 "\n", lock->fence);
+        fprintf(out, "  fence    %" PRIu64 "\n", lock->fence);
     }
-    printf("  waiting  %" PRId64 "\n", lock->waiters);
+    fprintf(out, "  waiting  %" PRId64 "\n", lock->waiters);
+    print_waiters(out, &status->details);
 }
 
-int show_status(const struct settings *settings)
+int status_show(const struct settings *settings)
 {
     dlock_factory *factory = open_factory(settings);
     struct status status = {.seats = NULL};
     dlock_error error;
-    bool known = read_status(factory, settings->key, &status, &error);
-    if (known) {
-        (settings->json ? print_json : print_text)(settings->key, &status);
-    } else {
+    bool known = status_read(&status, factory, settings->key, &error);
+    bool held = status.lock.held;
+    if (status.incomplete.code != DLOCK_OK) {
+        complain("cannot list the holders: %s", status.incomplete.text);
+    }
+    if (!known) {
         complain("%s", error.text);
         words_tell(settings, factory);
+    } else if (settings->json) {
+        print_json(settings->key, &status);
+    } else {
+        status_print(stdout, settings->key, &status);
     }
     dlock_close(factory);
-    free(status.seats);
+    status_free(&status);
     if (!known) {
         return status_of(settings, error.code);
     }
-    return status.lock.held ? STATUS_FINE : STATUS_FREE;
+    if (!held && strpbrk(settings->key, "*?[") != NULL) {
+        fflush(stdout);
+        complain("a key is not a pattern; to search, write: dlock status --match '%s'",
+                 settings->key);
+    }
+    return held ? STATUS_FINE : STATUS_FREE;
 }

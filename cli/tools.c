@@ -12,7 +12,8 @@ int break_lock(const struct settings *settings)
 {
     dlock_factory *factory = open_factory(settings);
     dlock_error error;
-    bool broken = dlock_break(factory, settings->key, 0, &error);
+    bool broken =
+        (settings->force ? dlock_break_force : dlock_break)(factory, settings->key, 0, &error);
     if (!broken) {
         complain("%s", error.code == DLOCK_OK ? "the lock is not held" : error.text);
         words_tell(settings, factory);

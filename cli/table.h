@@ -1,0 +1,12 @@
+/* Prints locks as a table. */
+#ifndef TABLE_H
+#define TABLE_H
+
+#include "snapshot.h"
+
+#include <stdio.h>
+
+/* Shortens keys and holders so that a line fits `columns`. 0 = no limit. */
+void table_print(FILE *out, const struct snapshot *snapshot, size_t columns);
+
+#endif /* TABLE_H */
