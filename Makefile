@@ -287,7 +287,8 @@ NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) $(NEEDS_lua54) openssl=openssl xz
     $(shell sh tests/ports/linux.sh --needs $(PORTS))
 NEEDS_test := $(NEEDS_suites) $(NEEDS_cxx)
 NEEDS_tsan := $(NEEDS_suites) $(NEEDS_sanitizers) openssl=openssl
-NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops)
+NEEDS_status := promtool=prometheus tmux=tmux python3=python3
+NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops) $(NEEDS_status)
 NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools \
     luac5.1=lua5.1 $(NEEDS_lua54)
 NEEDS_test-cxx := $(NEEDS_suites) $(NEEDS_compilers) $(NEEDS_clang_rt)
@@ -295,7 +296,7 @@ NEEDS_dist := git=git
 NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
 NEEDS_test-all := $(NEEDS_mutants) $(NEEDS_loops) $(NEEDS_neighbours) $(NEEDS_dist) $(NEEDS_deb) \
-    $(NEEDS_linters) \
+    $(NEEDS_linters) $(NEEDS_status) \
     pkg-config=pkg-config cmake=cmake meson=meson $(NEEDS_clang_rt) ev.h=libev-dev \
     asio.hpp=libasio-dev glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
 NEEDS_test-rest := $(NEEDS_test-all)

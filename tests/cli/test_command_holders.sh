@@ -40,7 +40,7 @@ run 20 "$dlock" status --json "$key"
 check 'status --json: a writer has seat 0' says '"holders": 1, "readers": 0, "seats": [{"seat": 0,'
 leaves writer
 run 20 "$dlock" status --json "$key"
-check 'status --json: a free lock has no holders' says '"holders": 0, "readers": 0, "seats": []}'
+check 'status --json: a free lock has no holders' says '"holders": 0, "readers": 0, "seats": [],'
 
 # ---------------------------------------------------------------------------------------- seats
 
@@ -64,9 +64,10 @@ check 'status: lists the seats that are taken, and counts the reader' is \
         xargs)" "0 $(pid_of job0) 2 $(pid_of job2) readers 1"
 run 20 "$dlock" status --json "$key"
 holder='"owner": "dl1-[0-9a-fA-F]{32}", "label": "[^"]* sh", "remaining_ms": [0-9]+'
+holder=$holder', "finished": false'
 seats='\[\{"seat": 0, '$holder'\}, \{"seat": 2, '$holder'\}\]'
 check 'status --json: lists them, too' \
-    grep -qE '"holders": 3, "readers": 1, "seats": '"$seats"'\}$' "$out"
+    grep -qE '"holders": 3, "readers": 1, "seats": '"$seats"', ' "$out"
 run 20 "$dlock" break "$key"
 for name in job0 job2 reader; do
     check "break: ends $name" exits "$name" 75
