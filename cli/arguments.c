@@ -474,7 +474,9 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     const char *word = next_word(settings, argc, argv, &line, &is_plain);
     if (word != NULL && !is_plain && read_action(settings, word)) {
         settings->key = next_word(settings, argc, argv, &line, &is_plain);
-        if (next_word(settings, argc, argv, &line, &is_plain) != NULL || line != NULL) {
+        /* After "--", getopt would go back to the key. */
+        if ((is_plain ? argv[optind] : next_word(settings, argc, argv, &line, &is_plain)) != NULL ||
+            line != NULL) {
             usage("%s takes no command; to use it as a key, put -- before it", word);
         }
     } else if (word == NULL || is_plain || !read_alias(settings, argc, argv, &line)) {

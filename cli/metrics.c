@@ -14,7 +14,7 @@ static const char *const metrics[METRICS][2] = {
     [WAITERS] = {"dlock_lock_waiters", "Clients in the lock's queue, without dead ones."},
     [HELD] = {"dlock_lock_held_seconds", "Time since the lock was acquired."},
     [EXPIRES] = {"dlock_lock_expires_in_seconds", "Time until the lock expires, unless renewed."},
-    [LONGEST_WAIT] = {"dlock_lock_longest_wait_seconds", "Time that the next live waiter waits."},
+    [LONGEST_WAIT] = {"dlock_lock_longest_wait_seconds", "Time since the first live waiter came."},
     [FINISHED] = {"dlock_lock_finished", "1 if only --keep holds the lock, after its job."},
 };
 

@@ -46,7 +46,7 @@ static bool show_progress(size_t found, void *user)
     int64_t now = clock_ms();
     if (now - search->shown_at >= PROGRESS_MS) {
         search->shown_at = now;
-        search->shown_width = fprintf(stderr, "\rsearching for %6s, locks found: %zu",
+        search->shown_width = fprintf(stderr, "\rsearching: %5s so far, locks found: %zu",
                                       text_duration(now - search->began).text, found);
     }
     return true;

@@ -141,6 +141,8 @@ for arguments in '--watch k true' '--force k true' '--match a status k' 'status 
     run 20 "$dlock" $arguments
     check "dlock $arguments: status 64" is "$status" 64
 done
+status -- -x
+check 'status -- KEY: takes a key that begins with -' says '-x: free'
 status ''
 check 'an empty key does not list all locks' is "$status" 64
 for arguments in 'list echo' 'help echo' 'list -- echo' 'list -c echo' '-c echo list' \

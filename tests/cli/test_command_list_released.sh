@@ -38,7 +38,7 @@ old_client() {
 for release in 0.1.0:0a8fed3 0.4.0:35fe40a; do
     key=v${release%:*}
     if ! git show "${release#*:}:dlock.h" >"$work/dlock.h" 2>/dev/null; then
-        echo "$key: skipped, because this copy lacks the git history"
+        echo "# skipped: $key, because this copy lacks the git history"
         continue
     fi
     check "$key: builds" builds

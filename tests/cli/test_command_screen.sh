@@ -3,7 +3,7 @@
 #
 #     sh tests/cli/test_command_screen.sh build/debug/dlock
 #
-# Needs tmux, bash, redis-server and redis-cli; uses only its own servers.
+# Needs tmux, script, bash, redis-server and redis-cli; uses only its own servers.
 # shellcheck disable=SC2016 # many strings are for eval
 set -u
 
@@ -39,6 +39,18 @@ check 'the table fits, and keeps both ends of a key' \
     eval 'fits && row "orders:0*\.\.\.0*42" exclusive ".* \(finished\)" 0'
 enters '$dlock status | cat'
 check 'in a pipe nothing is cut' says "$long"
+
+# The server stands still for a while, so that the search is slow.
+slow_search() {
+    kill -s STOP "$server_pid"
+    start script -qec '"$dlock" status -u "$DLOCK_URL?command_timeout_ms=60000"' /dev/null
+    sleep 1
+    kill -s CONT "$server_pid"
+    finish
+    says searching
+}
+check 'a slow search shows its progress' until_true 1 slow_search
+check 'and erases it before the table' matches "$(printf 'locks found: [0-9]+\r +\rKEY ')"
 
 # ---------------------------------------------------------------------------------------- watch
 
