@@ -85,8 +85,8 @@ void changes_print(const struct snapshot *before, const struct snapshot *after, 
                                          : compare_keys(&before->locks[was], &after->locks[is]);
         if (order < 0) {
             const dlock_listing *gone = &before->locks[was];
-            dlock_listing freed = {.key = gone->key, .key_length = gone->key_length, .held_ms = -1};
-            print_change(&freed, json);
+            dlock_listing now = {.key = gone->key, .key_length = gone->key_length, .held_ms = -1};
+            print_change(&now, json);
         } else if (order > 0 || !is_same(&before->locks[was], &after->locks[is])) {
             print_change(&after->locks[is], json);
         }

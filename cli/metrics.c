@@ -52,7 +52,7 @@ static double value_of(const dlock_listing *lock, enum metric metric)
     }
 }
 
-/* The limit must not hide a stuck lock: those with the most waiters come first, then the oldest. */
+/* So that the limit hides no stuck lock: first those with the most waiters, then the oldest. */
 static int by_urgency(const void *first, const void *second)
 {
     const dlock_listing *one = first;

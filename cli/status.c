@@ -67,8 +67,8 @@ static bool is_same_grant(const dlock_info *one, const dlock_info *other)
            one->fence == other->fence && (one->foreign || strcmp(one->owner, other->owner) == 0);
 }
 
-/* The details come from later requests. They are left out rather than shown with the wrong holder,
- * if the lock keeps changing hands. */
+/* The details come from later requests. If the holder keeps changing, they are left out rather
+ * than shown with the wrong holder. */
 bool status_read(struct status *status, dlock_factory *factory, const char *key, dlock_error *error)
 {
     for (int reads = 0; reads < READS_MAX; reads++) {

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A pause is at least REST times as long as the read before it, so that a long search takes at most
- * a fifth of the server's time. */
+/* A pause is at least REST times as long as the read before it, so that a long search takes at
+ * most a fifth of the server's time. */
 enum { KEY_PAUSE_MS = 400, LIST_PAUSE_MS = 1000, REST = 4, REDRAW_MS = 500 };
 
 struct watch {
@@ -38,8 +38,8 @@ static bool read_drawn_key(struct watch *watch)
 static bool read_snapshot(struct watch *watch)
 {
     struct snapshot snapshot = {.locks = NULL};
-    bool is_first = watch->read_at.text[0] == '\0';
-    bool known = snapshot_take(&snapshot, watch->factory, watch->settings, is_first, &watch->error);
+    bool first = watch->read_at.text[0] == '\0';
+    bool known = snapshot_take(&snapshot, watch->factory, watch->settings, first, &watch->error);
     if (known && !watch->draws) {
         changes_print(&watch->snapshot, &snapshot, watch->settings->json);
     }

@@ -1,6 +1,6 @@
 #!/bin/sh
 # For the tests of status, which read this file with "." after command.sh.
-# shellcheck disable=SC2016,SC2034,SC2154
+# shellcheck disable=SC2016,SC2034,SC2119,SC2120,SC2154
 
 # status ARGUMENT...: the same as `run`, also while a program from `start` is running.
 status() { run_beside "$dlock" status "$@"; }
