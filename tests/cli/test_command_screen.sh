@@ -43,10 +43,13 @@ check 'in a pipe nothing is cut' says "$long"
 # The server stands still for a while, so that the search is slow.
 slow_search() {
     kill -s STOP "$server_pid"
-    start script -qec '"$dlock" status -u "$DLOCK_URL?command_timeout_ms=60000"' /dev/null
+    script -qec '"$dlock" status -u "$DLOCK_URL?command_timeout_ms=60000"' /dev/null \
+        </dev/null >"$out" 2>&1 &
+    running=$!
     sleep 1
     kill -s CONT "$server_pid"
-    finish
+    wait "$running"
+    running=
     says searching
 }
 check 'a slow search shows its progress' until_true 1 slow_search
