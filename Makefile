@@ -271,6 +271,7 @@ NEEDS_command := $(NEEDS_cc) openssl/ssl.h=libssl-dev
 NEEDS_loops := uv.h=libuv1-dev event2/event.h=libevent-dev
 NEEDS_compilers := gcc=gcc g++=g++ clang=clang
 NEEDS_linters := clang=clang clang-tidy=clang-tidy shellcheck=shellcheck
+NEEDS_shells := zsh=zsh fish=fish systemd-analyze=systemd
 NEEDS_neighbours := redis.py=python3-redis node=nodejs npm=npm
 # gcc brings its sanitizers along; clang does not.
 NEEDS_clang_rt := clang=clang clang_rt=libclang-rt-dev
@@ -287,7 +288,7 @@ NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) $(NEEDS_lua54) openssl=openssl xz
     $(shell sh tests/ports/linux.sh --needs $(PORTS))
 NEEDS_test := $(NEEDS_suites) $(NEEDS_cxx)
 NEEDS_tsan := $(NEEDS_suites) $(NEEDS_sanitizers) openssl=openssl
-NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops)
+NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops) $(NEEDS_shells)
 NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools \
     luac5.1=lua5.1 $(NEEDS_lua54)
 NEEDS_test-cxx := $(NEEDS_suites) $(NEEDS_compilers) $(NEEDS_clang_rt)
@@ -295,7 +296,7 @@ NEEDS_dist := git=git
 NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
 NEEDS_test-all := $(NEEDS_mutants) $(NEEDS_loops) $(NEEDS_neighbours) $(NEEDS_dist) $(NEEDS_deb) \
-    $(NEEDS_linters) \
+    $(NEEDS_linters) $(NEEDS_shells) \
     pkg-config=pkg-config cmake=cmake meson=meson $(NEEDS_clang_rt) ev.h=libev-dev \
     asio.hpp=libasio-dev glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
 NEEDS_test-rest := $(NEEDS_test-all)
@@ -503,8 +504,12 @@ format: deps  ## format the sources
 INSTALLED := dlock.h=include/dlock.h LICENSE=share/doc/dlock/copyright \
     cmake/dlock-config.cmake=share/cmake/dlock/dlock-config.cmake \
     cmake/dlock-config-version.cmake=share/cmake/dlock/dlock-config-version.cmake
+# Debian's zsh searches site-functions below /usr/local, but not below /usr.
+IN_DEBIANS_USR := $(and $(filter /usr /usr/,$(PREFIX)),$(wildcard /etc/debian_version))
 INSTALLED_COMMAND := cli/dlock.1=share/man/man1/dlock.1 \
-    cli/dlock.bash=share/bash-completion/completions/dlock
+    cli/dlock.bash=share/bash-completion/completions/dlock \
+    cli/dlock.zsh=share/zsh/$(if $(IN_DEBIANS_USR),vendor-completions,site-functions)/_dlock \
+    cli/dlock.fish=share/fish/vendor_completions.d/dlock.fish
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
 # $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no

@@ -15,7 +15,7 @@ _dlock()
     local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} first
     local options='--url --nonblock --wait --conflict-exit-code --command --lease --keep --on-lost
         --grace --shared --exclusive --holders --no-scripts --insecure --json --verbose --help
-        --version -u -n -w -E -c -s -x -v -h -V'
+        --version --match --watch --prometheus --force -u -n -w -E -c -s -x -v -h -V'
     [[ $word != = ]] || word=
     [[ $before != = ]] || before=${COMP_WORDS[COMP_CWORD - 2]}
     if [[ $word == --*=* ]]; then # before version 4, bash does not split words at "="
@@ -24,8 +24,8 @@ _dlock()
     # The first word that is neither an option nor the value of one. "=" is a word, too.
     for ((first = 1; first < COMP_CWORD; first++)); do
         case ${COMP_WORDS[first]} in
-        -[uwEc] | --url | --wait | --conflict-exit-code | --command | --lease | --keep | \
-            --on-lost | --grace | --holders)
+        -[uwEc] | -[nsvx][uwEc] | --url | --wait | --conflict-exit-code | --command | --lease | \
+            --keep | --on-lost | --grace | --holders | --match)
             [[ ${COMP_WORDS[first + 1]} != = ]] || ((first++))
             ((first++))
             ;;
@@ -33,10 +33,12 @@ _dlock()
         *) break ;;
         esac
     done
-    if ((first < COMP_CWORD)); then
-        case ${COMP_WORDS[first]} in
-        hold | status | break | doctor) return ;;
-        esac
+    # An action takes options, and no command. After "--" the same word is a key.
+    local is_action=
+    case ${COMP_WORDS[first]} in
+    hold | status | break | doctor) [[ ${COMP_WORDS[first - 1]} == -- ]] || is_action=1 ;;
+    esac
+    if ((first < COMP_CWORD)) && [[ -z $is_action ]]; then
         [[ ${COMP_WORDS[first + 1]} != -- ]] || ((first++))
         if declare -F _command_offset >/dev/null; then
             _command_offset $((first + 1))
@@ -48,7 +50,7 @@ _dlock()
     elif [[ $word == -* ]]; then
         _dlock_offer -W "$options" -- "$word"
     elif ((first == COMP_CWORD)) && [[ ${COMP_WORDS[first]} != --*=* ]]; then
-        _dlock_offer -W 'hold status break doctor' -- "$word"
+        _dlock_offer -W 'hold status list break doctor help' -- "$word"
     fi
 }
 complete -o default -F _dlock dlock

@@ -100,7 +100,8 @@ END
 files='include/dlock.h share/cmake/dlock/dlock-config-version.cmake
     share/cmake/dlock/dlock-config.cmake share/doc/dlock/copyright
     share/pkgconfig/dlock-tls.pc share/pkgconfig/dlock.pc'
-command='bin/dlock share/man/man1/dlock.1 share/bash-completion/completions/dlock'
+command='bin/dlock share/man/man1/dlock.1 share/bash-completion/completions/dlock
+    share/fish/vendor_completions.d/dlock.fish'
 
 # has FOLDER FILE...: these files and no others.
 has() {
@@ -120,7 +121,8 @@ pkg_config_goes() {
 prefix="$work/a prefix"
 does 'make install: PREFIX' "make -C '$repository' install PREFIX='$prefix'"
 # shellcheck disable=SC2086 # words
-check 'make install: all files are there' has "$prefix" $files $command
+check 'make install: all files are there' has "$prefix" $files $command \
+    share/zsh/site-functions/_dlock
 does 'make install: the command runs' "'$prefix/bin/dlock' --version"
 check 'make install: leaves no build/, which might belong to root' [ ! -e "$repository/build" ]
 pkg_config_goes 'make install' "$prefix"
@@ -141,7 +143,8 @@ does 'make deb' "cd '$work/unpacked/dlock-$version'
     dpkg-deb -x build/dlock_${version}_$(dpkg --print-architecture).deb '$root'
     make install DESTDIR='$work/a build' PREFIX=/usr"
 # shellcheck disable=SC2086 # words
-check 'make deb: all files are in the package' has "$root/usr" $files $command
+check 'make deb: all files are in the package' has "$root/usr" $files $command \
+    share/zsh/vendor-completions/_dlock
 check 'make install: pkg-config gets PREFIX without DESTDIR' \
     grep -qx prefix=/usr "$work/a build/usr/share/pkgconfig/dlock.pc"
 check 'make install: the same files' diff -r "$work/a build" "$root"
