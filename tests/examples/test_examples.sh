@@ -188,6 +188,32 @@ check 'leader: steps down when the lock is gone' until_true 20 says 'we do not l
 check 'leader: says why' says 'leader: The lock was no longer held'
 end INT
 check 'leader, SIGINT: status 0' is "$status" 0
+
+# follows ADDRESS: the last line names that leader, with the fence that the server has.
+follows() { is "$(tail -n 1 "$out")" "we follow $1, fence $(redis zscore '{leader}:fence' f)"; }
+out=$work/first
+start "$build/leader" "$url" one:80
+first=$running
+children="$children $first"
+check 'leader, with an address: leads' until_true 20 leads
+out=$work/second
+start "$build/leader" "$url"
+second=$running
+children="$children $second"
+check 'leader: the next one is first in line' until_true 20 eval 'key=leader; waiting 1'
+out=$work/third
+start "$build/leader" "$url" three:80
+check 'leader: a follower names the leader and its fence' until_true 20 follows one:80
+kill -s TERM "$first"
+check 'leader: and then the new one, by default as HOST:PID' \
+    until_true 20 follows "$(uname -n | cut -c 1-50):$second"
+end TERM
+check 'leader, SIGTERM while it follows: status 0' is "$status" 0
+check 'leader: the follower repeats no line' is "$(uniq -d "$out")" ''
+kill -s TERM "$second"
+wait "$first" "$second"
+out=$work/first
+check 'leader: does not follow itself' eval '! says "we follow one:80"'
 run 20 "$build/leader"
 check 'leader, no URL: status 64' is "$status" 64
 redis rpush leader 'not a lock' >/dev/null
