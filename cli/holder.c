@@ -66,6 +66,13 @@ static void done(dlock_lock *lock, bool answer, void *user)
 
 enum { LABEL_MAX = 64, RETRY_MS = 200 };
 
+static const char *program_of(const struct settings *settings)
+{
+    const char *command = settings->command != NULL ? settings->command[0] : "dlock hold";
+    const char *slash = strrchr(command, '/');
+    return slash != NULL ? slash + 1 : command;
+}
+
 /* "HOST:PID COMMAND", for `dlock status`. Arguments are left out, because they may be secret. A
  * label that is too long loses the command first: host and pid are enough to find the holder. */
 static void write_label(char label[LABEL_MAX + 1], const struct settings *settings,
@@ -74,12 +81,10 @@ static void write_label(char label[LABEL_MAX + 1], const struct settings *settin
     int room = LABEL_MAX - (int)strlen(suffix);
     char host[LABEL_MAX + 1] = "";
     char process[24];
-    const char *command = settings->command != NULL ? settings->command[0] : "dlock hold";
-    const char *slash = strrchr(command, '/');
     int length = snprintf(process, sizeof process, ":%ld", (long)getpid());
     gethostname(host, sizeof host - 1);
     snprintf(label, (size_t)room + 1, "%.*s%s %s", room - length, host, process,
-             slash != NULL ? slash + 1 : command);
+             program_of(settings));
     memcpy(label + strlen(label), suffix, strlen(suffix) + 1);
     for (char *c = label; *c != '\0'; c++) {
         if (*c < ' ' || *c > '~') {
@@ -249,6 +254,7 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         *status = status_of(settings, error.code);
         return false;
     }
+    library_rename(holder->factory, program_of(settings));   /* readers and waiters have no label */
     if (dlock_fd(holder->factory) < 0 || !signals_open()) {
         complain("cannot wait for events: %s", strerror(errno));
         dlock_close(holder->factory);

@@ -130,6 +130,13 @@ bool library_describe(dlock_factory *factory, const char *key, dlock_each *each,
     return dlocki_list_locks(factory, key, false, &audience, error);
 }
 
+void library_rename(dlock_factory *factory, const char *program)
+{
+    if (factory->own_name[0] != '\0') {
+        dlocki_factory_name(factory, program);
+    }
+}
+
 void library_relabel(dlock_lock *lock, const char *label)
 {
     int names;

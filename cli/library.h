@@ -63,6 +63,9 @@ bool library_list(dlock_factory *factory, const char *pattern,
 bool library_describe(dlock_factory *factory, const char *key, dlock_each *each, void *user,
                       dlock_error *error);
 
+/* Makes a factory that has not connected yet give this as its program's name. */
+void library_rename(dlock_factory *factory, const char *program);
+
 /* Replaces a held lock's label. The next extend or dlock_release_after writes it. */
 void library_relabel(dlock_lock *lock, const char *label);
 

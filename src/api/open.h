@@ -86,6 +86,15 @@ static bool dlocki_handles_start(dlock_factory *factory, int32_t reserve)
     return true;
 }
 
+/* `program` NULL: the one that is running. */
+static void dlocki_factory_name(dlock_factory *factory, const char *program)
+{
+    char host[DLOCKI_HOST_MAX + 2] = "";
+    const char *running = factory->kernel->identify(host, sizeof host);
+    dlocki_name_write(factory->own_name, factory->id, host, factory->kernel->pid(factory->context),
+                      program != NULL ? program : running);
+}
+
 static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *config,
                                  dlock_error *error)
 {
@@ -97,10 +106,7 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
     dlocki_hex(random, sizeof random, factory->id);
     if (config->client_name == NULL && factory->client_name[0] == 0 &&
         factory->kernel->identify != NULL) {
-        char host[DLOCKI_HOST_MAX + 2] = "";
-        const char *program = factory->kernel->identify(host, sizeof host);
-        dlocki_name_write(factory->own_name, factory->id, host,
-                          factory->kernel->pid(factory->context), program);
+        dlocki_factory_name(factory, NULL);
     }
     if (!dlocki_nodes_start(factory, config, error)) {
         return false;

@@ -358,6 +358,37 @@ static void a_proxy_that_hangs_up_on_everything_is_an_outage(void **state)
     scene_end();
 }
 
+static const char *identify(char *host, size_t size)
+{
+    (void)snprintf(host, size, "web 1");
+    return "job";
+}
+
+/* One name for each connection, and none after a proxy has hung up on it. No call fails for it. */
+static void the_factorys_own_name_comes_after_its_first_lock(void **state)
+{
+    static dlocki_kernel named;
+    (void)state;
+    named = fake_kernel;
+    named.identify = identify;
+    for (int proxy = 0; proxy <= 2; proxy++) {
+        crowd_begin(0, LATENCY);
+        dlock_factory *factory = crowd_join(&the_crowd, &named, NULL);
+        assert_mentions(factory->own_name, ":web_1:");
+        if (proxy == 1) {
+            world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SETNAME)->times = 0;
+        } else if (proxy == 2) {
+            always(DLOCKI_COMMAND_SETNAME, "-ERR syntax error\r\n");
+        }
+        for (int i = 0; i < 3; i++) {
+            assert_in_range(pair_ms(factory, "k"), 0, SETTLE);
+        }
+        assert_int_equal(the_world.log[0].kind, ASK);
+        assert_int_equal(seen_count(DLOCKI_COMMAND_SETNAME), 1);
+        scene_end();
+    }
+}
+
 static void a_full_server_is_named_as_the_reason_for_polling(void **state)
 {
     (void)state;
@@ -398,6 +429,7 @@ int main(void)
         cmocka_unit_test(what_answers_wrongly_is_no_outage_in_any_set_up),
         cmocka_unit_test(a_proxy_that_hangs_up_on_the_handshake_is_no_outage),
         cmocka_unit_test(a_proxy_that_hangs_up_on_everything_is_an_outage),
+        cmocka_unit_test(the_factorys_own_name_comes_after_its_first_lock),
         cmocka_unit_test(a_full_server_is_named_as_the_reason_for_polling),
         cmocka_unit_test(a_server_without_lua_gets_plain_commands),
     };
