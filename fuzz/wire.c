@@ -437,6 +437,7 @@ static void write_try(struct fuzz_input *input)
     command.whole = (flags & 2) != 0;
     command.letter = (char)((flags & 4) == 0 ? 0 : (flags & 8) != 0 ? 'n' : 'g');
     command.label = (flags & 16) != 0 ? "a label" : NULL;
+    command.labelled = command.label != NULL && command.kind == DLOCKI_COMMAND_ASK;
     command.exactly = (flags & 32) != 0;
     command_share(&command, flags >> 6);
     command.keep_ms = command.fenced && command.score % 2 != 0 ? command.score : 0;

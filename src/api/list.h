@@ -158,17 +158,19 @@ static bool dlocki_keys_describe(dlocki_lister *lister)
 static bool dlocki_lister_run(dlocki_lister *lister, const char *text)
 {
     dlocki_search *search = &lister->search;
+    dlocki_found_key given = DLOCK_INIT;
     dlocki_found_key *key;
+    given.length = strlen(text);
+    memcpy(given.bytes, text, given.length);
     if (!dlocki_servers_find(search, lister->is_whole)) {
         return false;
     }
     if (lister->is_whole) {
-        return dlocki_keys_find(search, text) && dlocki_keys_describe(lister);
+        return dlocki_keys_find(search, &given) && dlocki_keys_describe(lister);
     }
     key = dlocki_key_add(search);
     if (key != NULL) {
-        key->length = strlen(text);
-        memcpy(key->bytes, text, key->length);
+        *key = given;
     }
     return key != NULL && dlocki_keys_describe(lister);
 }

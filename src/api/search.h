@@ -174,7 +174,7 @@ static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, ch
                                   "The server's reply to SCAN is invalid, or too long.");
 }
 
-static bool dlocki_server_scan(dlocki_search *search, int server, const char *pattern)
+static bool dlocki_server_scan(dlocki_search *search, int server, const dlocki_found_key *pattern)
 {
     const dlocki_audience *audience = search->audience;
     char cursor[24] = "0";
@@ -184,8 +184,7 @@ static bool dlocki_server_scan(dlocki_search *search, int server, const char *pa
         query.script = DLOCKI_SCRIPT_SCAN;
         query.server = server;
         query.cursor = cursor;
-        query.pattern = pattern;
-        if (!dlocki_search_ask(search, &query, NULL) ||
+        if (!dlocki_search_ask(search, &query, pattern) ||
             !dlocki_scan_read(search, &query.reply, cursor, sizeof cursor)) {
             return false;
         }
@@ -219,7 +218,7 @@ static int dlocki_found_compare(const void *one, const void *other)
 }
 
 /* Collects and sorts the keys. SCAN and a quorum may each give a key several times. */
-static bool dlocki_keys_find(dlocki_search *search, const char *pattern)
+static bool dlocki_keys_find(dlocki_search *search, const dlocki_found_key *pattern)
 {
     int place = 0;
     while (place < search->server_count) {

@@ -66,7 +66,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
     }
     command.holders = lock->_options.holders;
     command.plain = lock->_plain;
-    command.label = lock->_phase != DLOCKI_PHASE_ASK ? lock->_label : NULL;
+    command.label = lock->_label;
     command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
     command.owner = lock->_owner;
     command.key = lock->_key;

@@ -1,6 +1,7 @@
 /* Encodes commands in RESP2. */
 #pragma once
 #include "base/config.h"
+#include "base/numbers.h"
 #include "base/scan.h"
 #include "protocol/keys.h"
 #include "protocol/scripts.h"
@@ -47,8 +48,7 @@ typedef struct dlocki_query {
     const char *command;
     dlocki_text reply;
     int script;            /* runs instead of the command; 0 = none                        */
-    const char *cursor;    /* these two are the arguments of DLOCKI_SCRIPT_SCAN            */
-    const char *pattern;
+    const char *cursor;    /* for DLOCKI_SCRIPT_SCAN, whose key is the pattern             */
     int server;            /* a quorum's node or a cluster's member, from 1; 0 = any       */
     bool by_key;           /* it goes to its key's server, and the key is not its argument */
 } dlocki_query;
@@ -85,7 +85,7 @@ typedef struct dlocki_command {
     bool exactly;       /* EXTEND: may shorten                                    */
     bool reads_mark;    /* EXTEND: the reply has the mark of a break              */
     struct dlocki_detour detour;
-    bool labelled;      /* RELEASE: there is a label to remove                    */
+    bool labelled;      /* ASK, RELEASE: there is a label to write, or to remove  */
     bool crowded;       /* RELEASE: there may be waiters                          */
     int64_t expiry_ms;
     int64_t keep_ms;    /* the expiry of the fence key; 0 = the script's default  */
@@ -209,7 +209,8 @@ static inline int dlocki_script_of(const dlocki_command *command)
     }
 }
 
-/* Writes EVALSHA or EVAL up to its arguments. The keys are none; K; K L; K Q F; or K Q F L. */
+/* Writes EVALSHA or EVAL up to its arguments. The keys are K; K L; K Q F; or K Q F L. The
+ * command's key is always written, so without keys it is the first argument. */
 static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, int key_count,
                               size_t argument_count)
 {
@@ -229,9 +230,7 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
     dlocki_put_words(out, "$1\r\n");
     out->bytes[out->to] = (unsigned char)('0' + key_count);
     dlocki_put_end(out, 1);
-    if (key_count > 0) {
-        dlocki_put_bulk(out, command->key, command->key_length);
-    }
+    dlocki_put_bulk(out, command->key, command->key_length);
     if (key_count >= 3) {
         size_t from = out->to;
         dlocki_put_helper(out, command, names->head, names->queue);
@@ -258,7 +257,7 @@ static void dlocki_put_ask(dlocki_out *out, const dlocki_command *command)
 {
     size_t count = command->letter == 0 ? 2 : command->score == 0 ? 3 : 4;
     char kind[24];
-    if (command->label != NULL) {
+    if (command->labelled) {
         count = 7;
     } else if (command->keep_ms != 0) {
         count = 6;
@@ -279,8 +278,10 @@ static void dlocki_put_ask(dlocki_out *out, const dlocki_command *command)
     } else if (count >= 5) {   /* for join the limit; for acquire 0, which means no fence */
         dlocki_put_number(out, command->holders);
     }
-    if (count >= 6) {
-        dlocki_put_number(out, command->keep_ms);
+    if (count >= 6) {   /* a label needs this place filled, if only with the script's default */
+        dlocki_put_number(out, command->keep_ms != 0
+                                   ? command->keep_ms
+                                   : dlocki_plus(command->expiry_ms, DLOCKI_FENCE_BRIEF_MS));
     }
     if (count == 7) {
         dlocki_put_text(out, command->label);
@@ -407,7 +408,6 @@ static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *comma
     dlocki_put_script(out, command, scans ? 0 : 4, scans ? 3 : 0);
     if (scans) {
         dlocki_put_text(out, command->query->cursor);
-        dlocki_put_text(out, command->query->pattern);
         dlocki_put_number(out, DLOCK_KEY_MAX);
     }
 }

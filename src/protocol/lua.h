@@ -425,7 +425,7 @@
     "local kind = ARGV[3] or ''\n"  /* of the ticket; '': do not queue */ \
     "local old_score = ARGV[4] ~= '0' and ARGV[4]\n"  /* of the caller's earlier ticket */ \
     "local fenced = ARGV[5] ~= '0'\n" \
-    "local fence_span = ARGV[6] ~= '0' and ARGV[6]\n"  /* nil: a little longer than the lease */ \
+    "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */ \
     \
     DLOCKI_LUA_READ_CLOCK \
     "local now, no_clock = read_clock()\n" \
@@ -881,7 +881,7 @@
     "local kind = ARGV[3] or ''\n"  /* of the ticket; '': do not queue */ \
     "local old_score = ARGV[4] ~= '0' and ARGV[4]\n"  /* of the caller's earlier ticket */ \
     "local limit = ARGV[5] or ''\n"  /* of holders; '': any number */ \
-    "local fence_span = ARGV[6] ~= '0' and ARGV[6]\n"  /* nil: a little longer than the lease */ \
+    "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */ \
     \
     DLOCKI_LUA_READ_CLOCK \
     DLOCKI_LUA_COMMON_FENCE \
@@ -1079,10 +1079,10 @@
 #define DLOCKI_LUA_SCAN \
     DLOCKI_LUA_PRELUDE \
     /* Searches a part of the server's keys for held locks. It has no KEYS, because it finds */ \
-    /* them. ARGV: the cursor of SCAN, a pattern, and the length of the longest key. */ \
+    /* them. ARGV: a pattern, the cursor of SCAN, and the length of the longest key. */ \
     /* Replies {next cursor, key, ...} with percent codes for control bytes and '%'; or */ \
     /* {'denied'}. Keys that this user may not read are left out. */ \
-    "local cursor, pattern, longest = ARGV[1], ARGV[2], ARGV[3] + 0\n" \
+    "local pattern, cursor, longest = ARGV[1], ARGV[2], ARGV[3] + 0\n" \
     \
     /* DLOCKI_SCAN_COUNT */ \
     "local found = try('SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000')\n" \
@@ -1124,15 +1124,15 @@
     "end\n" \
     "return reply\n"
 
-#define DLOCKI_LUA_ACQUIRE_SHA1 "8435bc642af784185728eff320edb25f4c897910"
+#define DLOCKI_LUA_ACQUIRE_SHA1 "690a0787dc05ac00e9eafb472b4fe58ce0570af5"
 #define DLOCKI_LUA_ADOPT_SHA1 "e179313ad04b2749b9404d1350d1e38996215930"
 #define DLOCKI_LUA_BREAK_SHA1 "fa8d2f761de460fc2fabb5cae2caf9ee9cbbfa5f"
 #define DLOCKI_LUA_CLIENTS_SHA1 "f946b25a46fb92656d660f2b74a12f563e76aa8f"
 #define DLOCKI_LUA_EXTEND_SHA1 "730af58055307c11296aafadf5d82e7404128c72"
 #define DLOCKI_LUA_INSPECT_SHA1 "e8e12f502e23c45f3ca39325868a2b1f25de6cb1"
-#define DLOCKI_LUA_JOIN_SHA1 "1b2954121713abf07413ce2a55eda950cb53d328"
+#define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
 #define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
 #define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
-#define DLOCKI_LUA_SCAN_SHA1 "f981768f74b6e53c03354e1fe78231bf2a4cdc42"
-#define DLOCKI_SCRIPT_MAX ((size_t)14547)   /* bytes of the longest script */
+#define DLOCKI_LUA_SCAN_SHA1 "0728084646c2d587cdb64949e91f42919a9b83d7"
+#define DLOCKI_SCRIPT_MAX ((size_t)14528)   /* bytes of the longest script */
 /* clang-format on */

@@ -12,7 +12,7 @@ local owner, expiry = ARGV[1], ARGV[2]
 local kind = ARGV[3] or ''                    -- of the ticket; '': do not queue
 local old_score = ARGV[4] ~= '0' and ARGV[4]  -- of the caller's earlier ticket
 local fenced = ARGV[5] ~= '0'
-local fence_span = ARGV[6] ~= '0' and ARGV[6] -- nil: a little longer than the lease
+local fence_span = ARGV[6]                    -- nil: a little longer than the lease
 
 local read_clock = include 'shared/read_clock'
 local now, no_clock = read_clock()

@@ -6,7 +6,7 @@ local owner, expiry = ARGV[1], ARGV[2]
 local kind = ARGV[3] or ''                    -- of the ticket; '': do not queue
 local old_score = ARGV[4] ~= '0' and ARGV[4]  -- of the caller's earlier ticket
 local limit = ARGV[5] or ''                   -- of holders; '': any number
-local fence_span = ARGV[6] ~= '0' and ARGV[6] -- nil: a little longer than the lease
+local fence_span = ARGV[6]                    -- nil: a little longer than the lease
 
 local read_clock = include 'shared/read_clock'
 local common_fence = include 'shared/common_fence'

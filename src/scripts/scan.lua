@@ -1,8 +1,8 @@
 -- Searches a part of the server's keys for held locks. It has no KEYS, because it finds
--- them. ARGV: the cursor of SCAN, a pattern, and the length of the longest key.
+-- them. ARGV: a pattern, the cursor of SCAN, and the length of the longest key.
 -- Replies {next cursor, key, ...} with percent codes for control bytes and '%'; or
 -- {'denied'}. Keys that this user may not read are left out.
-local cursor, pattern, longest = ARGV[1], ARGV[2], ARGV[3] + 0
+local pattern, cursor, longest = ARGV[1], ARGV[2], ARGV[3] + 0
 
 local found = try('SCAN', cursor, 'MATCH', pattern, 'COUNT', '${DLOCKI_SCAN_COUNT}')
 if found.err then return {'denied'} end

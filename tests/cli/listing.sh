@@ -48,7 +48,7 @@ check_listing() {
     status --match 'job:[ab]'
     check "$1: --match" is "$(keys_listed)" 'job:a job:b '
     check "$1: names the waiter" until_true 30 \
-        eval 'status orders; matches "^ +1\.  .*:$(pid_of second) dlock, waits .*, alive$"'
+        eval 'status orders; matches "^ +1\.  .*:$(pid_of second) sh, waits .*, alive$"'
     status --prometheus
     check "$1: metrics" eval 'are_metrics && matches "^dlock_locks 7$"'
     watch_lines

@@ -51,7 +51,7 @@ client writer2
 waiting 2
 kill -s KILL "$(pid_of writer1)"
 check 'shows a dead waiter' until_true 30 eval 'status "$key"; matches "^ +1\. .*, dead$"'
-check 'and the live waiter after it' matches "^ +2\. .*:$(pid_of writer2) dlock, .*, alive$"
+check 'and the live waiter after it' matches "^ +2\. .*:$(pid_of writer2) sh, .*, alive$"
 check 'shows each reader' eval 'says ":$(pid_of reader1) " && says ":$(pid_of reader2) "'
 check 'shows since when' matches '^  since    2[0-9-]{9}T[0-9:]{8}[-+][0-9:]{5}, .*s ago$'
 status --json "$key"

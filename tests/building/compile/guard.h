@@ -150,7 +150,9 @@ static int guard_locks()
         serve(listener);
         _exit(0);
     }
-    dlock_factory *factory = dlock_open(url, nullptr, nullptr);
+    dlock_config nameless = dlock_config();
+    nameless.client_name = "";   /* that server would take a name for the release */
+    dlock_factory *factory = dlock_open(url, &nameless, nullptr);
     {
         dlock::guard guard(factory, "key", dlock_options(), dlock::defer);
         std::unique_lock<dlock::guard> lock(guard);
