@@ -129,6 +129,21 @@ static void without_epoll_or_timerfd_blocking_calls_work_and_dlock_fd_sets_errno
     }
 }
 
+static int lacks_host_name(void *url)
+{
+    forbid(SYS_uname);
+    dlock_factory *factory = dlock_open(url, NULL, NULL);
+    child_check(factory != NULL && strstr(factory->own_name, "::") != NULL);
+    use_blocking_calls(factory);
+    dlock_close(factory);
+    return 0;
+}
+
+static void without_uname_the_name_has_no_host(void **state)
+{
+    in_sandboxes(state, lacks_host_name);
+}
+
 static int lacks_threads(void *url)
 {
     forbid(SYS_clone);
@@ -155,6 +170,7 @@ int main(void)
         LIVE(everything_works_without_eventfd),
         LIVE(open_names_the_calls_that_it_needs),
         LIVE(without_epoll_or_timerfd_blocking_calls_work_and_dlock_fd_sets_errno),
+        LIVE(without_uname_the_name_has_no_host),
         LIVE(without_threads_only_auto_renew_fails),
     };
     return run_side_by_side(tests, sizeof tests / sizeof *tests, 3);
