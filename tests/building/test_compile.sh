@@ -55,7 +55,7 @@ suite() {
 
     flags='-fno-exceptions -fno-rtti'
     works "$cxx: $flags" no_exceptions.cc
-    works "$cxx: $flags, the C++ layer" unit_with.c layer.cc
+    works "$cxx: $flags, the C++ layer" unit_with.cc layer.cc
 
     flags=-DDLOCK_NO_THREADS
     threads=

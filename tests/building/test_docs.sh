@@ -138,7 +138,7 @@ for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
             echo "#include <$name.h>"
         done
         case $file in *.cc) cxx_context ;; esac
-        if grep -q '^[a-z].*)$' "$work/block"; then
+        if grep -q '^{' "$work/block"; then
             cat "$work/block"
             grep -q 'main(' "$work/block" || echo 'int main() { return 0; }'
         else

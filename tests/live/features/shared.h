@@ -185,7 +185,7 @@ static void several_keys_are_renewed_in_the_background(void **state)
 #define RIGHTS_TO_LOCK \
     "ACL SETUSER locker on >secret ~* &dlock:* +eval +evalsha +get +getrange +set +del +exists " \
     "+pexpire +pttl +time +zadd +zincrby +zrem +zcard +zrange +zrank +zscore +zpopmin +publish " \
-    "+subscribe +pubsub|numsub +ping "
+    "+subscribe +pubsub|numsub +ping +client|setname "
 #define RIGHTS_TO_SHARE "+zcount +zmscore +zrangebyscore +zremrangebyscore +pexpireat +hset +hget"
 
 static dlock_factory *open_with(struct live *live, const char *rights)
