@@ -374,7 +374,7 @@ static void the_factorys_own_name_comes_after_its_first_lock(void **state)
     for (int proxy = 0; proxy <= 2; proxy++) {
         crowd_begin(0, LATENCY);
         dlock_factory *factory = crowd_join(&the_crowd, &named, NULL);
-        assert_mentions(factory->own_name, ":web_1:");
+        assert_true(factory != NULL && strstr(factory->own_name, ":web_1:") != NULL);
         if (proxy == 1) {
             world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SETNAME)->times = 0;
         } else if (proxy == 2) {
