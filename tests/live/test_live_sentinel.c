@@ -249,11 +249,12 @@ static void commands_of_programs(struct server *server, char *text, size_t size)
     freeReplyObject(reply);
 }
 
-/* Of a hundred locks, each with another key: how one is asked for once more depends on the time. */
+/* Each lock has another key, and all fit into the budget for fences: else the commands would depend
+ * on the time. */
 static void count_commands(struct scene *scene, char *text, size_t size)
 {
     FRESH(dlock_lock, lock);
-    for (int i = 0; i < 102; i++) {
+    for (int i = 0; i < DLOCKI_FENCE_BURST - 10; i++) {
         char key[16];
         (void)snprintf(key, sizeof key, "k%d", i);
         if (i == 2) {
