@@ -148,6 +148,7 @@ static void a_quorum_lists_what_a_majority_holds(void **state)
     member_kill(&nodes.members[1]);
     assert_false(dlock_list(operator_, NULL, keep, NULL, &error));
     assert_int_equal(error.code, DLOCK_UNREACHABLE);
+    assert_false(dlock_list(operator_, "none:*", keep, NULL, &error));   /* with no inspect */
     end();
 }
 
