@@ -271,7 +271,7 @@ THREADS
 NAMES
     After its first lock on a connection, a factory names that connection with its host, process id
     and program. dlock_list() reads those names with CLIENT LIST. A name is unavailable if the
-    client has disconnected, has set config.client_name, is older than 0.5.0 or is behind a proxy,
+    client has disconnected, has set config.client_name, is older than 0.5.0 or uses a proxy,
     or if the server denies either command. With a client_name of "" no name is sent.
 
 HOW LONG A CALL TAKES

@@ -195,7 +195,7 @@ static bool dlocki_server_scan(dlocki_search *search, int server, const dlocki_f
     return true;
 }
 
-/* Forgets a server that has failed. False: the others cannot replace it. A held lock is on a
+/* Forgets a server that has failed. False: no other server can replace it. A held lock is on a
  * majority of a quorum, so any majority knows it. */
 static bool dlocki_server_drop(dlocki_search *search, int place)
 {

@@ -109,7 +109,7 @@ private:
 
     dlock_options fields_ = DLOCK_INIT;
     std::shared_ptr<detail::loss_handler> handler_;
-    bool renew_is_set_ = false;   /* a mutex renews unless it is told not to */
+    bool renew_is_set_ = false;   /* without renew(false), a mutex renews */
     char label_[sizeof(dlock_info::label) + 1] = {};
 };
 
