@@ -201,9 +201,10 @@ build/cxx/%.o: tests/cxx/implementation.c | deps
 build/cxx/test_cxx_bare-%: tests/cxx/test_cxx_bare.cc $(CXX_SUPPORT)
 	$(CXX_SUITE) -fno-exceptions -fno-rtti
 .SECONDEXPANSION:
+# clang 14 cannot compile an inline coroutine with -fsanitize=function.
 build/cxx/test_cxx-%: tests/cxx/test_cxx.cc $(CXX_SUPPORT) \
     build/cxx/$$(call PART,1)-$$(call PART,3).o
-	$(CXX_SUITE)
+	$(CXX_SUITE) $(if $(filter clang-20-asan,$*),-fno-sanitize=function)
 -include $(foreach name,$(CONFIGURATIONS) lint lua54 cxx,$(wildcard \
     $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d)))
 
