@@ -9,13 +9,21 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { OPTIONS_MAX = 32 };   /* below '?', which getopt_long says of what is none */
+enum { OPTIONS_MAX = 32 };
+
+/* What getopt_long returns for our options. The values are above those of all characters. */
+enum { HELP = 256, FIRST_SETTING };
+
+const char *program_name(void)
+{
+    return program_invocation_short_name;
+}
 
 void complain(const char *format, ...)
 {
     va_list arguments;
     fflush(stdout);
-    fprintf(stderr, "%s: ", program_invocation_short_name);
+    fprintf(stderr, "%s: ", program_name());
     va_start(arguments, format);
     vfprintf(stderr, format, arguments);
     va_end(arguments);
@@ -54,44 +62,74 @@ static bool read_value(const struct setting *setting, const char *value)
     return true;
 }
 
+/* An installed program has another name than the one in its usage text. */
+static void print_usage(const char *usage)
+{
+    static const char start[] = "usage: ";
+    if (strncmp(usage, start, strlen(start)) == 0) {
+        printf("%s%s", start, program_name());
+        usage += strlen(start);
+        usage += strcspn(usage, " \n");
+    }
+    fputs(usage, stdout);
+}
+
+/* Explains why getopt_long has rejected `argument`. */
+static void reject_option(const char *argument, const struct option *options)
+{
+    const char *problem = "unknown";
+    const char letter[] = {'-', (char)optopt, '\0'};
+    int length = (int)strcspn(argument, "=");
+    if (optopt >= HELP) {
+        complain("--%s takes no value", options[optopt - HELP].name);
+        return;
+    }
+    for (; optopt == 0 && length > 2 && options->name != NULL; options++) {
+        if (strncmp(options->name, argument + 2, (size_t)length - 2) == 0) {
+            problem = "ambiguous";
+        }
+    }
+    complain("%s option \"%.*s\"; see %s --help", problem, optopt == 0 ? length : 2,
+             optopt == 0 ? argument : letter, program_name());
+}
+
 bool read_options(int argc, char **argv, const struct setting *settings, const char *usage,
                   int *status)
 {
-    enum { HELP, FIRST };
-    struct option options[OPTIONS_MAX + 1] = {
-        [HELP] = {"help", no_argument, NULL, HELP},
-    };
-    for (int i = FIRST; i < OPTIONS_MAX && settings[i - FIRST].name != NULL; i++) {
-        const struct setting *setting = &settings[i - FIRST];
+    struct option options[OPTIONS_MAX + 2] = {{"help", no_argument, NULL, HELP}};
+    for (int i = 0; i < OPTIONS_MAX && settings[i].name != NULL; i++) {
+        const struct setting *setting = &settings[i];
         bool alone = setting->given != NULL || setting->list != NULL;
         int value = alone ? no_argument : required_argument;
-        options[i] = (struct option){setting->name, value, NULL, i};
+        options[i + 1] = (struct option){setting->name, value, NULL, FIRST_SETTING + i};
     }
     *status = COULD_NOT_RUN;
     opterr = 0;
-    for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+    for (int option; (option = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
         switch (option) {
         case HELP:
-            fputs(usage, stdout);
+            print_usage(usage);
             *status = GOOD;
             return false;
+        case ':':
+            complain("--%s needs a value", options[optopt - HELP].name);
+            return false;
         case '?':
-            complain("\"%s\" is no option, or lacks its value; see %s --help", argv[optind - 1],
-                     program_invocation_short_name);
+            reject_option(argv[optind - 1], options);
             return false;
         default:
-            if (settings[option - FIRST].list != NULL) {
-                settings[option - FIRST].list(stdout);
+            if (settings[option - FIRST_SETTING].list != NULL) {
+                settings[option - FIRST_SETTING].list(stdout);
                 *status = GOOD;
                 return false;
             }
-            if (!read_value(&settings[option - FIRST], optarg)) {
+            if (!read_value(&settings[option - FIRST_SETTING], optarg)) {
                 return false;
             }
         }
     }
     if (optind < argc) {
-        complain("there are options only; see %s --help", program_invocation_short_name);
+        complain("unexpected argument \"%s\"; see %s --help", argv[optind], program_name());
     }
     return optind == argc;
 }

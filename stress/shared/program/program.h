@@ -21,9 +21,12 @@ struct setting {
 };
 
 /* Reads what was given of these, of which the last has no name, and does what --help and lists ask
- * for. False: *status is how to end. */
+ * for. False: *status is how to end. The word after "usage: " is replaced with program_name(). */
 bool read_options(int argc, char **argv, const struct setting *settings, const char *usage,
                   int *status);
+
+/* The name by which the program was called, without its directory. */
+const char *program_name(void);
 
 /* One line to stderr, behind the program's name. */
 __attribute__((format(printf, 1, 2))) void complain(const char *format, ...);
