@@ -269,6 +269,22 @@ static void a_callback_may_close_the_factory_during_a_listing(void **state)
     end();
 }
 
+/* Acquires again until it takes one command for each server, and keeps the lock. In a quorum one
+ * slow server can cause more, with or without a label. */
+static uint64_t fewest_commands(dlock_lock *lock, const dlock_options *options)
+{
+    for (int tries = 1;; tries++) {
+        uint64_t before = stats_of(factory).commands;
+        assert_yes(dlock_acquire(factory, lock, "k", options), lock);
+        uint64_t commands = stats_of(factory).commands - before;
+        if (commands <= (uint64_t)nodes.count || tries == 50) {
+            return commands;
+        }
+        assert_yes(dlock_release(lock), lock);
+        (void)loop_for(factory, 50);
+    }
+}
+
 static void a_label_costs_no_command(void **state)
 {
     const dlock_options labelled[] = {{.label = "me"},
@@ -280,11 +296,7 @@ static void a_label_costs_no_command(void **state)
         begin(set_up);
         for (size_t i = 0; i < COUNT(labelled) - (set_up == QUORUM); i++) {
             dlock_lock lock = DLOCK_INIT;
-            assert_true(dlock_acquire(factory, &lock, "k", &labelled[i]) && dlock_release(&lock));
-            (void)loop_for(factory, 50);
-            uint64_t before = stats_of(factory).commands;
-            assert_yes(dlock_acquire(factory, &lock, "k", &labelled[i]), &lock);
-            assert_in_range(stats_of(factory).commands - before, 1, nodes.count);
+            assert_in_range(fewest_commands(&lock, &labelled[i]), 1, nodes.count);
             assert_int_equal(list("k"), 1);
             assert_string_equal(seen[0].holders[0].label, "me");
             assert_yes(dlock_release(&lock), &lock);
