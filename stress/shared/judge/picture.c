@@ -11,7 +11,7 @@ enum {
     WIDTH = 1280,           /* of time                                */
     RIGHT = 28,
     PANELS_MAX = 3,
-    BARS_MAX = 20000,       /* of one panel: what bounds the file     */
+    BARS_MAX = 30000,       /* of one panel: what bounds the file     */
     BARS_WANTED = 400,      /* so many can be told apart              */
     LANES = 6,              /* of labels                              */
     LANE = 15,
@@ -29,7 +29,9 @@ static const char *const colours[COLOURS] = {"#0072b2", "#e69f00", "#009e73", "#
 #define RED "#d00000"
 #define INK "#111"
 
-enum bar_kind { BAR_WAIT, BAR_HOLD, BAR_STAY, BAR_KINDS };
+/* In the order of painting. BAR_LEASE is the rest of a dead holder's lease. It comes first, because
+ * the process that replaces the holder uses the same row. */
+enum bar_kind { BAR_LEASE, BAR_WAIT, BAR_HOLD, BAR_STAY, BAR_KINDS };
 
 struct bar {
     int64_t from;
@@ -91,6 +93,11 @@ static bool is_kill(const struct fault_note *note)
     return note->fault == FAULT_KILL_HOLDER || note->fault == FAULT_KILL_WAITER;
 }
 
+static bool is_stop(const struct fault_note *note)
+{
+    return note->fault == FAULT_STOP_HOLDER || note->fault == FAULT_STOP_WAITER;
+}
+
 /* Who is killed while he is stopped is stopped no longer: another one has his row. Notes are in the
  * order of their ends. */
 static int64_t fault_end(const struct painter *painter, const struct fault_note *note)
@@ -99,7 +106,8 @@ static int64_t fault_end(const struct painter *painter, const struct fault_note 
     int64_t end = note->to >= note->from ? note->to : painter->history->ended;
     for (const struct fault_note *other = note; other > first && other[-1].to >= note->from;) {
         other--;
-        if (is_kill(other) && other->process == note->process && other->from >= note->from) {
+        if (is_stop(note) && is_kill(other) && other->process == note->process &&
+            other->from >= note->from) {
             end = other->from;
         }
     }
@@ -148,11 +156,10 @@ static void name_event(const struct painter *painter, const struct finding *even
     char who[60] = "";
     char which[30] = "";
     const char *what = event->kind == A_FAULT           ? "A fault"
-                       : event->kind == FINDING_EXCUSED ? "No violation, for a server had "
-                                                          "forgotten a lock"
+                       : event->kind == FINDING_EXCUSED ? "Not a violation (the server lost a lock)"
                        : event->kind == IDLE            ? "The worst violation"
                        : is_violation(event)            ? "The first violation"
-                                                        : "No violation, for no lock prevents it";
+                                             : "Not a violation (no lock can prevent it)";
     if (event->other >= 0) {
         snprintf(who, sizeof who, ", processes %d and %d", event->process, event->other);
     } else if (event->process >= 0) {
@@ -226,10 +233,13 @@ static void collect_process(struct painter *painter, int process)
         case NOTE_RENEWED:
             doing.until = note->until > doing.until ? note->until : doing.until;
             break;
+        case NOTE_DIED:
+            add_bar(painter, BAR_LEASE, process, doing.key, note->at, doing.until);
+            end_doing(painter, process, &doing, note->at);
+            break;
         case NOTE_REFUSED:
         case NOTE_STALE:
         case NOTE_LEAVING:
-        case NOTE_DIED:
             end_doing(painter, process, &doing, note->at);
             break;
         default:
@@ -251,8 +261,9 @@ static void collect(struct painter *painter)
  * stroke are stripes. */
 static void paint_bars(struct painter *painter, int kind, int colour)
 {
-    static const double thickness[BAR_KINDS] = {0.22, 0.72, 0.72};
-    static const char *const looks[BAR_KINDS] = {"stroke-opacity='0.55'", "",
+    static const double thickness[BAR_KINDS] = {1, 0.22, 0.72, 0.72};
+    static const char *const looks[BAR_KINDS] = {"class='lease' stroke-opacity='0.35'",
+                                                 "stroke-opacity='0.55'", "",
                                                  "stroke-dasharray='3 2'"};
     bool any = false;
     for (size_t i = 0; i < painter->bar_count; i++) {
@@ -406,7 +417,7 @@ static void paint_labels(struct painter *painter, const struct labels *labels)
     if (labels->more > 0) {
         fprintf(
             painter->out,
-            "<text x='%d' y='%.1f' fill='#777' text-anchor='end'>%d more are not named</text>\n",
+            "<text x='%d' y='%.1f' fill='#777' text-anchor='end'>%d more without a label</text>\n",
             LEFT + WIDTH, bottom - labels->lanes * LANE, labels->more);
     }
 }
@@ -681,7 +692,7 @@ static void paint_served(struct painter *painter)
     fprintf(
         painter->out,
         "<g text-anchor='end' fill='#333'><text class='scale' x='%d' y='%.1f'>%.*f</text>"
-        "<text x='%d' y='%.1f'>acquired</text><text x='%d' y='%.1f'>a second</text></g>"
+        "<text x='%d' y='%.1f'>acquired</text><text x='%d' y='%.1f'>per second</text></g>"
         "<path d='M%d %.1fh%d' stroke='#999'/><path fill='none' stroke='%s' stroke-width='%.1f' "
         "d='",
         LEFT - 8, painter->top + 8, most * a_second < 10 ? 2 : 0, most * a_second, LEFT - 8,
@@ -709,7 +720,7 @@ static void paint_fault_strip(struct painter *painter)
 {
     paint_strip(painter, "faults");
     fprintf(painter->out, "<path stroke='#000' stroke-opacity='0.3' stroke-width='%d' d='", STRIP);
-    for (uint32_t fault = 0; fault < fault_count(painter) && fault < BARS_MAX; fault++) {
+    for (uint32_t fault = 0; fault < fault_count(painter) && fault < BARS_MAX / 2; fault++) {
         const struct fault_note *note = &painter->history->faults->notes[fault];
         double x = pixel(painter, note->from);
         double width = pixel(painter, fault_end(painter, note)) - x;
@@ -780,12 +791,11 @@ static size_t bars_between(struct painter *painter, int64_t from, int64_t to)
 }
 
 /* A part around this event that shows what came before and behind, in which bars can be told apart.
- * What lasts too long is shown from its beginning. */
-static void add_panel(struct painter *painter, const struct finding *event)
+ * Its effect lasts until `to`. What lasts too long is shown from its beginning. */
+static void add_panel(struct painter *painter, const struct finding *event, int64_t to)
 {
     const struct history *history = painter->history;
     int64_t from = event->from;
-    int64_t to = event->to;
     int64_t lasted = history->ended - history->began;
     double rate = (double)(2 * painter->verdict->acquisitions + 1) / (double)lasted;
     int64_t length = (int64_t)(BARS_WANTED / rate);
@@ -800,7 +810,7 @@ static void add_panel(struct painter *painter, const struct finding *event)
         if (length < 1000 || bars_between(painter, panel->from, panel->to) <= BARS_MAX) {
             break;
         }
-        length /= 2;
+        length -= length / 4;
     }
     for (int i = 0; i < painter->panel_count; i++) {
         const struct panel *other = &painter->panels[i];
@@ -872,6 +882,48 @@ static void show_whole(struct painter *painter, const struct finding *events, in
     }
 }
 
+/* When the lease ends that a killed holder has left behind; 0 if it has left none. */
+static int64_t lease_end(struct painter *painter, const struct fault_note *kill)
+{
+    size_t count = bars_between(painter, kill->from, kill->to + 1);
+    for (size_t i = 0; i < count && i < BARS_MAX; i++) {
+        const struct bar *bar = &painter->bars[i];
+        if (bar->kind == BAR_LEASE && bar->process == kill->process) {
+            return bar->to;
+        }
+    }
+    return 0;
+}
+
+/* Shows the first killed holder, until the end of its lease. */
+static void add_dead_holder(struct painter *painter)
+{
+    for (uint32_t i = 0; i < fault_count(painter) && painter->panel_count < PANELS_MAX; i++) {
+        const struct fault_note *note = &painter->history->faults->notes[i];
+        int64_t end = note->fault == FAULT_KILL_HOLDER ? lease_end(painter, note) : 0;
+        if (end > 0) {
+            struct finding fault = fault_event(painter, note);
+            add_panel(painter, &fault, end);
+            return;
+        }
+    }
+}
+
+/* Fills the remaining panels with faults, spread over the run. */
+static void add_faults(struct painter *painter, bool of_one_process)
+{
+    const struct history *history = painter->history;
+    int64_t third = (history->ended - history->began) / PANELS_MAX;
+    for (uint32_t i = 0; i < fault_count(painter) && painter->panel_count < PANELS_MAX; i++) {
+        const struct fault_note *note = &history->faults->notes[i];
+        if ((note->process >= 0) == of_one_process &&
+            note->from >= history->began + painter->panel_count * third) {
+            struct finding fault = fault_event(painter, note);
+            add_panel(painter, &fault, fault.to);
+        }
+    }
+}
+
 static void choose_panels(struct painter *painter)
 {
     const struct history *history = painter->history;
@@ -885,20 +937,16 @@ static void choose_panels(struct painter *painter)
     }
     for (int i = 0; i < count && painter->panel_count < PANELS_MAX; i++) {
         if (events[i].kind != NOTHING) {
-            add_panel(painter, &events[i]);
+            add_panel(painter, &events[i], events[i].to);
         }
     }
-    for (uint32_t i = 0; i < fault_count(painter) && painter->panel_count < PANELS_MAX; i++) {
-        const struct fault_note *note = &history->faults->notes[i];
-        int64_t third = (history->ended - history->began) / PANELS_MAX;
-        if (note->process < 0 && note->from >= history->began + painter->panel_count * third) {
-            struct finding fault = fault_event(painter, note);
-            add_panel(painter, &fault);
-        }
-    }
+    add_dead_holder(painter);
+    add_faults(painter, false);
+    add_faults(painter, true);
     if (painter->panel_count == 0) {
         int64_t middle = history->began + (history->ended - history->began) / 2;
-        add_panel(painter, &(struct finding){.kind = NOTHING, .from = middle, .to = middle});
+        add_panel(painter, &(struct finding){.kind = NOTHING, .from = middle, .to = middle},
+                  middle);
         snprintf(painter->panels[0].why, sizeof painter->panels[0].why, "The middle of the run");
     }
     qsort(painter->panels, (size_t)painter->panel_count, sizeof *painter->panels, compare_panels);
@@ -931,18 +979,20 @@ static void paint_legend(struct painter *painter)
         const char *text;
         double room;
     } entries[] = {
-        {"<rect y='4' width='22' height='3' fill='#0072b2' fill-opacity='0.55'/>", "waits", 78},
-        {"<rect width='22' height='11' fill='#0072b2'/>", "holds", 78},
+        {"<rect y='4' width='22' height='3' fill='#0072b2' fill-opacity='0.55'/>", "waiting", 88},
+        {"<rect width='22' height='11' fill='#0072b2'/>", "holding", 88},
         {"<path d='M0 5.5h22' stroke='#0072b2' stroke-width='11' stroke-dasharray='3 2'/>",
-         "stayed inside beyond its lease: others may hold it", 330},
+         "still working after its lease", 200},
+        {"<rect y='-2' width='22' height='15' fill='#0072b2' fill-opacity='0.35'/>",
+         "remaining lease of a dead holder", 230},
         {"<rect y='-2' width='22' height='15' fill='#000' fill-opacity='0.25'/>",
-         "fault, at one process", 170},
-        {"<rect y='-2' width='22' height='15' fill='#000' fill-opacity='0.08'/>", "at everybody",
-         120},
+         "fault in one process", 160},
+        {"<rect y='-2' width='22' height='15' fill='#000' fill-opacity='0.08'/>", "fault for all",
+         110},
         {"<path d='M7 1l8 8m0 -8l-8 8' stroke='#000' stroke-width='2.2'/>", "killed", 80},
         {"<rect width='22' height='11' fill='" RED "' fill-opacity='0.1' stroke='" RED "'/>",
          "violation", 90},
-        {"<path d='M11 12l-7 -12h14z' fill='" INK "'/>", "what a title names", 130},
+        {"<path d='M11 12l-7 -12h14z' fill='" INK "'/>", "the event in the title", 130},
     };
     for (size_t i = 0; i < sizeof entries / sizeof *entries; i++) {
         fprintf(out, "<g transform='translate(%.1f %.1f)'>%s<text x='27' y='10'>%s</text></g>\n", x,

@@ -1,0 +1,109 @@
+/* What the picture shows of dead holders, and of faults that hit one process. */
+#include "stress/shared/judge/picture.h"
+#include "tests/stress/paper.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Draws what is on paper. The text is valid until the next call. */
+static const char *draw(void)
+{
+    static char text[2000000];   /* the limit that picture.h promises */
+    char path[] = "/tmp/dlock-picture-XXXXXX";
+    int file = mkstemp(path);
+    assert_true(picture_write(path, &paper.history, judged()));
+    ssize_t length = read(file, text, sizeof text);
+    close(file);
+    unlink(path);
+    assert_in_range(length, 1, sizeof text - 1);
+    text[length] = '\0';
+    return text;
+}
+
+static void kill_at(int process, int fault, int64_t at)
+{
+    write_note(process, NOTE_DIED, -1, at);
+    write_fault(fault, process, at, at);
+}
+
+/* The width of the first remaining lease, in whole pixels; 0 if there is none. */
+static long lease_width(const char *picture)
+{
+    const char *lease = strstr(picture, "class='lease'");
+    return lease != NULL ? strtol(strchr(strstr(lease, " d='M"), 'h') + 1, NULL, 10) : 0;
+}
+
+/* The run lasts a second, and is 1280 pixels wide. */
+static void test_a_lease_is_drawn_from_the_death_to_its_end(void **state)
+{
+    (void)state;
+    clear(2, 1);
+    enter(0, 0, 10, 20, 300000, 1);
+    write_note(0, NOTE_RENEWED, 0, 100000)->until = 500000;
+    kill_at(0, FAULT_KILL_HOLDER, 250000);
+    assert_int_equal(lease_width(draw()), 320);
+    assert_non_null(strstr(draw(), ">remaining lease of a dead holder<"));
+}
+
+static void test_no_lease_remains_after_a_wait_a_release_or_its_end(void **state)
+{
+    (void)state;
+    clear(3, 1);
+    write_note(0, NOTE_ASKED, 0, 10);
+    kill_at(0, FAULT_KILL_WAITER, 100);
+    hold(1, 10, 20, 30, 1);
+    kill_at(1, FAULT_KILL_HOLDER, 200);
+    enter(2, 0, 40, 50, 250, 2);
+    kill_at(2, FAULT_KILL_HOLDER, 300);
+    assert_null(strstr(draw(), "class='lease'"));
+}
+
+/* Too many holds for one panel. Process 7 and key 1 stay unused. */
+static void write_busy_run(void)
+{
+    clear(PROCESSES, 2);
+    for (int64_t i = 1; i < 5000; i++) {
+        hold((int)(i % 7), i * 200 - 50, i * 200, i * 200 + 60, (uint64_t)i);
+    }
+}
+
+static void test_a_long_run_shows_the_whole_lease_of_a_dead_holder(void **state)
+{
+    (void)state;
+    write_busy_run();
+    enter(7, 1, 100000, 100010, 300000, 1);
+    kill_at(7, FAULT_KILL_HOLDER, 100020);
+    const char *picture = draw();
+    assert_non_null(strstr(picture, "A fault: kill-holder, at 0.100 s, process 7"));
+    assert_int_equal(lease_width(picture), 1280 * 2 / 3);
+}
+
+static void test_a_long_run_shows_a_fault_of_one_process(void **state)
+{
+    (void)state;
+    write_busy_run();
+    write_fault(FAULT_PROXY_DELAY, 3, 100000, 110000);
+    assert_non_null(strstr(draw(), "A fault: proxy-delay, at 0.100 s, process 3"));
+}
+
+static void test_a_kill_does_not_end_a_fault_of_the_proxy(void **state)
+{
+    (void)state;
+    clear(2, 1);
+    kill_at(0, FAULT_KILL_WAITER, 200000);
+    write_fault(FAULT_PROXY_DELAY, 0, 100000, 600000);
+    assert_non_null(strstr(draw(), "width='640.0' height='22.0'"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_lease_is_drawn_from_the_death_to_its_end),
+        cmocka_unit_test(test_no_lease_remains_after_a_wait_a_release_or_its_end),
+        cmocka_unit_test(test_a_long_run_shows_the_whole_lease_of_a_dead_holder),
+        cmocka_unit_test(test_a_long_run_shows_a_fault_of_one_process),
+        cmocka_unit_test(test_a_kill_does_not_end_a_fault_of_the_proxy),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
