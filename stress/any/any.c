@@ -7,6 +7,7 @@
 #include "stress/any/scenarios.h"
 #include "stress/any/story.h"
 #include "stress/shared/program/program.h"
+#include "tests/servers/relay.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -19,12 +20,11 @@ enum { STORIES_MAX = 100, PROBE_MIN = 100 * MS };
 static struct {
     const char *lock;
     const char *scenario;
-    const char *json;
     int64_t lease_ms;
     int64_t patience_ms;
     int64_t attempts;
     int64_t rounds;
-    bool timelines;
+    struct report_options report;
 } settings = {.lease_ms = 1000, .patience_ms = 5000, .attempts = 4, .rounds = 1};
 
 static struct story stories[STORIES_MAX];
@@ -35,7 +35,8 @@ static const char usage[] =
     "       make stress-any LOCK=COMMAND [STRESS_FLAGS='OPTION...']\n"
     "\n"
     "Tests a lock under faults. COMMAND is a worker: it gets a private server in REDIS_URL, reads\n"
-    "commands from standard input, and answers each in one line. See docs/any-lock.md.\n"
+    "commands from standard input, and answers each in one line.\n"
+    "The manual is " MANUAL ".\n"
     "\n"
     "  (at its start)         ready NAME VERSION\n"
     "  acquire KEY LEASE_MS   acquired [FENCE] | busy | error WHY\n"
@@ -51,7 +52,9 @@ static const char usage[] =
     "  --attempts N         tries on a slow machine, each with twice the lease (4)\n"
     "  --rounds N           how often to run each scenario (1)\n"
     "  --timelines          show the timeline of every run\n"
-    "  --json FILE          write the results as JSON, too\n"
+    "  --json FILE          write the results as JSON\n"
+    "  --junit FILE         write them as JUnit XML\n"
+    "  --markdown FILE      write them as Markdown, such as to $GITHUB_STEP_SUMMARY\n"
     "\n"
     "Exit status: 0 no violation, 1 a violation, 2 not proven, or could not run.\n";
 
@@ -84,8 +87,10 @@ static const struct setting options[] = {
     {"patience-ms", .number = &settings.patience_ms, .least = 100, .most = 600000},
     {"attempts", .number = &settings.attempts, .least = 1, .most = 10},
     {"rounds", .number = &settings.rounds, .least = 1, .most = 1000},
-    {"timelines", .given = &settings.timelines},
-    {"json", .text = &settings.json},
+    {"timelines", .given = &settings.report.all_timelines},
+    {"json", .text = &settings.report.json},
+    {"junit", .text = &settings.report.junit},
+    {"markdown", .text = &settings.report.markdown},
     {0},
 };
 
@@ -180,17 +185,28 @@ static void attempt(struct run *run, const struct story *story, struct subject *
     run->result = result_of(run);
 }
 
+static void note_interruption(struct report *report)
+{
+    char why[50];
+    if (stage_interrupted != 0) {
+        snprintf(why, sizeof why, "interrupted by signal %d", stage_interrupted);
+        report_end_early(report, why, NULL);
+    }
+}
+
 /* Returns false if no further story should run. */
 static bool run_story(struct report *report, const struct story *story, struct subject *subject,
                       int round)
 {
-    struct run run = {.scenario = story->name};
+    struct run run = {.scenario = story->name, .round = settings.rounds > 1 ? round + 1 : 0};
+    int64_t began = relay_clock_us();
     attempt(&run, story, subject, round);
     while (run.result == NOT_PROVEN && run.timeline.ending == END_SLOW &&
            run.attempts < settings.attempts) {
         complain("%s: repeating with twice the lease: %s", story->name, run.timeline.why);
         attempt(&run, story, subject, round);
     }
+    run.seconds = in_seconds(relay_clock_us() - began);
 
     /* A worker that got through no attempt would only waste the same time in every story. */
     bool fatal = run.timeline.ending == END_FATAL || !subject->known;
@@ -200,8 +216,12 @@ static bool run_story(struct report *report, const struct story *story, struct s
     if (fatal && stage_interrupted == 0) {
         report_timeline(stderr, &run);
         complain("%s: %s", story->name, run.timeline.why);
+        report_end_early(report, run.timeline.why, &run);
     }
     timeline_free(&run.timeline);
+    if (ferror(stdout) != 0) {
+        report_end_early(report, "cannot write to standard output", NULL);
+    }
     return !fatal && ferror(stdout) == 0;
 }
 
@@ -218,15 +238,13 @@ static int run_all(struct report *report)
             complete = run_story(report, &stories[i], &subject, round);
         }
     }
-    bool written = report_close(report, subject.title, complete);
-    if (report->totals[VIOLATION] > 0) {
-        return VIOLATED;
-    }
-    if (stage_interrupted != 0) {
+    note_interruption(report);
+    int status = report_status(report);
+    bool written = report_close(report, subject.title);
+    if (status != VIOLATED && stage_interrupted != 0) {
         return SIGNALLED + stage_interrupted;
     }
-    bool proven = report->totals[NOT_PROVEN] == 0 && report->totals[SKIPPED] < report->runs;
-    return complete && written && proven ? GOOD : COULD_NOT_RUN;
+    return status == GOOD && !written ? COULD_NOT_RUN : status;
 }
 
 int main(int argc, char **argv)
@@ -236,12 +254,18 @@ int main(int argc, char **argv)
     if (!read_options(argc, argv, options, usage, &status)) {
         return end_with(status);
     }
+    prepare_process();
+
+    /* This comes first, so that a mistake in a story does not leave an old report in place. */
+    if (!summary_begin(program_name(), settings.report.junit, settings.report.markdown)) {
+        return COULD_NOT_RUN;
+    }
     if (settings.lock == NULL || *settings.lock == '\0') {
         complain("name a worker with --lock COMMAND, or make stress-any LOCK=COMMAND; see --help");
         return COULD_NOT_RUN;
     }
-    prepare_process();
-    if (!load_stories() || !report_open(&report, settings.json, settings.timelines)) {
+    if (!load_stories() ||
+        !report_open(&report, &settings.report, (size_t)(story_count * settings.rounds))) {
         return COULD_NOT_RUN;
     }
     return end_with(run_all(&report));

@@ -16,6 +16,11 @@ judge() {
 # ends STATUS TEXT
 ends() { is "$status" "$1" && says "$2"; }
 
+# counts STATUS TOTALS: the line after the verdict has these totals, and no others.
+counts() {
+    is "$status" "$1" && is "$(sed -n '/^verdict: /{ n; s/.*: //p; q; }' "$out")" "$2"
+}
+
 # caught SCENARIO VIOLATION
 caught() { is "$status" 1 && grep -q "^$1  *violated: .*$2" "$out" && says "JUDGE  $2: "; }
 

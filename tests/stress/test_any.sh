@@ -42,11 +42,12 @@ check 'each way to lose a lease takes effect, and is counted separately' \
 check 'a lock without a fence skips the test of fences' is "$(with skipped)" lose-fence
 
 collect flock
-check 'flock passes' ends 0 '6 passed, 0 violated'
+check 'flock passes' counts 0 '6 passed, 22 skipped'
 check 'a lock without a lease is not blamed' says 'stop-holder     skipped: the lock did not expire'
 
 collect dlock
-check 'dlock passes, and skips nothing' ends 0 ', 0 skipped, 0 not proven'
+check 'dlock passes' ends 0 'verdict: good: no violation in 28 runs'
+check 'and skips nothing' is "$(grep -cE 'skipped|not proven' "$out")" 0
 
 children=
 leaves_nothing 'all runs'

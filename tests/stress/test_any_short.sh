@@ -25,7 +25,7 @@ do
 done
 
 judge "$workers/flock.sh" --scenario calm,kill-holder,late-reply
-check 'flock passes' ends 0 '2 passed, 0 violated, 0 unavoidable, 1 skipped'
+check 'flock passes' counts 0 '2 passed, 1 skipped'
 check 'a skipped scenario is named' says 'late-reply      skipped: the lock does not use REDIS_URL'
 
 judge "'$dlock' waiting" --scenario calm,stop-holder,late-reply

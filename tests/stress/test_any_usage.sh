@@ -1,5 +1,5 @@
 #!/bin/sh
-# stress/any as a program: options, stories, bad workers, a slow machine, JSON, signals, its page.
+# stress/any as a program: options, stories, bad workers, a slow machine, reports, signals, docs.
 #
 #     sh tests/stress/test_any_usage.sh build/debug/any
 . "$(dirname "$0")/any.sh"
@@ -12,6 +12,17 @@ refuses() {
     check "status 2: $text" ends 2 "$text"
 }
 
+# reported FAILURES ERRORS: the JUnit file has these counts, and the Markdown begins with the
+# verdict that was printed.
+junit=$work/junit.xml
+markdown=$work/summary.md
+reported() {
+    said=$(sed -n '/^verdict: /{ s/^verdict: //p; q; }' "$out")
+    python3 -c 'import sys, xml.etree.ElementTree as tree; tree.parse(sys.argv[1])' "$junit" &&
+        grep -q "<testsuite .* failures=\"$1\" errors=\"$2\"" "$junit" &&
+        is "$(head -n 1 "$markdown")" "## any: ${said:-the run did not finish}"
+}
+
 # --- options ---
 
 run 60 "$any" --help
@@ -19,16 +30,30 @@ check '--help shows the protocol' ends 0 'acquire KEY LEASE_MS'
 refuses 'name a worker' ''
 refuses '--rounds takes a number' true --rounds 0
 refuses '"clam" is neither a scenario' true --scenario calm,clam
-refuses "cannot write $work/no/file" true --json "$work/no/file"
-refuses '0 passed' "$workers/flock.sh" --scenario eviction
+refuses 'unknown option "--what"' true --what=1
+refuses 'unknown option "-x"' true -xy
+refuses 'ambiguous option "--j"' true --j
+refuses '--timelines takes no value' true --timelines=1
+refuses 'unexpected argument "calm"' true calm
+run 60 "$any" --lock
+check 'a missing value is named' ends 2 'any: --lock needs a value'
+for format in json junit markdown; do
+    refuses "cannot write $work/no/file" ": >'$work/started'" "--$format" "$work/no/file"
+done
+check 'these start no worker' [ ! -e "$work/started" ]
+refuses 'verdict: not proven: all scenarios were skipped' "$workers/flock.sh" --scenario eviction \
+    --junit "$junit" --markdown "$markdown"
+check 'that is an error in the reports' reported 0 1
 
 # --- stories ---
 
 story() { printf '%s\n' "$@" >"$work/story"; }
 story '# A restart keeps the lock; the server has it on disk.' 'A acquires  # first' '' \
     'the server is killed; the server recovers' 'B must wait'
-judge "$control none" --scenario "$work/story" --rounds 2
-check 'a story from a file runs, in each round' ends 0 '2 passed'
+judge "$control none" --scenario "$work/story" --rounds 2 --junit "$junit" --markdown "$markdown"
+check 'a story from a file runs, in each round' counts 0 '2 passed'
+check 'its reports pass' reported 0 0
+check 'each round has its own name' grep -q 'story, round 2"' "$junit"
 while IFS='|' read -r steps text; do
     story '# a comment' "$steps"
     refuses "$text" "$control none" --scenario "$work/story"
@@ -48,6 +73,9 @@ END
 answering() { echo "echo ready bad 1; while read -r line; do echo $1; done"; }
 refuses 'exited with status 127' ./no-such-worker
 check 'its standard error is shown' says 'not found'
+refuses 'verdict: not proven: worker' 'echo "<b>]]>" >&2' --junit "$junit" --markdown "$markdown"
+check 'a test that ends early is an error in the reports' reported 0 1
+check "they have the worker's output" grep -qF 'stderr: <b>]]>' "$markdown"
 refuses 'wrote "y"; expected "ready NAME VERSION"' yes
 refuses 'wrote "acquired -1"' "$(answering 'acquired -1')"
 refuses 'wrote "acquired"; expected "released"' "$(answering acquired)"
@@ -66,15 +94,23 @@ while read -r verb key lease_ms; do
     if [ "$verb" = acquire ]; then echo acquired; else echo done; fi
 done
 END
-judge "sh $work/slow" --scenario calm --lease-ms 200 --patience-ms 60000 --attempts 1
+judge "sh $work/slow" --scenario calm --lease-ms 200 --patience-ms 60000 --attempts 1 \
+    --junit "$junit" --markdown "$markdown"
+check 'a slow run is an error in the reports' reported 0 1
 check 'a slow run is not proven' ends 2 "not proven: the holder's lease may have ended"
 judge "sh $work/slow" --scenario calm --lease-ms 200
 check 'a repetition with a longer lease decides' caught calm overlap
 refuses 'or the machine, was busy' 'while :; do :; done' --attempts 1
 
-# --- JSON ---
+# --- the reports of a violation ---
 
-judge "$control trusting" --scenario calm,late-reply --json "$work/json"
+judge "$control trusting" --scenario calm,late-reply --json "$work/json" \
+    --junit "$junit" --markdown "$markdown"
+check 'the final report begins with the verdict' \
+    is "$(sed -n '/^$/{ n; p; q; }' "$out")" 'verdict: BAD: a violation in 1 of 2 runs'
+check 'its totals have no zeros' counts 1 '1 passed, 1 violated'
+check 'a violation is a failure in the reports' reported 1 0
+check 'they have its timeline' grep -q 'JUDGE  expired' "$markdown"
 check '--json has the results, the finding and its timeline' /usr/bin/python3 -c '
 import json, sys
 report = json.load(open(sys.argv[1]))
@@ -87,7 +123,12 @@ assert late["timeline"][-1]["text"] == "< acquired"' "$work/json"
 
 story 'A is stopped; the server is stopped; B starts to acquire; 1000 leases pass'
 in_the_middle() { grep -qs 'acquire key-' "$home"/any-*/asked; }
-ends_early "$any" --scenario "$work/story" --lock "tee -a \$LOCK_DIR/asked | $control none"
+ends_early "$any" --scenario "$work/story" --lock "tee -a \$LOCK_DIR/asked | $control none" \
+    --junit "$junit" --markdown "$markdown"
+check 'SIGINT: nothing is proven' says 'verdict: not proven: interrupted by signal 2'
+check 'SIGINT: that is an error in the reports' reported 0 1
+refuses 'neither a scenario' true --scenario clam --junit "$junit" --markdown "$markdown"
+check 'a test that does not start replaces the old reports' reported 0 1
 
 # --- the page ---
 
