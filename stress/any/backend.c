@@ -3,6 +3,7 @@
 #include "tests/servers/servers.h"
 
 #include <hiredis/hiredis.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <sys/time.h>
@@ -110,15 +111,23 @@ static bool write_clock(struct backend *backend)
                                 backend->clock_file, strerror(errno));
 }
 
-/* The library lies beside this program. It is loaded through a link, because LD_PRELOAD cannot name
- * a path with spaces. */
+/* The library is beside this program in build/, and in ../lib/dlock once it is installed. */
+static void find_clock(char library[PATH_MAX])
+{
+    char program[PATH_MAX - 32] = "";   /* leaves room for the library's name */
+    (void)!readlink("/proc/self/exe", program, sizeof program - 1);
+    snprintf(library, PATH_MAX, "%s-clock.so", program);
+    if (access(library, R_OK) != 0) {
+        snprintf(library, PATH_MAX, "%s/../lib/dlock/any-clock.so", dirname(program));
+    }
+}
+
+/* The library is loaded through a link, because LD_PRELOAD cannot name a path with spaces. */
 static bool prepare_clock(struct backend *backend, const char *directory)
 {
-    static const char suffix[] = "-clock.so";
-    char library[PATH_MAX] = "";
+    char library[PATH_MAX];
     char link[SERVER_PATH_MAX];
-    (void)!readlink("/proc/self/exe", library, sizeof library - sizeof suffix);
-    strcat(library, suffix);
+    find_clock(library);
     snprintf(link, sizeof link, "%s/.clock.so", directory);
     if (access(library, R_OK) != 0 || symlink(library, link) != 0) {
         return timeline_end(backend->timeline, END_BROKEN, "%s: %s", library, strerror(errno));
