@@ -1,0 +1,26 @@
+#!/bin/sh
+# Checks each sample workflow in the docs with actionlint. `make matrix` runs it, because actionlint
+# comes from conda-forge.
+cd "$(dirname "$0")/../.." || exit 1
+. tests/support/checks.sh
+
+actionlint=$(sh tools/conda.sh actionlint 1.7.12) || exit 1
+check 'shellcheck is there; without it actionlint skips the commands' command -v shellcheck
+
+awk -v work="$work" '
+    /^```/ { file = "" }
+    file { print >file }
+    /^```ya?ml$/ { page = FILENAME; sub(/.*\//, "", page); file = work "/" page "-" FNR ".yml" }
+    ' README.md docs/*.md
+workflows=$(grep -l '^jobs:' "$work"/*.yml)
+check 'the docs have workflows' [ -n "$workflows" ]
+
+while read -r workflow; do
+    run 120 "$actionlint" "$workflow"
+    check "${workflow##*/}: passes actionlint" is "$status" 0
+done <<END
+$workflows
+END
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
