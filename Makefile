@@ -1,8 +1,8 @@
 # dlock is one header. This file builds its command, tests, examples and benchmarks, under build/.
 #
 # You may set CC CXX CPPFLAGS CFLAGS CXXFLAGS LDFLAGS LDLIBS PREFIX DESTDIR. Your flags come after
-# those of this file, and override them. V=1 shows the commands. Every target but install first
-# installs the packages that it needs.
+# those of this file, and override them. V=1 shows the commands. Every target but install and
+# install-stress first installs the packages that it needs.
 #
 # demo, install and uninstall are also for a Mac, which has GNU make 3.81 and BSD's tools.
 
@@ -171,9 +171,10 @@ build/$(1)/%: build/$(1)/examples/%.o
 endef
 $(foreach name,$(CONFIGURATIONS),$(eval $(call CONFIGURATION,$(name))))
 # redis-server loads it, so it gets no sanitizer.
+CLOCK_FLAGS := -std=gnu11 -Wall -Wextra -O2 -shared -fPIC
 build/%/any-clock.so: stress/any/preload/clock.c | deps
 	@mkdir -p $(@D); echo '  CC   $@'
-	$(Q)$(CC) -std=gnu11 -Wall -Wextra -O2 -shared -fPIC -o $@ $<
+	$(Q)$(CC) $(CLOCK_FLAGS) -o $@ $<
 # The programs of build/debug, linked with a model that has Lua 5.4.
 WITH_LUA54 = $(patsubst %,build/debug/%,$(filter-out %/model.o,$(1))) build/lua54/model54.o
 build/lua54/model54.o: tests/model/model.c | deps
@@ -238,7 +239,8 @@ CORE := $(call CONTROLS,debug) $(CORE_TESTS:%=build/debug/%) $(CORE_SCRIPTS) \
 REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_sim.sh build/release/sim' $(call WHOLE,debug) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
-    'tests/stress/test_any_usage.sh build/debug/any' \
+    'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
+    'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \
     'tests/stress/test_network.sh build/debug/network' \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(TESTS))) \
     'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
@@ -288,7 +290,7 @@ NEEDS_fuzz := $(NEEDS_fuzz-replay) $(NEEDS_clang_rt)
 NEEDS_lua54 := lua5.4/lua.h=liblua5.4-dev
 NEEDS_suites := $(NEEDS_fuzz-replay) $(NEEDS_demo)
 NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) $(NEEDS_lua54) openssl=openssl xz=xz-utils \
-    /usr/sbin/nutcracker=nutcracker /usr/sbin/haproxy=haproxy \
+    /usr/sbin/nutcracker=nutcracker /usr/sbin/haproxy=haproxy shellcheck=shellcheck \
     $(shell sh tests/ports/linux.sh --needs $(PORTS))
 NEEDS_test := $(NEEDS_suites) $(NEEDS_cxx)
 NEEDS_tsan := $(NEEDS_suites) $(NEEDS_sanitizers) openssl=openssl
@@ -301,7 +303,7 @@ NEEDS_dist := git=git
 NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
 NEEDS_test-all := $(NEEDS_mutants) $(NEEDS_loops) $(NEEDS_neighbours) $(NEEDS_dist) $(NEEDS_deb) \
-    $(NEEDS_linters) $(NEEDS_status) $(NEEDS_shells) \
+    $(NEEDS_linters) $(NEEDS_status) $(NEEDS_shells) cmark-gfm=cmark-gfm \
     pkg-config=pkg-config cmake=cmake meson=meson $(NEEDS_clang_rt) ev.h=libev-dev \
     asio.hpp=libasio-dev glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
 NEEDS_test-rest := $(NEEDS_test-all)
@@ -515,18 +517,27 @@ INSTALLED_COMMAND := cli/dlock.1=share/man/man1/dlock.1 \
     cli/dlock.bash=share/bash-completion/completions/dlock \
     cli/dlock.zsh=share/zsh/$(if $(IN_DEBIANS_USR),vendor-completions,site-functions)/_dlock \
     cli/dlock.fish=share/fish/vendor_completions.d/dlock.fish
+# The workers come before the manual, so that uninstall finds the manual's directory empty.
+INSTALLED_STRESS := $(foreach file,$(wildcard stress/any/workers/*), \
+    $(file)=share/doc/dlock/workers/$(notdir $(file))) docs/any-lock.md=share/doc/dlock/any-lock.md
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
 # $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no
 # directories.
 COPY = for pair in $(1); do file=$$root/$${pair\#*=}; mkdir -p "$${file%/*}"; \
     install -m 644 "$${pair%=*}" "$$file"; done
-# Puts the command into the directory $work: the one in build/ if that is up to date. A new one is
-# not built there, because after `sudo make install` build/ would belong to root.
-GET_COMMAND = if [ "$$(find dlock.h cli/*.[ch] -newer build/release/dlock 2>&1)" ]; \
+# $(call GET,program,objects,sources) puts a program into the directory $work: the one in build/ if
+# that is up to date. A new one is not built there, because after `sudo make install` build/ would
+# belong to root.
+GET = if [ "$$(find dlock.h $(3) -newer build/release/$(1) 2>&1)" ]; \
     then $(CC) -std=gnu11 -I. $(release_FLAGS) $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) \
-    -o "$$work/dlock" $(COMMAND:.o=.c) $(HIREDIS_LIBS) $(TLS_LIBS) -lpthread $(LDLIBS); \
-    else cp build/release/dlock "$$work"; fi
+    -o "$$work/$(1)" $(2:.o=.c) $(HIREDIS_LIBS) $(TLS_LIBS) -lpthread $(LDLIBS); \
+    else cp build/release/$(1) "$$work"; fi
+STRESS_SOURCES := $(filter stress/% tests/servers/% tests/support/%,$(SOURCES))
+# Sets $why, after a failure of the compiler that is logged in $work/log.
+WHY_NOT_BUILT = missing=$$(sh tools/deps.sh missing $(NEEDS_command)); \
+    why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
+    [ -z "$$missing" ] || why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"
 
 install:  ## install the header and the command in DESTDIR/PREFIX
 	@set -e; umask 022; $(ROOT); $(call COPY,$(INSTALLED)); \
@@ -539,22 +550,33 @@ install:  ## install the header and the command in DESTDIR/PREFIX
 	    'Requires: dlock openssl' 'Cflags: -DDLOCK_TLS' >"$$root/share/pkgconfig/dlock-tls.pc"; \
 	echo "installed in $$root: dlock $(VERSION)"
 	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
-	if $(GET_COMMAND) >"$$work/log" 2>&1; then \
+	if $(call GET,dlock,$(COMMAND),cli/*.[ch]) >"$$work/log" 2>&1; then \
 	    mkdir -p "$$root/bin"; install -m 755 "$$work/dlock" "$$root/bin/dlock"; \
 	    $(call COPY,$(INSTALLED_COMMAND)); \
 	    echo "installed the command: $$root/bin/dlock"; \
 	else \
-	    missing=$$(sh tools/deps.sh missing $(NEEDS_command)); \
-	    why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
-	    [ -z "$$missing" ] || \
-	        why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"; \
+	    $(WHY_NOT_BUILT); \
 	    echo "the command dlock was not installed: $$why"; \
 	fi
 
-uninstall:  ## remove what make install copied to DESTDIR/PREFIX
+install-stress:  ## install dlock-stress and dlock-stress-any in DESTDIR/PREFIX
+	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	if ! { $(call GET,mutex,$(MUTEX),$(STRESS_SOURCES)) && \
+	    $(call GET,any,$(ANY),$(STRESS_SOURCES)) && \
+	    $(CC) $(CLOCK_FLAGS) -o "$$work/clock" stress/any/preload/clock.c; } >"$$work/log" 2>&1; \
+	then $(WHY_NOT_BUILT); echo "dlock-stress was not installed: $$why" >&2; exit 1; fi; \
+	mkdir -p "$$root/bin" "$$root/lib/dlock"; \
+	install -m 755 "$$work/mutex" "$$root/bin/dlock-stress"; \
+	install -m 755 "$$work/any" "$$root/bin/dlock-stress-any"; \
+	install -m 644 "$$work/clock" "$$root/lib/dlock/any-clock.so"; \
+	$(call COPY,$(INSTALLED_STRESS)); chmod 755 "$$root"/share/doc/dlock/workers/*.sh; \
+	echo "installed in $$root/bin: dlock-stress and dlock-stress-any"
+
+uninstall:  ## remove what install and install-stress copied to DESTDIR/PREFIX
 	@$(ROOT); \
 	for pair in $(INSTALLED) $(INSTALLED_COMMAND) =bin/dlock =share/pkgconfig/dlock.pc \
-	    =share/pkgconfig/dlock-tls.pc; do \
+	    =share/pkgconfig/dlock-tls.pc $(INSTALLED_STRESS) =bin/dlock-stress =bin/dlock-stress-any \
+	    =lib/dlock/any-clock.so; do \
 	    file=$$root/$${pair#*=}; rm -f "$$file" || exit 1; \
 	    case $${pair#*=} in */dlock/*) rmdir "$${file%/*}" 2>/dev/null ;; esac; \
 	done; true

@@ -168,6 +168,7 @@ run() {
         report "$(sh tools/run.sh -s "$service" "$directory/log" \
             "tests/cli/services.sh build/debug/dlock $service")"
     done
+    report "$(sh tools/run.sh -s actionlint "$directory/log" tests/building/workflows.sh)"
     port 'Lua 5.4' lua54.sh "$PORTABLE"
     for system in $PORTS; do
         port "$system" linux.sh "$system"

@@ -249,7 +249,8 @@ workflow() { # against this socket
     rm -rf "$work/user/dlock"
     shown yaml docs/testing.md | sed -n 's/^ *- run: //p' |
         sed "s|redis://[^ ']*|unix://$1|; s/--seconds 60/--seconds 3/" >"$work/steps"
-    run 300 env -C "$work/user" MAKEFLAGS= CFLAGS=-O0 sh -e "$work/steps"
+    run 300 env -C "$work/user" MAKEFLAGS= CFLAGS=-O0 GITHUB_STEP_SUMMARY="$work/summary.md" \
+        sh -e "$work/steps"
 }
 workflow "$socket"
 check 'docs/testing.md: the workflow passes' eval "is $status 0 && says 'verdict: good'"

@@ -228,7 +228,7 @@ static void assert_marked(const char *title, const char *text)
 
 static void test_the_picture_says_what_a_loss_of_data_excuses(void **state)
 {
-    static const char title[] = "No violation, for a server had forgotten a lock";
+    static const char title[] = "Not a violation (the server lost a lock)";
     (void)state;
     clear(3, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
