@@ -311,6 +311,7 @@ NEEDS_lint := $(NEEDS_fuzz-replay) $(NEEDS_loops) $(NEEDS_compilers) clang-forma
     benchmark/benchmark.h=libbenchmark-dev $(NEEDS_linters) luacheck=lua-check
 NEEDS_stress-any := $(NEEDS_demo)
 NEEDS_stress-peers := $(NEEDS_demo) $(NEEDS_neighbours)
+NEEDS_stress-power := $(NEEDS_command) $(NEEDS_demo)
 NEEDS_stress-network := $(NEEDS_command) $(NEEDS_demo)
 # With --url it starts no server.
 NEEDS_stress := $(NEEDS_command) $(if $(filter --url%,$(STRESS_FLAGS)),,$(NEEDS_demo))
@@ -384,6 +385,11 @@ fuzz-replay: $(TARGETS:%=build/debug/replay_%)  ## run the fuzzers' seeds as pla
 
 stress: build/release/mutex  ## test many processes under real faults (STRESS_FLAGS)
 	@build/release/mutex $(STRESS_FLAGS)
+
+# The library is in link.o, which each mutant replaces.
+POWER := $(patsubst %,build/release/%,$(filter-out %/link.o,$(MUTEX)))
+stress-power: $(POWER)  ## measure how often make stress catches a broken lock (POWER_FLAGS)
+	@sh tools/power.sh $(POWER_FLAGS) $^
 
 stress-network: build/release/network  ## test under network faults; needs root (STRESS_FLAGS)
 	@build/release/network $(STRESS_FLAGS)

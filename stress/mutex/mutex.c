@@ -10,8 +10,10 @@
 #include "stress/shared/judge/judge.h"
 #include "stress/shared/servers/link.h"
 #include "stress/mutex/nemesis.h"
+#include "stress/mutex/report.h"
 #include "stress/shared/judge/picture.h"
 #include "stress/shared/program/program.h"
+#include "stress/shared/program/summary.h"
 #include "stress/shared/servers/server.h"
 #include "stress/shared/workers/worker.h"
 
@@ -27,6 +29,8 @@
 enum {
     CALM_MS = 4000,              /* without faults, at the end, or a quarter of a short run   */
     REMOVE_MS = 5000,
+    COMMAND_MAX = 2048,
+    FAULTS_SPARE = 100,          /* for those that are still active when the room runs out    */
     FAULTS_ROOM = 100000,
     NOTES_A_SECOND = 20000,      /* of one process that has everything to itself              */
     NOTES_ROOM = 16 * 1024 * 1024   /* of all processes: 900 MB if they are ever filled       */
@@ -37,6 +41,8 @@ static struct settings {
     const char *faults;
     const char *holders;
     const char *json;
+    const char *junit;
+    const char *markdown;
     const char *svg;
     int64_t processes;
     int64_t keys;
@@ -71,7 +77,7 @@ static const char usage[] =
     "                   or up to 8 of these, as in 2,5,shared. One request in five\n"
     "                   still wants the lock alone.\n"
     "  --processes N    number of processes, 1 to 64 (default: 16)\n"
-    "  --keys N         number of locks, 1 to 64 (default: 4)\n"
+    "  --keys N         number of locks, 1 to 64 (default: 8)\n"
     "  --seconds N      length of the run (default: 60)\n"
     "  --expiry-ms N    the lease, 50 to 60000 (default: 500)\n"
     "  --hold-us N      typical time between a holder's read and its write,\n"
@@ -82,6 +88,8 @@ static const char usage[] =
     "  --seed N         seed of the random choices; timing still varies between runs\n"
     "                   (default: a new seed)\n"
     "  --json FILE      write the verdict as JSON\n"
+    "  --junit FILE     write it as JUnit XML\n"
+    "  --markdown FILE  write it as Markdown, for a job summary\n"
     "  --svg FILE       draw a timeline of waiters, holders and faults\n"
     "  --demo           for 10 s, stop holders for longer than their lease, and count\n"
     "                   the updates that are lost with and without a fence\n"
@@ -109,6 +117,8 @@ static const struct setting options[] = {
     {"list-faults", .list = nemesis_list},
     {"seed", .number = &settings.seed, 0, INT64_MAX},
     {"json", .text = &settings.json},
+    {"junit", .text = &settings.junit},
+    {"markdown", .text = &settings.markdown},
     {"svg", .text = &settings.svg},
     {"demo", .given = &settings.demo},
     {0},
@@ -124,7 +134,7 @@ static void fill_in_defaults(void)
     bool demo = settings.demo;
     uint32_t drawn = 1;
     settings.processes = or_else(settings.processes, demo ? 4 : 16);
-    settings.keys = or_else(settings.keys, demo ? 1 : 4);
+    settings.keys = or_else(settings.keys, demo ? 1 : 8);
     settings.seconds = or_else(settings.seconds, demo ? 10 : 60);
     settings.expiry_ms = or_else(settings.expiry_ms, demo ? 200 : 500);
     settings.hold_us = settings.hold_us >= 0 ? settings.hold_us : demo ? 10000 : 500;
@@ -146,7 +156,7 @@ static bool read_settings(int argc, char **argv, int *status)
         return false;
     }
     if (settings.demo && settings.faults != NULL) {
-        complain("--demo has faults of its own; see mutex --help");
+        complain("--demo has faults of its own; see %s --help", program_name());
         return false;
     }
     if ((settings.url != NULL) + settings.sentinel + settings.cluster + (settings.quorum > 0) > 1) {
@@ -176,6 +186,8 @@ static struct run {
     bool faults[FAULT_COUNT];
     struct fault_note fault_notes[FAULTS_ROOM];
     struct fault_tape fault_tape;
+    struct history history;
+    char command[COMMAND_MAX];
     char prefix[32];
     int64_t began;          /* microseconds */
     int64_t ended;
@@ -206,7 +218,7 @@ static void show_progress(int64_t now)
     uint64_t acquired = sum(run.work.witness->acquired);
     fprintf(stderr,
             "%s%4" PRId64 " of %" PRId64 " s: %" PRIu64 " acquisitions, %.0f a second; %" PRIu32
-            " faults; %" PRIu64 " clashes to be judged%s",
+            " faults; %" PRIu64 " suspected overlaps%s",
             terminal ? "\r" : "", (now - run.began) / 1000000, settings.seconds, acquired,
             (double)(acquired - shown) * 1e6 / (double)(now - shown_at),
             atomic_load(&run.fault_tape.count), sum(run.work.witness->suspicions),
@@ -245,6 +257,9 @@ static bool run_processes(void)
             calm = true;
         }
         nemesis_step(run.nemesis, now);
+        if (atomic_load(&run.fault_tape.count) > FAULTS_ROOM - FAULTS_SPARE) {
+            atomic_store(&run.work.witness->full, 1);
+        }
         crew_wait(&run.crew.interrupted);
         bool replace = atomic_load(&run.work.witness->full) == 0;
         good = crew_reap(&run.crew, replace) && nemesis_can_go_on();
@@ -386,7 +401,8 @@ static bool prepare(void)
 {
     char why[256];
     uint64_t drawn = (uint64_t)now_us();
-    if (!prepare_limits() || !can_write(settings.json) || !can_write(settings.svg)) {
+    if (!summary_begin(program_name(), settings.junit, settings.markdown) || !prepare_limits() ||
+        !can_write(settings.json) || !can_write(settings.svg)) {
         return false;
     }
     run.origin = origin_of_server();
@@ -444,6 +460,7 @@ static void remove_keys(const char *url)
 static void tidy_up(void)
 {
     if (run.nemesis != NULL) {
+        nemesis_count(run.nemesis, &run.history);
         nemesis_close(run.nemesis);
     }
     if (settings.url != NULL && run.has_keys) {
@@ -459,26 +476,32 @@ static void tidy_up(void)
 /* How to call it to do the same again, but for the URL, which may hold a password. */
 static void announce(void)
 {
-    printf("mutex%s%s%s", settings.demo ? " --demo" : "", settings.sentinel ? " --sentinel" : "",
-           settings.cluster ? " --cluster" : "");
+    FILE *out = fmemopen(run.command, sizeof run.command - 1, "w");
+    if (out == NULL) {
+        return;
+    }
+    fprintf(out, "%s%s%s%s", program_name(), settings.demo ? " --demo" : "",
+            settings.sentinel ? " --sentinel" : "", settings.cluster ? " --cluster" : "");
     if (settings.quorum > 0) {
-        printf(" --quorum %" PRId64, settings.quorum);
+        fprintf(out, " --quorum %" PRId64, settings.quorum);
     }
     if (settings.holders != NULL) {
-        printf(" --holders %s", settings.holders);
+        fprintf(out, " --holders %s", settings.holders);
     }
     if (settings.replicas > 0) {
-        printf(" --replicas %" PRId64, settings.replicas);
+        fprintf(out, " --replicas %" PRId64, settings.replicas);
     }
-    printf(" --processes %" PRId64 " --keys %" PRId64 " --seconds %" PRId64 " --expiry-ms %" PRId64
-           "\n      --hold-us %" PRId64 "%s%s --seed %" PRId64 ", on %s\n\n",
-           settings.processes, settings.keys, settings.seconds, settings.expiry_ms,
-           settings.hold_us, settings.demo ? "" : " --faults ",
-           settings.demo ? "" : settings.faults, settings.seed,
-           settings.url != NULL         ? "the server of --url"
-           : run.origin > ORIGIN_SERVER ? "servers of its own"
-                                        : "a server of its own");
-    fflush(stdout);
+    fprintf(out,
+            " --processes %" PRId64 " --keys %" PRId64 " --seconds %" PRId64 " --expiry-ms %" PRId64
+            "\n      --hold-us %" PRId64 "%s%s --seed %" PRId64 ", on %s\n",
+            settings.processes, settings.keys, settings.seconds, settings.expiry_ms,
+            settings.hold_us, settings.demo ? "" : " --faults ",
+            settings.demo ? "" : settings.faults, settings.seed,
+            settings.url != NULL         ? "the server of --url"
+            : run.origin > ORIGIN_SERVER ? "servers of its own"
+                                         : "a server of its own");
+    fclose(out);
+    fprintf(stderr, "%s\n", run.command);
 }
 
 static bool write_json(const struct verdict *verdict)
@@ -501,16 +524,16 @@ static bool write_json(const struct verdict *verdict)
 /* What the demonstration is there to show. False: it did not. */
 static bool show_demo(const struct verdict *verdict)
 {
-    printf("%" PRIu64 " times a holder was stopped for longer than its lease. If it had just looked"
-           " whether the\nlock was its own, it went on to write beside whoever held it by"
-           " then:\n"
+    printf("Holders were stopped for longer than their lease %" PRIu64
+           " times. A holder that had just\n"
+           "checked its lock then wrote while another process held it.\n"
            "  without a fence   %8" PRIu64 " updates written, %" PRIu64 " of them lost\n"
            "  with a fence      %8" PRIu64 " updates written, %" PRIu64 " of them lost; %" PRIu64
-           " turned away as too late\n",
+           " rejected as stale\n",
            verdict->faults[FAULT_STOP_HOLDER], verdict->writes, verdict->lost_unfenced,
            verdict->fenced_writes, verdict->lost_fenced, verdict->turned_away);
     if (verdict->lost_unfenced == 0) {
-        printf("No pause came between looking and writing; try again, or longer.\n");
+        printf("No holder was stopped between its check and its write. Try a longer run.\n");
     }
     return verdict->lost_unfenced > 0;
 }
@@ -521,6 +544,7 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
         complain("no verdict: no memory, or the tapes are not what they should be");
         return false;
     }
+    memcpy(verdict->chosen, run.faults, sizeof verdict->chosen);
     for (int i = 0; i < run.crew.trouble_count; i++) {
         verdict_add(verdict, &run.crew.troubles[i]);
     }
@@ -533,6 +557,44 @@ static enum setup setup_of_servers(void)
         return SETUP_QUORUM;
     }
     return settings.cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
+}
+
+/* Returns the exit status. The verdict is the last line too, because scripts read it there. */
+static int print_report(const struct verdict *verdict)
+{
+    int status = verdict->acquisitions > 0 ? GOOD : COULD_NOT_RUN;
+    status = verdict_violations(verdict) > 0 ? VIOLATED : status;
+    if (settings.demo && status == GOOD) {
+        status = show_demo(verdict) || run.crew.interrupted != 0 ? GOOD : COULD_NOT_RUN;
+    } else {
+        verdict_print(stdout, verdict);
+    }
+    if (atomic_load(&run.work.witness->full) != 0) {
+        printf("\nThe run ended after %.1f s, because its memory for events was full.\n",
+               (double)verdict->lasted / 1e6);
+    }
+    printf("\n%s", run.command);
+    verdict_say(stdout, verdict);
+    return status;
+}
+
+static bool write_files(const struct history *history, const struct verdict *verdict, int status)
+{
+    const struct report report = {
+        .junit = settings.junit,
+        .markdown = settings.markdown,
+        .command = run.command,
+        .unfinished = run.crew.interrupted != 0 ? "the run was interrupted"
+                      : status == COULD_NOT_RUN ? "the run proved nothing"
+                                                : NULL,
+    };
+    bool good = report_write(&report, verdict);
+    if ((settings.json != NULL && !write_json(verdict)) ||
+        (settings.svg != NULL && !picture_write(settings.svg, history, verdict))) {
+        complain("could not write --json or --svg: %s", strerror(errno));
+        return false;
+    }
+    return good;
 }
 
 static int say_verdict(void)
@@ -555,24 +617,14 @@ static int say_verdict(void)
         .replicated = run.replicated,
         .ledger = ledgers[0],
         .fenced_ledger = ledgers[1],
+        .lost_acquires = run.history.lost_acquires,
+        .lost_releases = run.history.lost_releases,
     };
     if (!reach_verdict(&history, &verdict)) {
         return COULD_NOT_RUN;
     }
-    int status = verdict.acquisitions > 0 ? GOOD : COULD_NOT_RUN;
-    status = verdict_violations(&verdict) > 0 ? VIOLATED : status;
-    if (atomic_load(&run.work.witness->full) != 0) {
-        printf("ended after %.1f s: a tape is full\n", (double)(run.ended - run.began) / 1e6);
-    }
-    if (settings.demo && status == GOOD) {
-        status = show_demo(&verdict) || run.crew.interrupted != 0 ? GOOD : COULD_NOT_RUN;
-        verdict_say(stdout, &verdict);
-    } else {
-        verdict_print(stdout, &verdict);
-    }
-    if ((settings.json != NULL && !write_json(&verdict)) ||
-        (settings.svg != NULL && !picture_write(settings.svg, &history, &verdict))) {
-        complain("could not write --json or --svg: %s", strerror(errno));
+    int status = print_report(&verdict);
+    if (!write_files(&history, &verdict, status)) {
         status = status == GOOD ? COULD_NOT_RUN : status;
     }
     bool early = status != VIOLATED && run.crew.interrupted != 0;

@@ -16,6 +16,14 @@
 enum {
     PAUSE_MIN_MS = 20,        /* between two faults of a lane                             */
     PAUSE_MAX_MS = 600,
+    SHORT_PAUSE_MAX_MS = 100, /* after a fault that disturbs few workers                  */
+    RECOVERY = 2,             /* a pause grows by so many times the stall before it       */
+    LONG_ONE_IN = 4,          /* of the faults that stall all workers                     */
+    AIM_MS = 50,              /* the time to wait for a certain reply                     */
+    AIM_PROCESS_MS = 300,     /* the time to wait for an exposed process                  */
+    EXPOSED_MS = 5,
+    UNAIMED_ONE_IN = 6,
+    HAND_OFF_MS = 30,         /* a waiter's turn comes by then                            */
     AGAIN_MS = 4,             /* nobody was where the fault wants him: look again         */
     ASK_AGAIN_MS = 500,       /* the server could not be asked                            */
     STORM_MS = 8000,
@@ -23,6 +31,7 @@ enum {
     STOP_MIN = 110,           /* longer than a lease                                      */
     WAITER_STOP_MIN = 10,
     STOP_MAX = 250,
+    AIMED_STOP_MAX = 130,     /* in a longer stop, another fault would cut the connection */
     SERVER_STOP_MAX = 150,
     SERVER_DOWN_MAX_MS = 300,
     SERVER_BACK_MS = 15000,   /* then it is given up                                      */
@@ -32,6 +41,7 @@ enum {
     PROXY_MAX_MS = 1500,
     DELAY_MAX_US = 300000,
     DRIP_MAX_US = 2000,
+    GRANT_MAX_US = 2000000,   /* the client has given up by then                          */
     LINK_MS = 5000,           /* a machine may be busy with others                          */
     CALM_MS = 20000,
     FLEET_LOOK_MS = 20,       /* between two looks at the sentinels                       */
@@ -42,6 +52,7 @@ enum {
     FLEET_MOST_MS = 20000,    /* mostly all is well again by then                         */
     FLEET_GIVEN_UP_MS = 90000,
     NODES_STEP_MS = 50,
+    LOSS_WEIGHT = 2,          /* a lost reply blocks no key, but a delayed grant does     */
     MOVE_WEIGHT = 6,          /* the other faults of a cluster take much longer           */
     STAND_TRIES = 200,        /* of 50 us, until a process stands still                   */
     TEXT_MAX = 256,
@@ -103,6 +114,9 @@ static enum need need_of(int fault)
     case FAULT_PROXY_CUT:
     case FAULT_PROXY_DRIP:
     case FAULT_PROXY_SWALLOW:
+    case FAULT_LOSE_ACQUIRE:
+    case FAULT_LOSE_RELEASE:
+    case FAULT_DELAY_GRANT:
         return NEEDS_PROXY;
     case FAULT_FAILOVER:
     case FAULT_KILL_MASTER:
@@ -191,7 +205,17 @@ bool nemesis_choose(const char *list, enum origin origin, bool chosen[FAULT_COUN
 /* --------------------------------------------------------------------------------- the nemesis */
 
 /* Faults of one kind, of which there is one at a time. */
-enum { LANE_STOPS, LANE_KILLS, LANE_SERVER, LANE_PROXY, LANE_FLEET, LANE_NODES, LANES };
+enum {
+    LANE_HOLDERS,
+    LANE_WAITERS,
+    LANE_KILLS,
+    LANE_SERVER,
+    LANE_PROXY,
+    LANE_REPLIES,
+    LANE_FLEET,
+    LANE_NODES,
+    LANES
+};
 
 enum { NOT_DONE = -2 };   /* instead of a process: a fault that is not to be put down */
 
@@ -199,8 +223,10 @@ struct lane {
     int wanted;       /* the fault that is under way or comes next; -1 = none was chosen yet */
     bool active;
     int64_t next;     /* not active: when to begin */
+    int64_t aim_until;   /* until then only an exposed process is struck; 0 = any is */
     int64_t from;
     int64_t until;    /* active: when it is over   */
+    int64_t lingers;  /* its effect lasts so much longer */
     int process;      /* whom it strikes           */
     pid_t pid;
     bool waits;       /* something is done by now, and has to come to its end by itself   */
@@ -215,6 +241,8 @@ struct nemesis {
     struct strike strike;
     redisContext *link;
     uint64_t link_dice;
+    int deck[FAULT_COUNT];    /* how often each fault may still be chosen in this round */
+    int turns[FAULT_COUNT];   /* how often it has been chosen                           */
     int master;               /* of the fleet, as the sentinels had it last        */
     struct member *victim;    /* of the fleet: killed, or stopped; NULL = all run  */
     int64_t mend_at;          /* when the victim may go on                         */
@@ -246,6 +274,19 @@ static int64_t leases(const struct nemesis *nemesis, struct lane *lane, int64_t 
     return between(lane, least, most) * nemesis->options.expiry_ms * 10;
 }
 
+/* A time up to `most`, but mostly in the first tenth of that range. */
+static int64_t mostly_short(struct lane *lane, int64_t least, int64_t most)
+{
+    bool any = draw(&lane->dice, LONG_ONE_IN) == 0;
+    return between(lane, least, any ? most : least + (most - least) / 10);
+}
+
+static int64_t server_stall_us(const struct nemesis *nemesis, struct lane *lane)
+{
+    return SHORT_MS * INT64_C(1000) +
+           mostly_short(lane, 0, SERVER_STOP_MAX) * nemesis->options.expiry_ms * 10;
+}
+
 static void rest_us(long span)
 {
     struct timespec pause = {0, span * 1000};
@@ -262,13 +303,30 @@ static void put_down(struct nemesis *nemesis, const struct lane *lane, int proce
     }
 }
 
+/* The workers must run between faults, or the faults would hit nothing. */
+static int64_t pause_us(const struct nemesis *nemesis, struct lane *lane, int64_t lasted)
+{
+    switch (lane - nemesis->lanes) {
+    case LANE_KILLS:   /* a key may be blocked for a lease */
+        return (between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) + nemesis->options.expiry_ms) * 1000;
+    case LANE_SERVER:
+    case LANE_PROXY:
+        return between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) * 1000 + RECOVERY * lasted;
+    case LANE_WAITERS:
+    case LANE_REPLIES:
+        return between(lane, PAUSE_MIN_MS, SHORT_PAUSE_MAX_MS) * 1000;
+    default:
+        return between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) * 1000;
+    }
+}
+
 static void finish(struct nemesis *nemesis, struct lane *lane, int process)
 {
     int64_t now = now_us();
-    put_down(nemesis, lane, process, now);
+    put_down(nemesis, lane, process, now + lane->lingers);
     lane->active = false;
     lane->wanted = -1;
-    lane->next = now + between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) * 1000;
+    lane->next = now + pause_us(nemesis, lane, now - lane->from);
 }
 
 /* --------------------------------------------------------------------------------- processes */
@@ -290,20 +348,34 @@ static bool stands(pid_t pid)
     return false;
 }
 
+static bool is_seized(const struct nemesis *nemesis, pid_t pid)
+{
+    for (int kind = LANE_HOLDERS; kind <= LANE_KILLS; kind++) {
+        if (nemesis->lanes[kind].active && nemesis->lanes[kind].pid == pid) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A waiter that has just queued is about to get the lock. Most others wait for a blocked key. */
+static bool is_target(const struct lane *lane, const struct place *place, int where)
+{
+    bool exposed = atomic_load(&place->exposed) > lane->from - EXPOSED_MS * INT64_C(1000);
+    return atomic_load(&place->where) == where && (exposed || lane->from >= lane->aim_until);
+}
+
 /* Stops the process of this place if it is where the fault wants it, and looks again when it
  * stands: it may have gone on meanwhile, and must be let go then. */
 static bool seize(struct nemesis *nemesis, struct lane *lane, int process, int where)
 {
     struct place *place = &nemesis->options.places[process];
-    const struct lane *stops = &nemesis->lanes[LANE_STOPS];
     pid_t pid = atomic_load(&place->pid);
-    bool stopped = stops->active && stops->process == process && stops->pid == pid;
-    if (pid <= 0 || atomic_load(&place->where) != where) {
+    lane->from = now_us();
+    if (pid <= 0 || is_seized(nemesis, pid) || !is_target(lane, place, where)) {
         return false;
     }
-    lane->from = now_us();
-    if (stopped ||
-        (kill(pid, SIGSTOP) == 0 && stands(pid) && atomic_load(&place->where) == where)) {
+    if (kill(pid, SIGSTOP) == 0 && stands(pid) && is_target(lane, place, where)) {
         lane->process = process;
         lane->pid = pid;
         return true;
@@ -335,7 +407,9 @@ static bool stop_begins(struct nemesis *nemesis, struct lane *lane)
     if (!seize_one(nemesis, lane, holder ? HOLDING : WAITING)) {
         return false;
     }
-    lane->until = lane->from + leases(nemesis, lane, holder ? STOP_MIN : WAITER_STOP_MIN, STOP_MAX);
+    bool aimed = lane->aim_until != 0;
+    int64_t least = holder || aimed ? STOP_MIN : WAITER_STOP_MIN;
+    lane->until = lane->from + leases(nemesis, lane, least, aimed ? AIMED_STOP_MAX : STOP_MAX);
     lane->active = true;
     return true;
 }
@@ -348,17 +422,30 @@ static void stop_ends(struct nemesis *nemesis, struct lane *lane)
     finish(nemesis, lane, lane->process);
 }
 
+/* A stopped waiter is still subscribed. If it is killed a little later, the server has handed the
+ * lock to it by then. Otherwise the server finds its ticket dead. */
 static bool kill_begins(struct nemesis *nemesis, struct lane *lane)
 {
     bool holder = lane->wanted == FAULT_KILL_HOLDER;
     if (!seize_one(nemesis, lane, holder ? HOLDING : WAITING)) {
         return false;
     }
+    bool later = !holder && nemesis->turns[lane->wanted] % 2 == 1;
+    lane->until = lane->from + (later ? HAND_OFF_MS * 1000 : 0);
+    lane->active = true;
+    return true;
+}
+
+static void kill_ends(struct nemesis *nemesis, struct lane *lane)
+{
+    if (!still_there(nemesis, lane)) {
+        finish(nemesis, lane, NOT_DONE);
+        return;
+    }
     lane->from = now_us();
     atomic_store(&nemesis->options.places[lane->process].struck, lane->from);
     kill(lane->pid, SIGKILL);
     finish(nemesis, lane, lane->process);
-    return true;
 }
 
 /* -------------------------------------------------------------------------------- the server */
@@ -457,7 +544,7 @@ static bool kill_clients(struct nemesis *nemesis, struct lane *lane)
 static bool client_pause(struct nemesis *nemesis, struct lane *lane)
 {
     bool all = draw(&lane->dice, 2) == 0;
-    int64_t span_ms = leases(nemesis, lane, WAITER_STOP_MIN, SERVER_STOP_MAX) / 1000;
+    int64_t span_ms = server_stall_us(nemesis, lane) / 1000;
     span_ms = span_ms < CLIENT_PAUSE_MAX_MS ? span_ms : CLIENT_PAUSE_MAX_MS;
     if (!obeyed(nemesis, redisCommand(nemesis->link, "CLIENT PAUSE %lld %s", (long long)span_ms,
                                       all ? "ALL" : "WRITE"))) {
@@ -509,11 +596,11 @@ static bool server_begins(struct nemesis *nemesis, struct lane *lane)
     lane->waits = false;
     lane->active = true;
     if (lane->wanted == FAULT_STOP_SERVER) {
-        lane->until = lane->from + SHORT_MS * 1000 + leases(nemesis, lane, 0, SERVER_STOP_MAX);
+        lane->until = lane->from + server_stall_us(nemesis, lane);
         server_freeze(server);
     } else {
         drop_link(nemesis);
-        lane->until = lane->from + between(lane, 0, SERVER_DOWN_MAX_MS) * 1000;
+        lane->until = lane->from + mostly_short(lane, 0, SERVER_DOWN_MAX_MS) * 1000;
         server_crash(server);
     }
     return true;
@@ -570,7 +657,9 @@ static void server_ends(struct nemesis *nemesis, struct lane *lane)
 static uint64_t struck_by_proxy(const struct nemesis *nemesis, const struct lane *lane)
 {
     int fault = PROXY_DELAY + lane->wanted - FAULT_PROXY_DELAY;
-    return proxy_struck(&nemesis->proxy, (enum proxy_fault)fault);
+    return lane->wanted >= FAULT_LOSE_ACQUIRE
+               ? proxy_hits(&nemesis->proxy)
+               : proxy_struck(&nemesis->proxy, (enum proxy_fault)fault);
 }
 
 static bool proxy_begins(struct nemesis *nemesis, struct lane *lane)
@@ -587,7 +676,27 @@ static bool proxy_begins(struct nemesis *nemesis, struct lane *lane)
         order.most_us = between(lane, 0, DRIP_MAX_US);
     }
     lane->from = now_us();
-    lane->until = lane->from + between(lane, SHORT_MS, PROXY_MAX_MS) * 1000;
+    lane->until = lane->from + mostly_short(lane, SHORT_MS, PROXY_MAX_MS) * 1000;
+    lane->active = true;
+    lane->waits = false;
+    lane->struck = struck_by_proxy(nemesis, lane);
+    proxy_give(&nemesis->proxy, &order);
+    return true;
+}
+
+static bool reply_begins(struct nemesis *nemesis, struct lane *lane)
+{
+    struct proxy_order order = {.fault = PROXY_SWALLOW, .aim = PROXY_RELEASE};
+    lane->from = now_us();
+    lane->until = lane->from + AIM_MS * 1000;
+    if (lane->wanted == FAULT_DELAY_GRANT) {
+        int64_t late_us = leases(nemesis, lane, STOP_MIN, AIMED_STOP_MAX);
+        order = (struct proxy_order){.fault = PROXY_DELAY, .aim = PROXY_GRANT};
+        order.most_us = late_us < GRANT_MAX_US ? late_us : GRANT_MAX_US;
+    } else if (lane->wanted == FAULT_LOSE_ACQUIRE) {
+        order.aim = nemesis->turns[lane->wanted] % 2 == 0 ? PROXY_GRANT : PROXY_ACQUIRE;
+    }
+    lane->lingers = order.most_us;
     lane->active = true;
     lane->waits = false;
     lane->struck = struck_by_proxy(nemesis, lane);
@@ -599,7 +708,8 @@ static bool proxy_begins(struct nemesis *nemesis, struct lane *lane)
  * One that met no reply was none. */
 static void proxy_ends(struct nemesis *nemesis, struct lane *lane)
 {
-    static const struct proxy_order pass = {.fault = PROXY_PASS};
+    bool aimed = lane->wanted >= FAULT_LOSE_ACQUIRE;
+    const struct proxy_order pass = {.fault = PROXY_PASS, .aim = aimed ? PROXY_GRANT : PROXY_ANY};
     if (!lane->waits) {
         proxy_give(&nemesis->proxy, &pass);
         lane->waits = true;
@@ -773,10 +883,12 @@ static int lane_of(const struct nemesis *nemesis, int fault)
     if (nemesis->options.nodes != NULL && need_of(fault) >= NEEDS_SERVER) {
         return LANE_NODES;
     }
-    return fault <= FAULT_STOP_WAITER     ? LANE_STOPS
+    return fault == FAULT_STOP_HOLDER     ? LANE_HOLDERS
+           : fault == FAULT_STOP_WAITER   ? LANE_WAITERS
            : fault <= FAULT_KILL_WAITER   ? LANE_KILLS
            : fault <= FAULT_CLIENT_PAUSE  ? LANE_SERVER
            : fault <= FAULT_PROXY_SWALLOW ? LANE_PROXY
+           : fault <= FAULT_DELAY_GRANT   ? LANE_REPLIES
                                           : LANE_FLEET;
 }
 
@@ -786,7 +898,8 @@ static int weight_of(const struct nemesis *nemesis, int kind, int fault)
     if (!nemesis->options.faults[fault] || lane_of(nemesis, fault) != kind) {
         return 0;
     }
-    return fault == FAULT_MOVE_SLOT ? MOVE_WEIGHT : 1;
+    bool loses = fault == FAULT_LOSE_ACQUIRE || fault == FAULT_LOSE_RELEASE;
+    return fault == FAULT_MOVE_SLOT ? MOVE_WEIGHT : loses ? LOSS_WEIGHT : 1;
 }
 
 static int total_weight(const struct nemesis *nemesis, int kind)
@@ -798,14 +911,34 @@ static int total_weight(const struct nemesis *nemesis, int kind)
     return total;
 }
 
+/* Draws the lane's next fault from a deck, so that even a short run has each of them. Most faults
+ * wait for an exposed process, and the first one always does. */
+static void choose_fault(struct nemesis *nemesis, struct lane *lane, int kind)
+{
+    int left = 0;
+    for (int fault = 0; fault < FAULT_COUNT; fault++) {
+        left += lane_of(nemesis, fault) == kind ? nemesis->deck[fault] : 0;
+    }
+    for (int fault = 0; left == 0 && fault < FAULT_COUNT; fault++) {
+        nemesis->deck[fault] += weight_of(nemesis, kind, fault);
+    }
+    int nth = (int)draw(&lane->dice, (uint64_t)(left > 0 ? left : total_weight(nemesis, kind)));
+    for (int fault = 0; nth >= 0; fault++) {
+        nth -= lane_of(nemesis, fault) == kind ? nemesis->deck[fault] : 0;
+        lane->wanted = fault;
+    }
+    nemesis->deck[lane->wanted]--;
+    bool aims = ++nemesis->turns[lane->wanted] % UNAIMED_ONE_IN != 0;
+    lane->aim_until = aims ? now_us() + AIM_PROCESS_MS * 1000 : 0;
+}
+
 static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
 {
     static bool (*const begins[LANES])(struct nemesis *, struct lane *) = {
-        stop_begins, kill_begins, server_begins, proxy_begins, fleet_begins, nodes_begins};
-    int nth = lane->wanted < 0 ? (int)draw(&lane->dice, (uint64_t)total_weight(nemesis, kind)) : -1;
-    for (int fault = 0; nth >= 0; fault++) {
-        nth -= weight_of(nemesis, kind, fault);
-        lane->wanted = fault;
+        stop_begins,  stop_begins,  kill_begins,  server_begins,
+        proxy_begins, reply_begins, fleet_begins, nodes_begins};
+    if (lane->wanted < 0) {
+        choose_fault(nemesis, lane, kind);
     }
     if (!begins[kind](nemesis, lane)) {
         bool asks = kind == LANE_SERVER || kind >= LANE_FLEET;
@@ -816,7 +949,8 @@ static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
 static void end(struct nemesis *nemesis, struct lane *lane, int kind)
 {
     static void (*const ends[LANES])(struct nemesis *, struct lane *) = {
-        stop_ends, NULL, server_ends, proxy_ends, fleet_ends, nodes_ends};
+        stop_ends,  stop_ends,  kill_ends,  server_ends,
+        proxy_ends, proxy_ends, fleet_ends, nodes_ends};
     ends[kind](nemesis, lane);
 }
 
@@ -864,6 +998,12 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
 const char *nemesis_trouble(const struct nemesis *nemesis)
 {
     return nemesis->trouble[0] != '\0' ? nemesis->trouble : NULL;
+}
+
+void nemesis_count(const struct nemesis *nemesis, struct history *history)
+{
+    history->lost_acquires = proxy_lost(&nemesis->proxy, PROXY_ACQUIRE);
+    history->lost_releases = proxy_lost(&nemesis->proxy, PROXY_RELEASE);
 }
 
 static bool any_active(const struct nemesis *nemesis)
@@ -942,7 +1082,8 @@ struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, s
     nemesis->link_dice = options->seed;
     nemesis->strike =
         (struct strike){.nodes = options->nodes, .work = options->work, .dice = ~options->seed};
-    if (total_weight(nemesis, LANE_PROXY) > 0 && !start_proxy(nemesis, why, room)) {
+    bool proxied = total_weight(nemesis, LANE_PROXY) + total_weight(nemesis, LANE_REPLIES) > 0;
+    if (proxied && !start_proxy(nemesis, why, room)) {
         nemesis_close(nemesis);
         return NULL;
     }

@@ -1,10 +1,11 @@
 /* The nemesis of `mutex`: does faults to processes and their server, and notes when each began and
  * ended. Runs in the parent and never blocks it for longer than a moment.
  *
- * Five kinds of faults go on side by side, each with random pauses: processes that are stopped,
- * processes that are killed, what is done to the server, what the proxy does, and what is done to
- * sentinels and their servers, a cluster or a quorum. Now and then there is none for a while, so
- * that it can be seen whether all is well then. */
+ * Faults run side by side in lanes: stopped holders, stopped waiters, kills, the server, the proxy,
+ * single replies, and the servers of Sentinel, a cluster or a quorum. A lane uses each of its
+ * faults before it repeats one. Bugs show when a fault begins or ends, so most faults are short,
+ * and the workers get time to run after each. Now and then there is none for a while, so that it
+ * can be seen whether all is well then. */
 #ifndef NEMESIS_H
 #define NEMESIS_H
 
@@ -65,6 +66,9 @@ void nemesis_step(struct nemesis *nemesis, int64_t now);
 /* Why it cannot go on: the server does not come back, the proxy has ended, a command is refused.
  * NULL: all goes as it should. */
 const char *nemesis_trouble(const struct nemesis *nemesis);
+
+/* Writes the numbers of lost replies into the history. */
+void nemesis_count(const struct nemesis *nemesis, struct history *history);
 
 /* Ends all faults, and returns when everybody runs again, the server answers and the proxy lets
  * through. Nothing begins any more. */

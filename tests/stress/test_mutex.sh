@@ -29,6 +29,11 @@ json_names_differ() { [ -z "$(grep -o '^ *"[a-z_]*":' "$1" | sort | uniq -d)" ];
 json() { grep -qE "\"$1\": *$2(,|\$)" "$work/json"; }
 lost() { json "$1\": \{\"writes\": [0-9]*, \"lost" "$2"; }
 
+number() { sed -n "s/.*\"$1\": \([0-9]*\).*/\1/p" "$work/json"; }
+
+# junit FAILURES ERRORS SKIPPED, of the last --junit; patterns
+junit() { xml_closes "$work/xml" && grep -q "failures=.$1. errors=.$2. skipped=.$3." "$work/xml"; }
+
 # xml_closes FILE: every tag that opens is closed, in order; no bare ampersand.
 xml_closes() {
     ! grep -E '&' "$1" | grep -qvE '&(amp|lt|gt|quot|#[0-9]+);' &&
@@ -42,7 +47,7 @@ xml_closes() {
 # What the last --svg says: the verdict as the terminal has it, and at each event that a title names
 # the same words, and a pointer at the event's beginning.
 svg_says() { grep -qF -- "$1" "$work/svg"; }
-svg_has_the_verdict() { svg_says ">$(grep '^verdict: ' "$out")<"; }
+svg_has_the_verdict() { svg_says ">$(grep -m 1 '^verdict: ' "$out")<"; }
 svg_marks_what_it_names() {
     named=$(sed -n "s/.*class='title'.*: \(.*\), at [0-9.]* s.*/\1/p" "$work/svg")
     marked=$(sed -n "s/.*class='event'[^>]*>\([^<]*\)<.*/\1/p" "$work/svg")
@@ -78,6 +83,7 @@ for arguments in --processes '--processes 0' '--processes 65' '--processes x' '-
     '--faults stop-holder,,' '--demo --faults all' '--url what://is/this' \
     '--url redis://127.0.0.1:1' '--url unix:///nowhere/at/all.sock' \
     '--url redis://127.0.0.1:1 --faults restart-server' '--json /nowhere/at/all' \
+    '--junit /nowhere/at/all' '--markdown /nowhere/at/all' \
     '--svg /nowhere/at/all' '--holders 0' '--holders 65' '--holders 2,' '--holders share' \
     '--holders 2,2,2,2,2,2,2,2,2'; do
     # shellcheck disable=SC2086 # several words are meant
@@ -87,7 +93,8 @@ for arguments in --processes '--processes 0' '--processes 65' '--processes x' '-
     leaves_nothing "$arguments"
 done
 
-run 20 env PATH=/nowhere "$mutex" --seconds 2
+run 20 env PATH=/nowhere "$mutex" --seconds 2 --junit "$work/xml"
+check 'no redis-server: JUnit has an error' junit 0 1 0
 check 'no redis-server: status 2' is "$status" 2
 check 'no redis-server: says so' says 'redis-server'
 leaves_nothing 'no redis-server'
@@ -97,8 +104,12 @@ check 'no TMPDIR: status 2' is "$status" 2
 
 # -------------------------------------------------------------------------------- whole runs
 
-run 60 "$mutex" --seconds 2 --faults none --seed 7 --json "$work/json" --svg "$work/svg"
+run 60 "$mutex" --seconds 2 --faults none --seed 7 --json "$work/json" --svg "$work/svg" \
+    --junit "$work/xml" --markdown "$work/md"
 check 'no faults: status 0' is "$status" 0
+check 'no faults: says what was not exercised' says 'NOT exercised'
+check 'no faults: JUnit skips those cases' junit 0 0 '[45]'
+check 'no faults: Markdown: verdict first' eval "head -n 1 '$work/md' | grep -q 'verdict: good'"
 check 'no faults: says the seed' says 'seed 7'
 check 'no faults: JSON' json_parses "$work/json"
 check 'no faults: JSON: good' json verdict '"good"'
@@ -120,6 +131,21 @@ check 'all faults: SVG: the verdict' svg_has_the_verdict
 check 'all faults: SVG: marks what it names' svg_marks_what_it_names
 leaves_nothing 'all faults'
 
+# On a slow machine a short run may miss a situation.
+for seconds in 3 10 30; do
+    run 120 sh -c '"$@" 2>/dev/null' sh "$mutex" --seconds $seconds --expiry-ms 200 \
+        --faults stop-holder,kill-waiter,lose-acquire,lose-release --junit "$work/xml"
+    says 'NOT exercised' || break
+done
+check 'aimed faults: provoke each situation' junit 0 0 0
+check 'aimed faults: the verdict is the first line and the last' \
+    is "$(sed -n '1s/good: .*//p; $s/good: .*//p' "$out" | tr -d '\n')" 'verdict: verdict: '
+
+# One holder is stopped for the first three quarters of the run.
+run 60 "$mutex" --seconds 4 --faults stop-holder --expiry-ms 5000 --json "$work/json"
+check 'one key is blocked: the others stay busy' \
+    [ $((4 * $(number during_faults))) -gt "$(number acquisitions)" ]
+
 run 90 "$mutex" --seconds 3 --holders 2,3,shared --keys 1 --hold-us 5000 --json "$work/json"
 check '--holders: status 0' is "$status" 0
 check '--holders: locks were shared' json shared '[1-9][0-9]*'
@@ -134,7 +160,8 @@ leaves_nothing '--demo'
 # -------------------------------------------------------------------------------- ended early
 
 in_the_middle() { grep -q 's: [1-9][0-9]* acquisitions' "$out"; }
-ends_early "$mutex" --seconds 20 --json "$work/json"
+ends_early "$mutex" --seconds 20 --json "$work/json" --junit "$work/xml"
+check 'SIGINT: JUnit has an error' junit 0 1 '[0-5]'
 check 'SIGINT: within 20 s' fast 20
 check 'SIGINT: a verdict all the same' json verdict '"good"'
 check 'SIGINT: that says so' json interrupted true
@@ -182,7 +209,8 @@ broken() {
     sed "$change" dlock.h >"$work/broken/dlock.h"
     rm -f "$work/mutex" "$work/json"
     check "$defect: builds" builds
-    run 60 "$work/mutex" --json "$work/json" --svg "$work/svg" "$@"
+    run 60 "$work/mutex" --json "$work/json" --svg "$work/svg" --junit "$work/xml" "$@"
+    check "$defect: JUnit has a failure" junit '[1-6]' 0 '[0-5]'
     check "$defect: status 1" is "$status" 1
     check "$defect: the verdict says so" json verdict '"bad"'
     check "$defect: so does the picture" svg_has_the_verdict

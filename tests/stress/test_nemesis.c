@@ -1,6 +1,7 @@
 /* The nemesis of the stress program does what it says, and undoes it: each fault against a real
  * server and real processes; its proxy; its throw-away servers; nothing is left behind. */
 #define _GNU_SOURCE
+#include "dlock.h"
 #include "stress/shared/servers/link.h"
 #include "stress/mutex/nemesis.h"
 #include "stress/shared/servers/proxy.h"
@@ -740,6 +741,31 @@ static void a_seed_repeats_the_choices(void **state)
     assert_memory_not_equal(fault[0], fault[2], sizeof fault[0]);
 }
 
+static void each_fault_comes_before_any_is_repeated(void **state)
+{
+    (void)state;
+    open_nemesis("script-flush,flushall", NULL, 5);
+    drive(8);
+    for (int i = 0; i < 8; i += 2) {
+        assert_int_not_equal(world.notes[i].fault, world.notes[i + 1].fault);
+    }
+}
+
+static void an_exposed_holder_is_stopped_first(void **state)
+{
+    (void)state;
+    for (int process = 0; process < PLACES; process++) {
+        start_child(process, HOLDING, false);
+    }
+    atomic_store(&world.shared->places[2].exposed, INT64_MAX);
+    open_nemesis("stop-holder", NULL, 1);
+    int hits = 0;
+    for (uint32_t count = 1; count <= 3; count++) {
+        hits += drive(count)->process == 2;
+    }
+    assert_int_equal(hits, 3);
+}
+
 /* Answers what the trouble is. */
 static const char *drive_into_trouble(void)
 {
@@ -919,15 +945,19 @@ static int proxy_teardown(void **state)
     return teardown(state);
 }
 
-static void order(enum proxy_fault fault, int share, int64_t least_us, int64_t most_us)
+static void give(struct proxy_order what)
 {
-    struct proxy_order what = {fault, share, least_us, most_us, 1};
     int64_t limit = now_us() + LIMIT_MS * INT64_C(1000);
     proxy_give(&proxy, &what);
     while (!proxy_obeys(&proxy)) {
         assert_true(now_us() < limit);
         pause_us(200);
     }
+}
+
+static void order(enum proxy_fault fault, int share, int64_t least_us, int64_t most_us)
+{
+    give((struct proxy_order){fault, PROXY_ANY, share, least_us, most_us, 1});
 }
 
 /* What there is to read within this time; 0 = the end, -1 = nothing. */
@@ -1006,7 +1036,7 @@ static void a_cut_leaves_a_part_of_the_reply(void **state)
     bool seen[7] = {false};
     (void)state;
     for (int i = 0; i < 60; i++) {
-        struct proxy_order what = {PROXY_CUT, 1000, 0, 0, (uint64_t)i};
+        struct proxy_order what = {PROXY_CUT, PROXY_ANY, 1000, 0, 0, (uint64_t)i};
         char text[64];
         size_t length = 0;
         ssize_t got;
@@ -1096,6 +1126,68 @@ static void some_connections_are_struck_and_others_not(void **state)
         assert_in_range(struck - before, LINKS / 2 / 5, LINKS / 2 - LINKS / 2 / 5);
     }
     assert_int_equal(proxy_struck(&proxy, PROXY_CUT), struck);
+}
+
+static const dlock_config patient = {.connect_timeout_ms = LIMIT_MS,
+                                     .command_timeout_ms = LIMIT_MS};
+
+static void an_aimed_order_drops_one_reply_of_its_kind(void **state)
+{
+    dlock_factory *factory = dlock_open(proxy.url, &patient, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_RELEASE});
+    assert_true(dlock_acquire(factory, &lock, "k", NULL));
+    assert_int_equal(proxy_hits(&proxy), 0);
+    (void)dlock_release(&lock);
+    assert_int_equal(proxy_lost(&proxy, PROXY_RELEASE), 1);
+    assert_int_equal(proxy_lost(&proxy, PROXY_ACQUIRE), 0);
+    expect("EXISTS k", "0");
+
+    give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_GRANT});
+    expect("SET busy other", "OK");
+    assert_false(dlock_acquire(factory, &lock, "busy", NULL));
+    assert_int_equal(proxy_lost(&proxy, PROXY_ACQUIRE), 0);
+    assert_true(dlock_acquire(factory, &lock, "k", &(dlock_options){.wait_ms = LIMIT_MS}));
+    assert_int_equal(proxy_lost(&proxy, PROXY_ACQUIRE), 1);
+    assert_int_equal(proxy_hits(&proxy), 2);
+    dlock_close(factory);
+}
+
+static void note_answer(dlock_lock *lock, bool answer, void *user)
+{
+    (void)lock;
+    *(int *)user = answer;
+}
+
+static void run_for(dlock_factory *factory, int wait_ms)
+{
+    struct pollfd look = {.fd = dlock_fd(factory), .events = POLLIN};
+    (void)poll(&look, 1, wait_ms);
+    dlock_process(factory);
+}
+
+static void a_held_grant_outlasts_other_orders(void **state)
+{
+    dlock_factory *factory = dlock_open(proxy.url, &patient, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    int answer = -1;
+    (void)state;
+    give((struct proxy_order){.fault = PROXY_DELAY, .aim = PROXY_GRANT, .most_us = 500000});
+    int64_t began = now_us();
+    assert_true(dlock_fd(factory) >= 0);
+    assert_true(dlock_acquire_start(factory, &lock, "k", NULL, note_answer, &answer));
+    while (proxy_hits(&proxy) == 0 && answer < 0) {
+        run_for(factory, 10);
+    }
+    order(PROXY_PASS, 0, 0, 0);
+    give((struct proxy_order){.fault = PROXY_PASS, .aim = PROXY_GRANT});
+    while (answer < 0) {
+        run_for(factory, 10);
+    }
+    assert_int_equal(answer, 1);
+    assert_true(now_us() - began >= 500000);
+    dlock_close(factory);
 }
 
 static long resident_kb(pid_t pid)
@@ -1487,6 +1579,8 @@ int main(void)
         WITH_SERVER(clients_are_paused_and_go_on),
         WITH_SERVER(between_storms_there_is_a_lull),
         WITH_SERVER(a_seed_repeats_the_choices),
+        WITH_SERVER(each_fault_comes_before_any_is_repeated),
+        WITH_SERVER(an_exposed_holder_is_stopped_first),
         WITH_SERVER(a_fleet_is_struck_and_recovers),
         WITH_SERVER(a_server_that_refuses_is_trouble),
         WITH_SERVER(a_server_that_ends_is_trouble),
@@ -1501,6 +1595,8 @@ int main(void)
         WITH_PROXY(dripping_replies_come_a_byte_at_a_time),
         WITH_PROXY(swallowed_requests_are_executed),
         WITH_PROXY(some_connections_are_struck_and_others_not),
+        WITH_PROXY(an_aimed_order_drops_one_reply_of_its_kind),
+        WITH_PROXY(a_held_grant_outlasts_other_orders),
         WITH_PROXY(what_nobody_reads_is_not_kept_in_the_proxy),
         WITH_PROXY(without_a_server_the_proxy_hangs_up),
         WITH_PROXY(the_last_words_of_the_server_are_told),

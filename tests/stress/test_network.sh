@@ -113,7 +113,7 @@ builds() {
 check 'whoever asks is granted: builds' builds
 run 60 "$work/network" --cases refused-4
 check 'whoever asks is granted: status 1' is "$status" 1
-check 'whoever asks is granted: says so' says 'two held it at the same time'
+check 'whoever asks is granted: says so' says 'held the lock at the same time'
 leaves_nothing 'whoever asks is granted'
 
 end_here

@@ -21,11 +21,11 @@ static char *written(void (*writes)(FILE *out, const struct verdict *verdict))
     return text;
 }
 
-static void test_the_table_ends_with_the_verdict(void **state)
+static void test_the_table_begins_with_the_verdict(void **state)
 {
-    static const char *const ends[] = {
-        "\nverdict: good: 2 acquisitions, no violation\n", "\nverdict: BAD: 1 violation\n",
-        "\nverdict: none: nothing was acquired, so nothing is proven\n"};
+    static const char *const lines[] = {
+        "verdict: good: 2 acquisitions, no violation\n", "verdict: BAD: 1 violation\n",
+        "verdict: none: nothing was acquired, so nothing is proven\n"};
     (void)state;
     for (int i = 0; i < 3; i++) {
         clear(2, 1);
@@ -35,9 +35,8 @@ static void test_the_table_ends_with_the_verdict(void **state)
         }
         judged();
         char *text = written(verdict_print);
-        size_t length = strlen(text);
-        assert_true(length > strlen(ends[i]));
-        assert_string_equal(text + length - strlen(ends[i]), ends[i]);
+        assert_true(strlen(text) > strlen(lines[i]));
+        assert_memory_equal(text, lines[i], strlen(lines[i]));
         free(text);
     }
 }
@@ -264,7 +263,7 @@ static void test_nothing_makes_a_picture_and_a_path_to_nowhere_makes_none(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_table_ends_with_the_verdict),
+        cmocka_unit_test(test_the_table_begins_with_the_verdict),
         cmocka_unit_test(test_the_json_is_one_and_has_its_names),
         cmocka_unit_test(test_the_examples_are_the_earliest),
         cmocka_unit_test(test_the_picture_shows_the_whole_of_a_short_run),

@@ -78,6 +78,9 @@ struct tape {
     X(PROXY_CUT, "proxy-cut", "connections are cut in the middle of a reply", false) \
     X(PROXY_DRIP, "proxy-drip", "replies come a byte at a time", false) \
     X(PROXY_SWALLOW, "proxy-swallow", "requests are executed, replies vanish", false) \
+    X(LOSE_ACQUIRE, "lose-acquire", "an acquire is executed, and its reply is lost", false) \
+    X(LOSE_RELEASE, "lose-release", "a release is executed, and its reply is lost", false) \
+    X(DELAY_GRANT, "delay-grant", "the reply that grants a lock is held back for a lease", false) \
     X(FAILOVER, "failover", "a replica takes the master's place", true) \
     X(KILL_MASTER, "kill-master", "SIGKILL of the master; it comes back", true) \
     X(STOP_MASTER, "stop-master", "SIGSTOP of the master for a while", true) \
@@ -114,6 +117,7 @@ struct place {
     _Atomic int32_t pid;      /* 0 = nobody has this place at the moment                    */
     _Atomic int32_t where;    /* enum whereabouts                                           */
     _Atomic int32_t key;      /* WAITING, HOLDING                                           */
+    _Atomic int64_t exposed;  /* since when it is queued, or about to write; 0 = it is not  */
     _Atomic int64_t struck;   /* when the nemesis killed it; 0 = it did not: a death is a crash */
 };
 
@@ -137,6 +141,8 @@ struct history {
                                            master is within the promise */
     const uint64_t *ledger;             /* at the end, one of each key: unfenced, then fenced */
     const uint64_t *fenced_ledger;
+    uint64_t lost_acquires;             /* replies that the proxy has dropped or cut */
+    uint64_t lost_releases;
 };
 
 #endif /* HISTORY_H */

@@ -40,6 +40,7 @@ struct hold {
     bool unsure;        /* the validity had ended before it could be read */
     bool killed;
     bool struck;
+    bool died_waiting;
 };
 
 /* A writer conflicts with all holds, and a sharer only with writers. So each sweep through the
@@ -119,6 +120,7 @@ struct court {
     uint64_t *killed;           /* of each key                                             */
     struct window *window_room;
     struct windows outside;     /* the server's data may have gone                         */
+    struct windows active;      /* any fault                                               */
     struct windows disturbed;   /* any fault, and what it takes to come back               */
     struct windows *disturbs;   /* the same of each process, and of everybody behind these */
     int64_t longest_hold;
@@ -233,6 +235,7 @@ static void make_all_windows(struct court *court, int64_t settle)
     int64_t began = court->history->began;
     int64_t ended = court->history->ended;
     windows_make(court, &court->outside, OUTSIDE_THE_PROMISE, 0);
+    windows_make(court, &court->active, ANY_PROCESS, 0);
     windows_make(court, &court->disturbed, ANY_PROCESS, settle);
     for (int process = 0; process < court->history->processes; process++) {
         windows_make(court, &court->disturbs[process], process, settle);
@@ -271,6 +274,7 @@ static void reader_close(struct reader *reader, int64_t at, bool killed)
     }
     if (hold->entered == NEVER) {
         hold->over = smaller(hold->over, at);
+        hold->died_waiting = killed;
     } else if (hold->leaving == NEVER) {
         hold->stay = smaller(hold->stay, at);
         hold->killed = killed;
@@ -445,6 +449,7 @@ static void settle_hold(struct court *court, struct hold *hold)
     hold->cut = hold->struck ? smaller(hold->end, loss->from) : hold->end;
     court->longest_hold = larger(court->longest_hold, hold->end - hold->entered);
     verdict->acquisitions++;
+    verdict->during_faults += windows_meet(&court->active, hold->entered, hold->entered) != NULL;
     verdict->shared += shares(hold);
     verdict->struck += hold->struck;
     verdict->killed += hold->killed;
@@ -522,7 +527,9 @@ static void hear_charge(struct court *court, const struct charge *charge)
     } else if (windows_meet(&court->outside, since, finding.to) != NULL) {
         finding.kind = FINDING_EXCUSED;
     }
-    if (finding.kind != FINDING_EXPLAINED || note->kind != NOTE_FENCED) {
+    if (finding.kind == FINDING_EXPLAINED && note->kind == NOTE_FENCED) {
+        court->verdict->exercised[SITUATION_STALE_WRITE]++;
+    } else {
         find(court, &finding);
     }
 }
@@ -880,6 +887,21 @@ static void judge_wait(struct court *court, const struct hold *hold)
     }
 }
 
+/* Did the queue reach a waiter that died in it? That is certain if a client that asked later got
+ * the lock after the death, and the server had not lost the queue by then. */
+static bool reached_dead_waiter(const struct court *court, const struct hold *dead, size_t solid)
+{
+    if (!dead->died_waiting || dead->waiting == NEVER) {
+        return false;
+    }
+    size_t next = begun_before(court, solid, dead->over);
+    while (next < solid && court->solid[next]->asked <= dead->waiting) {
+        next++;
+    }
+    return next < solid &&
+           windows_meet(&court->outside, dead->asked, court->solid[next]->entered) == NULL;
+}
+
 static void measure(struct court *court, const struct hold *holds, size_t count)
 {
     struct verdict *verdict = court->verdict;
@@ -935,6 +957,10 @@ static void judge_keys(struct court *court)
             }
         }
         size_t solid = judge_overlaps(court, holds, entered);
+        for (size_t i = entered; i < count; i++) {
+            court->verdict->exercised[SITUATION_DEAD_WAITER] +=
+                reached_dead_waiter(court, &holds[i], solid);
+        }
         judge_sharing(court, holds, entered);
         judge_fences(court, holds, entered, solid);
         if (court->history->setup != SETUP_QUORUM) {   /* a split grant can change the order */
@@ -1181,7 +1207,7 @@ static bool court_open(struct court *court)
     court->last = calloc((size_t)history->processes + 1, sizeof *court->last);
     court->killed = calloc((size_t)history->keys + 1, sizeof *court->killed);
     court->disturbs = calloc((size_t)history->processes + 1, sizeof *court->disturbs);
-    court->window_room = malloc((3 * faults + 1) * sizeof *court->window_room);
+    court->window_room = malloc((4 * faults + 1) * sizeof *court->window_room);
     court->outside.list = court->window_room;
     return court->holds != NULL && court->writes != NULL && court->charges != NULL &&
            court->by_low != NULL && court->by_high != NULL && court->solid != NULL &&
@@ -1235,6 +1261,9 @@ bool judge(const struct history *history, struct verdict *verdict)
         }
         judge_keys(&court);
         judge_ledgers(&court);
+        verdict->exercised[SITUATION_OVERSTAY] = verdict->found[FINDING_OVERSTAY];
+        verdict->exercised[SITUATION_LOST_ACQUIRE] = history->lost_acquires;
+        verdict->exercised[SITUATION_LOST_RELEASE] = history->lost_releases;
     }
     court_close(&court);
     return good;

@@ -549,8 +549,7 @@ static void collect_labels(struct painter *painter, struct labels *labels)
     struct finding finding;
     int at = 0;
     if (event->kind != NOTHING) {
-        add_label(painter, labels, event->from, event->to, event_text(event),
-                  event->kind == A_FAULT ? event->process : -1, NAMED);
+        add_label(painter, labels, event->from, event->to, event_text(event), -1, NAMED);
     }
     for (uint32_t i = 0; i < fault_count(painter); i++) {
         struct finding fault = fault_event(painter, &painter->history->faults->notes[i]);

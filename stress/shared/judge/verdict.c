@@ -106,42 +106,103 @@ static double ms(int64_t us)
     return (double)us / 1000;
 }
 
+static const char *const situation_texts[] = {
+#define SITUATION_TEXT(name, text, means, fault) text,
+    SITUATIONS(SITUATION_TEXT)
+#undef SITUATION_TEXT
+};
+
+static const struct {
+    const char *means;
+    int fault;
+} situations[] = {
+#define SITUATION_ROW(name, text, means, fault) {means, FAULT_##fault},
+    SITUATIONS(SITUATION_ROW)
+#undef SITUATION_ROW
+};
+
+const char *situation_means(int situation)
+{
+    return situations[situation].means;
+}
+
+const char *situation_needs(int situation)
+{
+    return fault_texts[situations[situation].fault];
+}
+
+/* A title is printed before the first of its rows, so that an empty section has none. */
+static void print_title(FILE *out, const char **title)
+{
+    if (*title != NULL) {
+        fprintf(out, "\n%s\n", *title);
+    }
+    *title = NULL;
+}
+
+/* Prints `before`, a number and `after`, unless the number is zero. */
+static void print_count(FILE *out, const char *before, uint64_t count, const char *after)
+{
+    if (count > 0) {
+        fprintf(out, "%s%" PRIu64 "%s", before, count, after);
+    }
+}
+
 static void print_codes(FILE *out, const char *what, const uint64_t *codes)
 {
-    bool any = false;
-    fprintf(out, "  %-26s", what);
+    const char *before = what;
     for (int code = 0; code < VERDICT_CODES; code++) {
-        const char *name = code_name(code);
         if (codes[code] > 0) {
-            fprintf(out, "%s%" PRIu64 " %s", any ? ", " : "", codes[code],
-                    name != NULL ? name : "of an unknown code");
-            any = true;
+            print_count(out, before, codes[code], " ");
+            fputs(code_name(code) != NULL ? code_name(code) : "of an unknown code", out);
+            before = ", ";
         }
     }
-    fprintf(out, "%s\n", any ? "" : "none");
+    fputs(before != what ? "\n" : "", out);
 }
 
 static void print_spread(FILE *out, const char *what, const struct spread *spread)
 {
-    fprintf(out, "  %-26smedian %.1f ms, 99 %% within %.1f ms, longest %.1f ms\n", what,
-            ms(spread->median), ms(spread->most_of), ms(spread->most));
+    if (spread->count > 0) {
+        fprintf(out, "%smedian %.1f ms, 99 %% within %.1f ms, longest %.1f ms\n", what,
+                ms(spread->median), ms(spread->most_of), ms(spread->most));
+    }
 }
 
 static void print_locks(FILE *out, const struct verdict *verdict)
 {
-    fprintf(out, "locks\n  %-26s%" PRIu64 ", by each process %" PRIu64 " to %" PRIu64 "\n",
-            "acquired", verdict->acquisitions, verdict->least, verdict->most);
+    fprintf(out,
+            "\nlocks\n  acquired          %" PRIu64 ", %" PRIu64 " to %" PRIu64
+            " by each process\n",
+            verdict->acquisitions, verdict->least, verdict->most);
+    print_count(out, "  during faults     ", verdict->during_faults, "\n");
     if (verdict->shared > 0) {
-        fprintf(out, "  %-26s%" PRIu64 ", by up to %" PRId64 " at a time\n", "of these shared",
+        fprintf(out, "  shared            %" PRIu64 ", by up to %" PRId64 " at a time\n",
                 verdict->shared, verdict->most_sharers);
     }
-    print_codes(out, "not acquired", verdict->refused);
-    print_codes(out, "given back", verdict->released);
-    fprintf(out, "  %-26s%" PRIu64 "\n", "killed while holding", verdict->killed);
-    print_spread(out, "from asking to having", &verdict->waits);
-    print_spread(out, "from release to next", &verdict->gaps);
-    fprintf(out, "  %-26s%.1f ms, in %.1f s without a fault\n", "longest undisturbed wait",
-            ms(verdict->longest_wait), (double)verdict->quiet / 1e6);
+    print_codes(out, "  not acquired      ", verdict->refused);
+    print_codes(out, "  released          ", verdict->released);
+    print_count(out, "  holder killed     ", verdict->killed, "\n");
+    print_spread(out, "  wait time         ", &verdict->waits);
+    if (verdict->longest_wait > 0) {
+        fprintf(out, "                    longest %.1f ms in the %.1f s without faults\n",
+                ms(verdict->longest_wait), (double)verdict->quiet / 1e6);
+    }
+    print_spread(out, "  hand-off time     ", &verdict->gaps);
+}
+
+static void print_updates(FILE *out, const struct verdict *verdict)
+{
+    if (verdict->writes == 0) {
+        return;
+    }
+    fprintf(out,
+            "\nupdates of a counter under the lock\n"
+            "  without a fence   %" PRIu64 " written, %" PRIu64 " lost\n"
+            "  with a fence      %" PRIu64 " written, %" PRIu64 " lost",
+            verdict->writes, verdict->lost_unfenced, verdict->fenced_writes, verdict->lost_fenced);
+    print_count(out, ", ", verdict->turned_away, " rejected as stale");
+    fputs("\n", out);
 }
 
 /* The first few, by the time since the run began. */
@@ -170,44 +231,66 @@ static void print_examples(FILE *out, const struct verdict *verdict, int kind)
     }
 }
 
-static void print_finding(FILE *out, const struct verdict *verdict, int kind)
+void verdict_print_finding(FILE *out, const struct verdict *verdict, int kind)
 {
-    fprintf(out, "%8" PRIu64 "  %s\n", verdict->found[kind], finding_means(kind));
-}
-
-static void print_findings(FILE *out, const struct verdict *verdict)
-{
-    fprintf(out, "violations\n");
-    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+    if (verdict->found[kind] > 0) {
+        fprintf(out, "%8" PRIu64 "  %s\n", verdict->found[kind], finding_means(kind));
         if (finding_bad(kind)) {
-            print_finding(out, verdict, kind);
             print_examples(out, verdict, kind);
         }
     }
-    const char *title = "no violations: no lock can prevent them, and the fences tell\n";
+}
+
+/* An overstay is listed among the situations that were exercised. */
+static void print_findings(FILE *out, const struct verdict *verdict, bool bad, const char *title)
+{
     for (int kind = 0; kind < FINDING_COUNT; kind++) {
-        if (!finding_bad(kind) && verdict->found[kind] > 0) {
-            fprintf(out, "%s", title);
-            print_finding(out, verdict, kind);
-            title = "";
+        if (finding_bad(kind) == bad && kind != FINDING_OVERSTAY && verdict->found[kind] > 0) {
+            print_title(out, &title);
+            verdict_print_finding(out, verdict, kind);
         }
     }
 }
 
-static void print_faults(FILE *out, const struct verdict *verdict)
+static void print_exercised(FILE *out, const struct verdict *verdict)
+{
+    const char *title = "exercised";
+    for (int i = 0; i < SITUATION_COUNT; i++) {
+        if (verdict->exercised[i] > 0) {
+            print_title(out, &title);
+            fprintf(out, "%8" PRIu64 "  %s\n", verdict->exercised[i], situations[i].means);
+        }
+    }
+}
+
+/* Lists the faults that happened, or those that were chosen and did not. */
+static void print_faults(FILE *out, const struct verdict *verdict, bool happened, const char *title)
 {
     int column = 0;
     for (int fault = 0; fault < FAULT_COUNT; fault++) {
-        if (verdict->faults[fault] > 0) {
-            column += fprintf(out, "%s%" PRIu64 " %s", column == 0 ? "  " : ", ",
-                              verdict->faults[fault], fault_texts[fault]);
-            if (column > 70) {
-                fprintf(out, "\n");
-                column = 0;
-            }
+        uint64_t count = verdict->faults[fault];
+        if (happened ? count > 0 : count == 0 && verdict->chosen[fault]) {
+            print_title(out, &title);
+            fputs(column == 0 ? "  " : column > 60 ? ",\n  " : ", ", out);
+            print_count(out, "", count, " ");
+            column = (column > 60 ? 0 : column) + fprintf(out, "%s", fault_texts[fault]) + 5;
         }
     }
-    fprintf(out, "%s", column > 0 ? "\n" : "");
+    fputs(column > 0 ? "\n" : "", out);
+}
+
+static void print_not_exercised(FILE *out, const struct verdict *verdict)
+{
+    const char *title = "NOT exercised, so this run proves nothing about these cases";
+    for (int i = 0; i < SITUATION_COUNT; i++) {
+        if (verdict->exercised[i] == 0) {
+            print_title(out, &title);
+            fprintf(out, "  %-35s needs %s %s\n", situations[i].means,
+                    verdict->chosen[situations[i].fault] ? "a longer run with" : "the fault",
+                    situation_needs(i));
+        }
+    }
+    print_faults(out, verdict, false, "faults that were chosen, but did NOT happen in this run");
 }
 
 void verdict_say(FILE *out, const struct verdict *verdict)
@@ -229,17 +312,18 @@ void verdict_tell(FILE *out, uint64_t acquisitions, uint64_t violations)
 
 void verdict_print(FILE *out, const struct verdict *verdict)
 {
-    print_locks(out, verdict);
-    fprintf(out, "faults\n");
-    print_faults(out, verdict);
-    fprintf(out,
-            "updates: a number read, and written back one larger, under the lock\n"
-            "  %-26s%" PRIu64 " written, %" PRIu64 " lost\n"
-            "  %-26s%" PRIu64 " written, %" PRIu64 " lost, %" PRIu64 " turned away as too late\n",
-            "without a fence", verdict->writes, verdict->lost_unfenced, "with a fence",
-            verdict->fenced_writes, verdict->lost_fenced, verdict->turned_away);
-    print_findings(out, verdict);
     verdict_say(out, verdict);
+    print_findings(out, verdict, true, "violations");
+    print_exercised(out, verdict);
+    print_not_exercised(out, verdict);
+    print_faults(out, verdict, true, "faults");
+    print_findings(out, verdict, false, "not violations, because no lock can prevent them");
+    if (verdict->acquisitions > 0) {
+        print_locks(out, verdict);
+    } else {
+        print_codes(out, "\nnot acquired: ", verdict->refused);
+    }
+    print_updates(out, verdict);
 }
 
 /* -------------------------------------------------------------------------------------- as JSON */
@@ -318,6 +402,7 @@ void verdict_json(FILE *out, const struct verdict *verdict)
     json_number(out, "notes", verdict->notes);
     fprintf(out, "\n");
     json_number(out, "acquisitions", verdict->acquisitions);
+    json_number(out, "during_faults", verdict->during_faults);
     json_number(out, "least", verdict->least);
     json_number(out, "most", verdict->most);
     json_number(out, "shared", verdict->shared);
@@ -333,6 +418,7 @@ void verdict_json(FILE *out, const struct verdict *verdict)
     json_codes(out, "released", verdict->released);
     json_codes(out, "refused", verdict->refused);
     json_counts(out, "faults", fault_texts, verdict->faults, FAULT_COUNT);
+    json_counts(out, "exercised", situation_texts, verdict->exercised, SITUATION_COUNT);
     json_ledger(out, "unfenced", verdict->writes, verdict->lost_unfenced, verdict->holds,
                 verdict->unnoted);
     json_ledger(out, "fenced", verdict->fenced_writes, verdict->lost_fenced, verdict->fenced_holds,

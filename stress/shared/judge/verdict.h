@@ -10,32 +10,45 @@
 /* What can be found. FINDING_ name, name in the JSON, what it is, and whether it breaks the word of
  * the lock. CRASHED, STUCK and LITTERED are not on the tapes: who ran the processes adds them. */
 #define FINDINGS(X) \
-    X(OVERLAP, "overlaps", "two held it at the same time", true) \
-    X(INSIDE, "inside", "granted, if too late to be used, while another held it", true) \
-    X(CLASH, "clashes", "two inside, seen by the witness", true) \
+    X(OVERLAP, "overlaps", "two processes held the lock at the same time", true) \
+    X(INSIDE, "inside", "a late grant overlapped another holder", true) \
+    X(CLASH, "clashes", "a holder saw another valid holder", true) \
     X(CROWDED, "crowded", "more holders than the limit", true) \
     X(SEAT_TWICE, "seats_twice", "two holders on one seat", true) \
     X(WRONG_SEAT, "wrong_seats", "a seat outside the limit", true) \
-    X(SPLIT_FENCE, "split_fences", "two shared it with different fences", true) \
-    X(FENCE, "fences", "a fence not larger than an earlier one", true) \
-    X(OLD_FENCE, "old_fences", "a fence not larger, seen by the witness", true) \
-    X(TURNED_AWAY, "turned_away_valid", "a write turned away that was in time", true) \
-    X(LOST_FENCED, "lost_fenced", "an update lost in spite of its fence", true) \
-    X(LOST_UNFENCED, "lost_unexplained", "an update lost though nobody was late", true) \
-    X(LEDGER, "ledger", "a ledger that holds what nobody wrote", true) \
-    X(GONE, "gone", "a lock lost before its lease was over", true) \
-    X(OVERTAKEN, "overtaken", "served behind one who lined up later", true) \
-    X(STARVED, "starved", "a wait longer than everybody's leases", true) \
-    X(CRASHED, "crashed", "a process that ended by itself", true) \
-    X(STUCK, "stuck", "a process that did not end when asked", true) \
-    X(LITTERED, "littered", "a lock that could not be had, or left something, at the end", true) \
-    X(EXCUSED, "excused", "two at once, or lost too early: a server had forgotten a lock", false) \
-    X(EXPLAINED, "explained", "two inside, seen by one whose own lease had just ended", false) \
-    X(OVERSTAY, "overstays", "stayed inside beyond its lease", false)
+    X(SPLIT_FENCE, "split_fences", "two sharers had different fences", true) \
+    X(FENCE, "fences", "a fence did not grow", true) \
+    X(OLD_FENCE, "old_fences", "a holder saw an earlier fence as large as its own", true) \
+    X(TURNED_AWAY, "turned_away_valid", "the fence rejected a valid holder's write", true) \
+    X(LOST_FENCED, "lost_fenced", "an update was lost despite its fence", true) \
+    X(LOST_UNFENCED, "lost_unexplained", "an update was lost, and no lease had expired", true) \
+    X(LEDGER, "ledger", "a counter does not match its writes", true) \
+    X(GONE, "gone", "a lock was lost during its lease", true) \
+    X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
+    X(STARVED, "starved", "a waiter was not served in time", true) \
+    X(CRASHED, "crashed", "a process crashed", true) \
+    X(STUCK, "stuck", "a process did not stop when asked", true) \
+    X(LITTERED, "littered", "a lock or a waiter was left after the run", true) \
+    X(EXCUSED, "excused", "a lock was lost when the server lost data", false) \
+    X(EXPLAINED, "explained", "a holder saw another just after its own lease expired", false) \
+    X(OVERSTAY, "overstays", "a holder outlived its lease", false)
 
 #define FINDING(name, text, means, bad) FINDING_##name,
 enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
 #undef FINDING
+
+/* The dangerous situations that a run should provoke. SITUATION_ name, name in the JSON, what it
+ * is, and the fault that aims at it. */
+#define SITUATIONS(X) \
+    X(OVERSTAY, "outlived_lease", "a holder outlived its lease", STOP_HOLDER) \
+    X(STALE_WRITE, "stale_write", "the fence rejected a stale write", STOP_HOLDER) \
+    X(LOST_ACQUIRE, "lost_acquire_reply", "the reply to an acquire was lost", LOSE_ACQUIRE) \
+    X(LOST_RELEASE, "lost_release_reply", "the reply to a release was lost", LOSE_RELEASE) \
+    X(DEAD_WAITER, "dead_waiter", "a hand-off reached a dead waiter", KILL_WAITER)
+
+#define SITUATION(name, text, means, fault) SITUATION_##name,
+enum situation { SITUATIONS(SITUATION) SITUATION_COUNT };
+#undef SITUATION
 
 /* For the table and for the picture: what, who, when. */
 struct finding {
@@ -87,6 +100,7 @@ struct verdict {
     int64_t expiry_ms;
     uint64_t notes;
     uint64_t acquisitions;
+    uint64_t during_faults;     /* of these: while a fault was active                   */
     uint64_t least;             /* by one process                                       */
     uint64_t most;
     uint64_t killed;            /* holds that ended with the process                    */
@@ -96,6 +110,7 @@ struct verdict {
     uint64_t refused[VERDICT_CODES];
     uint64_t released[VERDICT_CODES];
     uint64_t faults[FAULT_KINDS];
+    uint64_t exercised[SITUATION_COUNT];
 
     /* what was found */
     uint64_t found[FINDING_COUNT];
@@ -115,6 +130,8 @@ struct verdict {
 
     /* Left empty by `judge`. Who asks judge_idle, too, puts the answer here for the picture. */
     struct idleness idleness;
+    /* Also left empty: the faults that the run was asked to inject. */
+    bool chosen[FAULT_COUNT];
 };
 
 void verdict_add(struct verdict *verdict, const struct finding *finding);
@@ -125,8 +142,11 @@ uint64_t verdict_violations(const struct verdict *verdict);
 /* Is there no violation, and was anything acquired at all? */
 bool verdict_good(const struct verdict *verdict);
 
-/* A table for people; its last line is that of verdict_say. */
+/* The report for people, without the rows that are zero. It begins with the line of verdict_say. */
 void verdict_print(FILE *out, const struct verdict *verdict);
+
+/* Its rows for one kind of finding: the number, and the first few. */
+void verdict_print_finding(FILE *out, const struct verdict *verdict, int kind);
 
 /* The verdict in one line; of several, their sums. */
 void verdict_say(FILE *out, const struct verdict *verdict);
@@ -138,6 +158,11 @@ void verdict_json(FILE *out, const struct verdict *verdict);
 /* Whether a finding breaks the word of the lock, and what it is, in words. */
 bool finding_bad(int kind);
 const char *finding_means(int kind);
+
+const char *situation_means(int situation);
+
+/* The name of the fault that provokes it. */
+const char *situation_needs(int situation);
 
 /* When it went wrong: some kinds begin with an event at which nothing was wrong yet. */
 int64_t finding_instant(const struct finding *finding);

@@ -1,4 +1,5 @@
 /* Here is the program's copy of the library, too: its parser of URLs is not public. */
+#define _GNU_SOURCE   /* memmem */
 #define DLOCK_TLS
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
@@ -313,4 +314,29 @@ void link_stand_in(const char *text, const char *socket, char *to, size_t room)
         sprintf(to, "%s%s?db=%d", nobody ? "" : "@", path, (int)url.database);
     }
     dlocki_wipe(&url, sizeof url);
+}
+
+/* ------------------------------------------------------------------------------------- requests */
+
+/* The script is sent as its SHA-1, or as its text. */
+static bool link_runs(const char *bytes, size_t length, enum dlocki_script_name name)
+{
+    const char *const forms[] = {dlocki_scripts[name].sha1, dlocki_scripts[name].text};
+    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
+        if (memmem(bytes, length, forms[i], strnlen(forms[i], length + 1)) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool link_acquires(const char *bytes, size_t length)
+{
+    return link_runs(bytes, length, DLOCKI_SCRIPT_ACQUIRE) ||
+           link_runs(bytes, length, DLOCKI_SCRIPT_JOIN);
+}
+
+bool link_releases(const char *bytes, size_t length)
+{
+    return link_runs(bytes, length, DLOCKI_SCRIPT_RELEASE);
 }

@@ -30,4 +30,8 @@ bool link_is_plain(const char *url);
  * the password and the database of that. "" if it is none, or does not fit. */
 void link_stand_in(const char *url, const char *socket, char *to, size_t room);
 
+/* Do these bytes of a client run one of the library's acquire scripts, or its release script? */
+bool link_acquires(const char *bytes, size_t length);
+bool link_releases(const char *bytes, size_t length);
+
 #endif /* LINK_H */

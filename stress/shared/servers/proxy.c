@@ -1,5 +1,6 @@
 #define _GNU_SOURCE
 #include "stress/shared/servers/proxy.h"
+#include "stress/shared/servers/link.h"
 #include "tests/servers/relay.h"
 #include "tests/support/random.h"
 
@@ -26,6 +27,8 @@ struct proxy_counts {
     _Atomic uint32_t obeyed;       /* orders */
     _Atomic uint32_t connections;
     _Atomic uint64_t struck[PROXY_FAULTS];
+    _Atomic uint64_t hits;
+    _Atomic uint64_t lost[PROXY_AIMS];
 };
 
 uint64_t draw(uint64_t *state, uint64_t below)
@@ -41,8 +44,11 @@ static struct {
     int orders;
     struct proxy_counts *counts;
     struct proxy_order order;
+    struct proxy_order aimed;
     uint64_t dice;
     struct pair pairs[PAIRS_MAX];
+    unsigned awaits[PAIRS_MAX];   /* a bit for each aim that the next reply may be */
+    bool held[PAIRS_MAX];         /* the last reply was delayed by `aimed`          */
 } self;
 
 static void struck(enum proxy_fault fault)
@@ -67,10 +73,47 @@ static void choose(void *owner, struct pair *pair)
     pair->chosen = (int)draw(&self.dice, 1000) < self.order.share;
 }
 
-/* What has just come from the server meets its fate. */
-static void strike(void *owner, struct pair *pair)
+static void note_open(void *owner, struct pair *pair)
 {
+    self.awaits[pair - self.pairs] = 0;
+    choose(owner, pair);
+}
+
+static void note_request(void *owner, struct pair *pair)
+{
+    const char *bytes = pair->up.bytes + pair->up.start;
     (void)owner;
+    self.awaits[pair - self.pairs] |=
+        (link_acquires(bytes, pair->up.length) ? 1U << PROXY_ACQUIRE : 0) |
+        (link_releases(bytes, pair->up.length) ? 1U << PROXY_RELEASE : 0);
+}
+
+/* Returns a bit for each aim that this reply is. After an error the request has had no effect. The
+ * usual grant is a bare number, its fence. */
+static unsigned aims_of_reply(const struct pair *pair)
+{
+    char type = pair->down.bytes[pair->down.start];
+    unsigned aims = type == '-' ? 0 : self.awaits[pair - self.pairs];
+    self.awaits[pair - self.pairs] = 0;
+    return aims == 1U << PROXY_ACQUIRE && type == ':' ? aims | 1U << PROXY_GRANT : aims;
+}
+
+static void strike_aimed(struct pair *pair)
+{
+    if (self.aimed.fault == PROXY_DELAY) {
+        pair->down.due = self.relay.now + self.aimed.most_us;
+        self.held[pair - self.pairs] = true;
+    } else {
+        pair->down.length = 0;
+        pair->cut = true;
+    }
+    self.aimed.fault = PROXY_PASS;
+    atomic_fetch_add(&self.counts->hits, 1);
+}
+
+/* What has just come from the server meets its fate. */
+static void strike(struct pair *pair)
+{
     struct stream *down = &pair->down;
     enum proxy_fault fault = pair->swallowed ? PROXY_SWALLOW : fault_of(pair);
     switch (fault) {
@@ -95,6 +138,21 @@ static void strike(void *owner, struct pair *pair)
     struck(fault);
 }
 
+static void on_reply(void *owner, struct pair *pair)
+{
+    unsigned aims = aims_of_reply(pair);
+    (void)owner;
+    self.held[pair - self.pairs] = false;
+    if (self.aimed.fault != PROXY_PASS && (aims & 1U << self.aimed.aim) != 0 && !pair->swallowed) {
+        strike_aimed(pair);
+    } else {
+        strike(pair);
+    }
+    for (int aim = 0; aim < PROXY_AIMS && (pair->cut || pair->swallowed); aim++) {
+        atomic_fetch_add(&self.counts->lost[aim], aims >> aim & 1);
+    }
+}
+
 static int64_t drip_us(void *owner, const struct pair *pair)
 {
     (void)owner;
@@ -111,8 +169,24 @@ static void begin_anew(void)
             relay_disconnect(&self.relay, pair);
         } else if (pair->used) {
             pair->chosen = false;
-            relay_flush(&self.relay, pair);
+            if (!self.held[pair - self.pairs]) {
+                relay_flush(&self.relay, pair);
+            }
         }
+    }
+}
+
+static void obey(const struct proxy_order *order)
+{
+    if (order->aim != PROXY_ANY) {
+        self.aimed = *order;
+        return;
+    }
+    begin_anew();
+    self.order = *order;
+    self.dice = order->seed;
+    for (struct pair *pair = self.pairs; pair < self.pairs + PAIRS_MAX; pair++) {
+        choose(NULL, pair);
     }
 }
 
@@ -122,12 +196,7 @@ static bool read_orders(void)
     struct proxy_order order;
     ssize_t got;
     while ((got = recv(self.orders, &order, sizeof order, MSG_DONTWAIT)) == sizeof order) {
-        begin_anew();
-        self.order = order;
-        self.dice = order.seed;
-        for (struct pair *pair = self.pairs; pair < self.pairs + PAIRS_MAX; pair++) {
-            choose(NULL, pair);
-        }
+        obey(&order);
         atomic_store(&self.counts->connections, self.relay.connections);
         atomic_fetch_add(&self.counts->obeyed, 1);
     }
@@ -207,8 +276,9 @@ bool proxy_open(struct proxy *proxy, const struct sockaddr *server, socklen_t le
         .server_length = length,
         .pairs = self.pairs,
         .room = PAIRS_MAX,
-        .on_open = choose,
-        .on_reply = strike,
+        .on_open = note_open,
+        .on_request = note_request,
+        .on_reply = on_reply,
         .drip_us = drip_us,
     };
     memcpy(&self.relay.server, server, length);
@@ -266,6 +336,16 @@ bool proxy_ended(struct proxy *proxy)
 uint64_t proxy_struck(const struct proxy *proxy, enum proxy_fault fault)
 {
     return atomic_load(&proxy->counts->struck[fault]);
+}
+
+uint64_t proxy_hits(const struct proxy *proxy)
+{
+    return atomic_load(&proxy->counts->hits);
+}
+
+uint64_t proxy_lost(const struct proxy *proxy, enum proxy_aim aim)
+{
+    return proxy->counts != NULL ? atomic_load(&proxy->counts->lost[aim]) : 0;
 }
 
 uint32_t proxy_connections(const struct proxy *proxy)

@@ -18,8 +18,21 @@ enum proxy_fault {
     PROXY_FAULTS
 };
 
+/* The replies that an order can aim at. */
+enum proxy_aim {
+    PROXY_ANY,
+    PROXY_ACQUIRE,
+    PROXY_GRANT,     /* a reply to an acquire that grants the lock */
+    PROXY_RELEASE,
+    PROXY_AIMS
+};
+
+/* An order with an aim hits only the next such reply. PROXY_SWALLOW drops that reply and closes its
+ * connection. PROXY_DELAY holds it back for `most_us`, whatever is ordered later. Orders with and
+ * without an aim do not replace each other. */
 struct proxy_order {
     int fault;          /* enum proxy_fault                                  */
+    int aim;            /* enum proxy_aim                                    */
     int share;          /* of the connections, new ones too, in a thousand   */
     int64_t least_us;
     int64_t most_us;
@@ -55,6 +68,12 @@ bool proxy_ended(struct proxy *proxy);
 
 /* How often it did that: to a piece of what the server sent. */
 uint64_t proxy_struck(const struct proxy *proxy, enum proxy_fault fault);
+
+/* The number of replies that orders with an aim have hit. */
+uint64_t proxy_hits(const struct proxy *proxy);
+
+/* The number of replies to PROXY_ACQUIRE or PROXY_RELEASE that any order has dropped or cut. */
+uint64_t proxy_lost(const struct proxy *proxy, enum proxy_aim aim);
 
 /* How many connections there are now. */
 uint32_t proxy_connections(const struct proxy *proxy);

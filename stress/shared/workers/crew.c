@@ -82,7 +82,6 @@ bool crew_start(struct crew *crew, int self)
         return false;
     }
     atomic_store(&place->struck, 0);
-    atomic_store(&place->where, OUTSIDE);
     atomic_store(&place->pid, pid);
     crew->running++;
     return true;
@@ -104,6 +103,8 @@ static void bury(struct crew *crew, int self, int status)
     for (int key = 0; key < crew->work->keys; key++) {
         atomic_store(&witness->inside[key][self], 0);
     }
+    atomic_store(&place->where, OUTSIDE);
+    atomic_store(&place->exposed, 0);
     atomic_store(&place->pid, 0);
     crew->running--;
     if (!expected) {

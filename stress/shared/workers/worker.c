@@ -11,14 +11,15 @@
 
 enum {
     WRITES_MAX = 3,          /* of one hold                                             */
-    LONG_HOLD_ONE_IN = 400,  /* of those renewed: longer than a lease                   */
+    LONG_HOLD_LEASES = 4,    /* so often one hold is renewed beyond its first lease     */
+    SEVERAL_ONE_IN = 4,      /* of the holds: may write more than once                  */
     WRITER_ONE_IN = 5,       /* of the requests, if locks are shared                    */
     STRUCK_LEAVING_ONE_IN = 8,
     NOTES_MAX = 128,         /* of one round, at most                                   */
     LOOK_MS = 50,            /* at least so often somebody who lingers looks            */
     SHORT_WAIT_MS = 20,      /* the longest of those who do not wait for long           */
-    POLL_WAIT_MS = 2000,
-    POLL_DELAY_MS = 10,
+    POLL_WAIT_MS = 50,
+    POLL_DELAY_MS = 2,
     PROBE_RETRIES = 3,
     SWEEP_LEASES = 20,       /* of the dead, one after the other                        */
     SWEEP_MS = 5000,
@@ -42,6 +43,7 @@ static struct worker {
     int seat;                   /* as in struct presence                 */
     int64_t until;              /* the end of the validity, as last seen */
     pthread_mutex_t asking_mutex;
+    bool patient;               /* it waits for longer than a lease      */
     bool asking;                /* WAITING may be noted                  */
     int64_t asked_at;
     int64_t inbox_since;        /* 0 = there is none now                 */
@@ -96,6 +98,7 @@ static void note(int kind, int code)
 static void note_waiting(bool firm)
 {
     me.in_line = firm;
+    atomic_store(&me.place->exposed, firm && me.patient ? now_us() : 0);
     note(NOTE_WAITING, firm ? 1 : 0);
 }
 
@@ -126,6 +129,7 @@ static void set_asking(bool asking)
     me.asking = asking;
     me.asked_at = now_us();
     me.in_line = false;
+    atomic_store(&me.place->exposed, 0);
     me.asked += asking ? 0 : 1;
     pthread_mutex_unlock(&me.asking_mutex);
 }
@@ -201,6 +205,7 @@ static bool ask(dlock_factory *factory, enum manner manner)
     dlock_options options = options_of(manner);
     be_at(WAITING);
     note(NOTE_ASKED, manner);
+    me.patient = manner != MANNER_SHORT;
     set_asking(true);
     bool entered = dlock_acquire(factory, &lock, me.name, &options);
     set_asking(false);
@@ -338,7 +343,9 @@ static bool read_modify_write(int64_t hold_us)
     if (!still_inside()) {
         return false;
     }
+    atomic_store(&me.place->exposed, now_us());
     sleep_us(hold_us);
+    atomic_store(&me.place->exposed, 0);
     write_plainly(plain);
     write_fenced(taken, fenced);
     return true;
@@ -374,15 +381,19 @@ static bool linger(int64_t span_us)
 /* For how long somebody stays before it does anything; now and then longer than a lease. */
 static int64_t choose_stay(enum manner manner)
 {
-    bool renews = manner == MANNER_RENEW && !me.work->plain;
-    bool longer = renews && random_below(LONG_HOLD_ONE_IN) == 0;
-    return longer ? me.work->expiry_ms * 1500 : me.work->stay_ms * 1000;
+    int64_t now = now_us();
+    int64_t due = atomic_load(&me.witness->long_hold_at);
+    int64_t next = now + LONG_HOLD_LEASES * me.work->expiry_ms * 1000;
+    bool longer = manner == MANNER_RENEW && !me.work->plain && now >= due &&
+                  atomic_compare_exchange_strong(&me.witness->long_hold_at, &due, next);
+    return longer ? me.work->expiry_ms * 1200 : me.work->stay_ms * 1000;
 }
 
 static void work_inside(enum manner manner)
 {
     int64_t hold_us = me.work->hold_us;
-    int writes = me.work->plain ? 1 : 1 + (int)random_below(WRITES_MAX);
+    bool several = !me.work->plain && random_below(SEVERAL_ONE_IN) == 0;
+    int writes = several ? 1 + (int)random_below(WRITES_MAX) : 1;
     bool inside = linger(choose_stay(manner));
     for (int i = 0; inside && i < writes; i++) {
         int64_t span_us = hold_us / 2 + (int64_t)random_below((uint64_t)hold_us + 1);
@@ -392,10 +403,27 @@ static void work_inside(enum manner manner)
 
 /* ---------------------------------------------------------------------------------------- life */
 
+/* A fault can block a key for a whole lease. If all processes queued there, nothing else would be
+ * tested meanwhile. So a key gets at most one process more than its share. */
+static int choose_key(void)
+{
+    int crowds[KEYS_MAX] = {0};
+    int keys = me.work->keys;
+    int key = (int)random_below((uint64_t)keys);
+    for (int other = 0; other < me.work->processes; other++) {
+        const struct place *place = &me.witness->places[other];
+        crowds[atomic_load(&place->key)] += atomic_load(&place->where) != OUTSIDE;
+    }
+    while (crowds[key] > (me.work->processes + keys - 1) / keys) {
+        key = (key + 1) % keys;
+    }
+    return key;
+}
+
 static void one_round(dlock_factory *factory)
 {
     enum manner manner = choose_manner();
-    me.key = (int)random_below((uint64_t)me.work->keys);
+    me.key = choose_key();
     worker_key(me.work, me.key, me.name);
     if (ask(factory, manner)) {
         witness_enter();

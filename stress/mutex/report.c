@@ -1,0 +1,126 @@
+#include "stress/mutex/report.h"
+
+#include "stress/shared/program/program.h"
+#include "stress/shared/program/summary.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* A rule covers the kinds of findings from `first` to `last`. */
+static const struct rule {
+    const char *name;
+    int first;
+    int last;
+} rules[] = {
+    {"holders exclude each other", FINDING_OVERLAP, FINDING_WRONG_SEAT},
+    {"fences grow", FINDING_SPLIT_FENCE, FINDING_TURNED_AWAY},
+    {"no protected update is lost", FINDING_LOST_FENCED, FINDING_LEDGER},
+    {"a lock lasts for its lease", FINDING_GONE, FINDING_GONE},
+    {"waiters are served fairly", FINDING_OVERTAKEN, FINDING_STARVED},
+    {"processes end cleanly", FINDING_CRASHED, FINDING_LITTERED},
+};
+
+enum {
+    RULES = sizeof rules / sizeof *rules,
+    CASES_MAX = RULES + SITUATION_COUNT + 1,
+    LINE_MAX_BYTES = 128,
+    FINDINGS_MAX_BYTES = 4096,   /* a finding has at most four lines */
+    REPORT_MAX_BYTES = 16384
+};
+
+static struct {
+    size_t count;
+    struct summary_case cases[CASES_MAX];
+    char messages[CASES_MAX][LINE_MAX_BYTES];
+    char findings[RULES][FINDINGS_MAX_BYTES];
+    char verdict[LINE_MAX_BYTES];
+    char report[REPORT_MAX_BYTES];
+} texts;
+
+/* Returns the buffer for its message. */
+static char *add_case(const char *group, const char *name, enum outcome outcome,
+                      const char *details)
+{
+    char *message = texts.messages[texts.count];
+    texts.cases[texts.count++] = (struct summary_case){group, name, outcome, message, details, 0};
+    return message;
+}
+
+static bool add_rule(const struct verdict *verdict, const struct rule *rule, char *details)
+{
+    uint64_t found = 0;
+    FILE *out = fmemopen(details, FINDINGS_MAX_BYTES - 1, "w");
+    if (out == NULL) {
+        return false;
+    }
+    for (int kind = rule->first; kind <= rule->last; kind++) {
+        found += verdict->found[kind];
+        verdict_print_finding(out, verdict, kind);
+    }
+    if (found > 0) {
+        (void)snprintf(add_case("rules", rule->name, OUTCOME_FAILED, details), LINE_MAX_BYTES,
+                       "violations: %" PRIu64, found);
+    } else {
+        enum outcome outcome = verdict->acquisitions > 0 ? OUTCOME_PASSED : OUTCOME_SKIPPED;
+        (void)add_case("rules", rule->name, outcome, NULL);
+    }
+    return fclose(out) == 0;
+}
+
+static void add_situation(const struct verdict *verdict, int situation)
+{
+    uint64_t count = verdict->exercised[situation];
+    char *message = add_case("situations", situation_means(situation),
+                             count > 0 ? OUTCOME_PASSED : OUTCOME_SKIPPED, NULL);
+    if (count > 0) {
+        (void)snprintf(message, LINE_MAX_BYTES, "times: %" PRIu64, count);
+    } else {
+        (void)snprintf(message, LINE_MAX_BYTES, "not exercised; the fault %s provokes it",
+                       situation_needs(situation));
+    }
+}
+
+static bool add_texts(const struct report *report, const struct verdict *verdict)
+{
+    FILE *out = fmemopen(texts.report, sizeof texts.report - 1, "w");
+    if (out == NULL) {
+        return false;
+    }
+    verdict_print(out, verdict);
+    (void)fprintf(out, "\n%s", report->command);
+    bool good = fclose(out) == 0;
+    (void)snprintf(texts.verdict, sizeof texts.verdict, "%.*s", (int)strcspn(texts.report, "\n"),
+                   texts.report);
+    return good;
+}
+
+bool report_write(const struct report *report, const struct verdict *verdict)
+{
+    memset(&texts, 0, sizeof texts);
+    bool good = add_texts(report, verdict);
+    if (report->unfinished != NULL) {
+        (void)snprintf(add_case("run", "the run is complete", OUTCOME_ERROR, NULL), LINE_MAX_BYTES,
+                       "%s", report->unfinished);
+    }
+    if (report->unfinished != NULL && verdict_violations(verdict) == 0) {
+        (void)snprintf(texts.verdict, sizeof texts.verdict, "verdict: none: %s",
+                       report->unfinished);
+    }
+    for (size_t i = 0; good && i < RULES; i++) {
+        good = add_rule(verdict, &rules[i], texts.findings[i]);
+    }
+    for (int i = 0; i < SITUATION_COUNT; i++) {
+        add_situation(verdict, i);
+    }
+    if (!good) {
+        complain("no memory for the reports");
+        return false;
+    }
+    const struct summary summary = {.program = program_name(),
+                                    .verdict = texts.verdict,
+                                    .details = texts.report,
+                                    .seconds = (double)verdict->lasted / 1e6,
+                                    .cases = texts.cases,
+                                    .count = texts.count};
+    return summary_write(&summary, report->junit, report->markdown);
+}

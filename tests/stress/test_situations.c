@@ -1,0 +1,104 @@
+/* The stress test claims a dangerous situation only if it happened, and says which did not. */
+#define _GNU_SOURCE
+#include "tests/stress/paper.h"
+
+#include <stdlib.h>
+
+/* Process 1 queues at 30 and is killed at 50. Process 2 asks at `asked`, and enters at 70. */
+static uint64_t dead_waiters(int firm, int64_t asked, int fault)
+{
+    clear(3, 1);
+    hold(0, 10, 20, 60, 1);
+    write_note(1, NOTE_ASKED, 0, 25);
+    write_note(1, NOTE_WAITING, 0, 30)->code = firm;
+    write_note(1, NOTE_DIED, -1, 50);
+    write_fault(FAULT_KILL_WAITER, 1, 50, 50);
+    write_fault(fault, -1, 66, 67);
+    hold(2, asked, 70, 80, 2);
+    return judged()->exercised[SITUATION_DEAD_WAITER];
+}
+
+static void a_dead_waiter_counts_only_if_the_queue_has_passed_it(void **state)
+{
+    (void)state;
+    assert_int_equal(dead_waiters(1, 40, FAULT_SCRIPT_FLUSH), 1);
+    assert_int_equal(dead_waiters(0, 40, FAULT_SCRIPT_FLUSH), 0);   /* perhaps not queued    */
+    assert_int_equal(dead_waiters(1, 22, FAULT_SCRIPT_FLUSH), 0);   /* the other was ahead   */
+    assert_int_equal(dead_waiters(1, 40, FAULT_FLUSHALL), 0);       /* the queue was deleted */
+}
+
+/* A holder whose write at `at` is rejected. */
+static const struct verdict *rejected_at(int64_t at)
+{
+    clear(1, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    write_note(0, NOTE_FENCED, 0, at)->code = 1;
+    leave(0, 0, at + 10, 2 * EXPIRY, DLOCK_LOST);
+    return judged();
+}
+
+static void a_rejected_write_is_stale_only_after_the_lease(void **state)
+{
+    (void)state;
+    assert_int_equal(rejected_at(EXPIRY + 100)->exercised[SITUATION_STALE_WRITE], 1);
+    assert_int_equal(paper.verdict.exercised[SITUATION_OVERSTAY], 1);
+    assert_int_equal(rejected_at(100)->exercised[SITUATION_STALE_WRITE], 0);
+    assert_int_equal(paper.verdict.exercised[SITUATION_OVERSTAY], 0);
+}
+
+static void only_acquisitions_within_a_fault_count_as_during_faults(void **state)
+{
+    (void)state;
+    clear(1, 1);
+    write_fault(FAULT_PROXY_DELAY, -1, 150, 250);
+    for (int64_t i = 1; i <= 3; i++) {
+        hold(0, 100 * i - 10, 100 * i, 100 * i + 10, (uint64_t)i);
+    }
+    assert_int_equal(judged()->during_faults, 1);
+}
+
+static void the_report_says_what_was_not_exercised_and_has_no_zero_rows(void **state)
+{
+    static const char expected[] =
+        "verdict: good: 1 acquisitions, no violation\n\n"
+        "exercised\n"
+        "       3  the reply to a release was lost\n\n"
+        "NOT exercised, so this run proves nothing about these cases\n"
+        "  a holder outlived its lease         needs the fault stop-holder\n"
+        "  the fence rejected a stale write    needs the fault stop-holder\n"
+        "  the reply to an acquire was lost    needs the fault lose-acquire\n"
+        "  a hand-off reached a dead waiter    needs a longer run with kill-waiter\n\n"
+        "faults that were chosen, but did NOT happen in this run\n"
+        "  kill-waiter\n\n"
+        "faults\n"
+        "  1 proxy-cut\n\n"
+        "locks\n";
+    char *text = NULL;
+    size_t length = 0;
+    (void)state;
+    clear(1, 1);
+    hold(0, 10, 20, 30, 1);
+    write_fault(FAULT_PROXY_CUT, -1, 100, 200);
+    paper.history.lost_releases = 3;
+    (void)judged();
+    paper.verdict.chosen[FAULT_KILL_WAITER] = paper.verdict.chosen[FAULT_PROXY_CUT] = true;
+    FILE *out = open_memstream(&text, &length);
+    verdict_print(out, &paper.verdict);
+    assert_int_equal(fclose(out), 0);
+    assert_null(strstr(text, "  0"));
+    assert_true(length > strlen(expected));
+    text[strlen(expected)] = '\0';
+    assert_string_equal(text, expected);
+    free(text);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_dead_waiter_counts_only_if_the_queue_has_passed_it),
+        cmocka_unit_test(a_rejected_write_is_stale_only_after_the_lease),
+        cmocka_unit_test(only_acquisitions_within_a_fault_count_as_during_faults),
+        cmocka_unit_test(the_report_says_what_was_not_exercised_and_has_no_zero_rows),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
