@@ -545,6 +545,9 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
         return false;
     }
     memcpy(verdict->chosen, run.faults, sizeof verdict->chosen);
+    for (int fault = 0; fault < FAULT_COUNT; fault++) {
+        verdict->impossible[fault] = !nemesis_can(fault, run.origin);
+    }
     for (int i = 0; i < run.crew.trouble_count; i++) {
         verdict_add(verdict, &run.crew.troubles[i]);
     }

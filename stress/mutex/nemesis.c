@@ -147,6 +147,11 @@ static const char *lacks(int fault, enum origin origin)
     return (needs[need].origins & 1 << origin) != 0 ? NULL : needs[need].missing;
 }
 
+bool nemesis_can(int fault, enum origin origin)
+{
+    return lacks(fault, origin) == NULL;
+}
+
 /* With several servers FLUSHALL has to be named, so that it hides no lock lost by another fault. */
 static void choose_all(enum origin origin, bool chosen[FAULT_COUNT])
 {

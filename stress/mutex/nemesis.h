@@ -31,6 +31,8 @@ enum origin {
 bool nemesis_choose(const char *list, enum origin origin, bool chosen[FAULT_COUNT], char *why,
                     size_t room);
 
+bool nemesis_can(int fault, enum origin origin);
+
 /* What can be named, one a line. */
 void nemesis_list(FILE *out);
 

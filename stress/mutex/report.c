@@ -75,8 +75,7 @@ static void add_situation(const struct verdict *verdict, int situation)
     if (count > 0) {
         (void)snprintf(message, LINE_MAX_BYTES, "times: %" PRIu64, count);
     } else {
-        (void)snprintf(message, LINE_MAX_BYTES, "not exercised; the fault %s provokes it",
-                       situation_needs(situation));
+        situation_needs(verdict, situation, message, LINE_MAX_BYTES);
     }
 }
 

@@ -126,9 +126,15 @@ const char *situation_means(int situation)
     return situations[situation].means;
 }
 
-const char *situation_needs(int situation)
+void situation_needs(const struct verdict *verdict, int situation, char *text, size_t room)
 {
-    return fault_texts[situations[situation].fault];
+    int fault = situations[situation].fault;
+    if (verdict->impossible[fault]) {
+        snprintf(text, room, "needs a single server without TLS");
+    } else {
+        snprintf(text, room, "needs %s %s",
+                 verdict->chosen[fault] ? "a longer run with" : "the fault", fault_texts[fault]);
+    }
 }
 
 /* A title is printed before the first of its rows, so that an empty section has none. */
@@ -285,9 +291,9 @@ static void print_not_exercised(FILE *out, const struct verdict *verdict)
     for (int i = 0; i < SITUATION_COUNT; i++) {
         if (verdict->exercised[i] == 0) {
             print_title(out, &title);
-            fprintf(out, "  %-35s needs %s %s\n", situations[i].means,
-                    verdict->chosen[situations[i].fault] ? "a longer run with" : "the fault",
-                    situation_needs(i));
+            char needs[64];
+            situation_needs(verdict, i, needs, sizeof needs);
+            fprintf(out, "  %-35s %s\n", situations[i].means, needs);
         }
     }
     print_faults(out, verdict, false, "faults that were chosen, but did NOT happen in this run");

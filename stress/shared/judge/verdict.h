@@ -130,8 +130,9 @@ struct verdict {
 
     /* Left empty by `judge`. Who asks judge_idle, too, puts the answer here for the picture. */
     struct idleness idleness;
-    /* Also left empty: the faults that the run was asked to inject. */
+    /* Also left empty: the faults that the run was asked to inject, and those that it cannot. */
     bool chosen[FAULT_COUNT];
+    bool impossible[FAULT_COUNT];
 };
 
 void verdict_add(struct verdict *verdict, const struct finding *finding);
@@ -161,8 +162,8 @@ const char *finding_means(int kind);
 
 const char *situation_means(int situation);
 
-/* The name of the fault that provokes it. */
-const char *situation_needs(int situation);
+/* Says what it would have taken to provoke a situation that did not happen. */
+void situation_needs(const struct verdict *verdict, int situation, char *text, size_t room);
 
 /* When it went wrong: some kinds begin with an event at which nothing was wrong yet. */
 int64_t finding_instant(const struct finding *finding);
