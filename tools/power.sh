@@ -71,26 +71,30 @@ build() {
         -lpthread
 }
 
-# Sets `caught` to the number of runs that found a violation.
+# Sets `alarms` to the number of runs that failed, and `caught` to those among them in which
+# exclusion, a fence or a lease was broken. A crash or an unfair queue does not count for that.
 count_catches() {
-    caught=0
+    alarms=0
     started=0
     while [ $started -lt "$runs" ]; do
         batch=$((started + jobs < runs ? started + jobs : runs))
         while [ $started -lt $batch ]; do
             started=$((started + 1))
-            "$work/mutex" --seconds 10 >"$work/log-$started" 2>&1 </dev/null &
+            "$work/mutex" --seconds 10 --junit "$work/xml-$started" \
+                >"$work/log-$started" 2>&1 </dev/null &
             running="$running $!"
         done
         for pid in $running; do
             wait "$pid"
             status=$?
             [ $status -le 1 ] || trouble=$status
-            [ $status -ne 1 ] || caught=$((caught + 1))
+            [ $status -ne 1 ] || alarms=$((alarms + 1))
         done
         running=
         [ -z "$trouble" ] || die "a run ended with status $trouble: $(tail -qn 3 "$work"/log-*)"
     done
+    caught=$(grep -lE 'name="(holders|fences|no protected|a lock) [^>]*><failure' "$work"/xml-* |
+        grep -c .)
 }
 
 known="none $(mutants . check '' | awk '/ mutex( |$)/ { printf "%s ", $1 }')"
@@ -108,6 +112,7 @@ for name in $names; do
     count_catches
     if [ "$name" = none ]; then
         rule='The library is unchanged.'
+        caught=$alarms
         [ $caught -eq 0 ] || { missed="$missed $name" && cat "$work"/log-* >&2; }
     else
         rule=$(mutants . list "$name" | sed 's/^[^ ]* *[^ ]* *//')

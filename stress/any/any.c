@@ -257,7 +257,10 @@ int main(int argc, char **argv)
     prepare_process();
 
     /* This comes first, so that a mistake in a story does not leave an old report in place. */
-    if (!summary_begin(program_name(), settings.report.junit, settings.report.markdown)) {
+    const char *const files[] = {settings.report.junit, settings.report.markdown,
+                                 settings.report.json};
+    if (!summary_begin(program_name(), settings.report.junit, settings.report.markdown) ||
+        !can_write(settings.report.json) || !files_differ(files, sizeof files / sizeof *files)) {
         return COULD_NOT_RUN;
     }
     if (settings.lock == NULL || *settings.lock == '\0') {

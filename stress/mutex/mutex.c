@@ -77,7 +77,7 @@ static const char usage[] =
     "                   or up to 8 of these, as in 2,5,shared. One request in five\n"
     "                   still wants the lock alone.\n"
     "  --processes N    number of processes, 1 to 64 (default: 16)\n"
-    "  --keys N         number of locks, 1 to 64 (default: 8)\n"
+    "  --keys N         number of locks, 1 to 64 (default: 8; 4 with --holders)\n"
     "  --seconds N      length of the run (default: 60)\n"
     "  --expiry-ms N    the lease, 50 to 60000 (default: 500)\n"
     "  --hold-us N      typical time between a holder's read and its write,\n"
@@ -134,7 +134,7 @@ static void fill_in_defaults(void)
     bool demo = settings.demo;
     uint32_t drawn = 1;
     settings.processes = or_else(settings.processes, demo ? 4 : 16);
-    settings.keys = or_else(settings.keys, demo ? 1 : 8);
+    settings.keys = or_else(settings.keys, demo ? 1 : settings.holders != NULL ? 4 : 8);
     settings.seconds = or_else(settings.seconds, demo ? 10 : 60);
     settings.expiry_ms = or_else(settings.expiry_ms, demo ? 200 : 500);
     settings.hold_us = settings.hold_us >= 0 ? settings.hold_us : demo ? 10000 : 500;
@@ -187,7 +187,7 @@ static struct run {
     struct fault_note fault_notes[FAULTS_ROOM];
     struct fault_tape fault_tape;
     struct history history;
-    char command[COMMAND_MAX];
+    char command[COMMAND_MAX];   /* and, at the end, why the run was shorter */
     char prefix[32];
     int64_t began;          /* microseconds */
     int64_t ended;
@@ -244,6 +244,7 @@ static bool run_processes(void)
     int64_t calm_us = lasts_us / 4 < CALM_MS * 1000 ? lasts_us / 4 : CALM_MS * 1000;
     bool good = true;
     bool calm = false;
+    atomic_store(&run.work.witness->faulty, memchr(run.faults, true, FAULT_COUNT) != NULL);
     run.began = now_us();
     for (int self = 0; self < run.work.processes && good; self++) {
         good = crew_start(&run.crew, self);
@@ -257,6 +258,7 @@ static bool run_processes(void)
             calm = true;
         }
         nemesis_step(run.nemesis, now);
+        atomic_store(&run.work.witness->faulty, nemesis_is_busy(run.nemesis, now));
         if (atomic_load(&run.fault_tape.count) > FAULTS_ROOM - FAULTS_SPARE) {
             atomic_store(&run.work.witness->full, 1);
         }
@@ -385,24 +387,15 @@ static bool prepare_nemesis(void)
     return true;
 }
 
-/* Better now than after an hour. */
-static bool can_write(const char *path)
-{
-    FILE *file = path != NULL ? fopen(path, "a") : NULL;
-    if (path != NULL && file == NULL) {
-        complain("%s: %s", path, strerror(errno));
-        return false;
-    }
-    return file == NULL || fclose(file) == 0;
-}
-
 /* The names of the keys are this run's alone: another one may use the same server. */
 static bool prepare(void)
 {
     char why[256];
     uint64_t drawn = (uint64_t)now_us();
-    if (!summary_begin(program_name(), settings.junit, settings.markdown) || !prepare_limits() ||
-        !can_write(settings.json) || !can_write(settings.svg)) {
+    const char *const reports[] = {settings.junit, settings.markdown, settings.json, settings.svg};
+    if (!summary_begin(program_name(), settings.junit, settings.markdown) ||
+        !can_write(settings.json) || !can_write(settings.svg) ||
+        !files_differ(reports, sizeof reports / sizeof *reports) || !prepare_limits()) {
         return false;
     }
     run.origin = origin_of_server();
@@ -524,13 +517,11 @@ static bool write_json(const struct verdict *verdict)
 /* What the demonstration is there to show. False: it did not. */
 static bool show_demo(const struct verdict *verdict)
 {
-    printf("Holders were stopped for longer than their lease %" PRIu64
-           " times. A holder that had just\n"
-           "checked its lock then wrote while another process held it.\n"
+    printf("%" PRIu64 " holders were stopped, and outlived their leases:\n"
            "  without a fence   %8" PRIu64 " updates written, %" PRIu64 " of them lost\n"
            "  with a fence      %8" PRIu64 " updates written, %" PRIu64 " of them lost; %" PRIu64
            " rejected as stale\n",
-           verdict->faults[FAULT_STOP_HOLDER], verdict->writes, verdict->lost_unfenced,
+           verdict->found[FINDING_OVERSTAY], verdict->writes, verdict->lost_unfenced,
            verdict->fenced_writes, verdict->lost_fenced, verdict->turned_away);
     if (verdict->lost_unfenced == 0) {
         printf("No holder was stopped between its check and its write. Try a longer run.\n");
@@ -541,7 +532,7 @@ static bool show_demo(const struct verdict *verdict)
 static bool reach_verdict(const struct history *history, struct verdict *verdict)
 {
     if (!judge(history, verdict)) {
-        complain("no verdict: no memory, or the tapes are not what they should be");
+        complain("no verdict: out of memory, or the recorded events are inconsistent");
         return false;
     }
     memcpy(verdict->chosen, run.faults, sizeof verdict->chosen);
@@ -572,9 +563,12 @@ static int print_report(const struct verdict *verdict)
     } else {
         verdict_print(stdout, verdict);
     }
-    if (atomic_load(&run.work.witness->full) != 0) {
-        printf("\nThe run ended after %.1f s, because its memory for events was full.\n",
-               (double)verdict->lasted / 1e6);
+    size_t used = strlen(run.command);
+    if (run.crew.interrupted != 0 || atomic_load(&run.work.witness->full) != 0) {
+        snprintf(run.command + used, sizeof run.command - used, "The run ended after %.1f s: %s.\n",
+                 (double)verdict->lasted / 1e6,
+                 run.crew.interrupted != 0 ? "it was interrupted"
+                                           : "its memory for events is full");
     }
     printf("\n%s", run.command);
     verdict_say(stdout, verdict);

@@ -78,8 +78,9 @@ static const struct {
     const char *missing;   /* for the error         */
 } needs[] = {
     [NEEDS_NOTHING] = {~0, "", NULL},
-    [NEEDS_PROXY] = {1 << ORIGIN_URL | 1 << ORIGIN_SERVER, "",
-                     "a way straight to one server, without TLS, sentinels, cluster or quorum"},
+    [NEEDS_PROXY] =
+        {1 << ORIGIN_URL | 1 << ORIGIN_SERVER, "",
+         "a direct connection to one server, without TLS, sentinels, cluster or quorum"},
     [NEEDS_CONSENT] = {~0, "; with --url only if named", NULL},
     [NEEDS_SERVER] = {1 << ORIGIN_SERVER | 1 << ORIGIN_QUORUM, "; private server only",
                       "a server of our own, without --url, --sentinel or --cluster"},
@@ -179,7 +180,7 @@ static bool choose_word(const char *word, size_t length, enum origin origin,
     } else if (!without && length == 4 && strncmp(word, "none", 4) == 0) {
         memset(chosen, 0, FAULT_COUNT * sizeof *chosen);
     } else if (fault == FAULT_COUNT) {
-        snprintf(why, room, "\"%.*s\" is no fault; see --list-faults",
+        snprintf(why, room, "unknown fault \"%.*s\"; see --list-faults",
                  (int)(length < 40 ? length : 40), word);
         return false;
     } else if (!without && lacks(fault, origin) != NULL) {
@@ -983,12 +984,18 @@ static bool is_lull(const struct nemesis *nemesis, int64_t now)
     return (now - nemesis->began) % (storm + lull) >= storm;
 }
 
+bool nemesis_is_busy(const struct nemesis *nemesis, int64_t now)
+{
+    return memchr(nemesis->options.faults, true, FAULT_COUNT) != NULL && !nemesis->calm &&
+           nemesis->trouble[0] == '\0' && !is_lull(nemesis, now);
+}
+
 void nemesis_step(struct nemesis *nemesis, int64_t now)
 {
     nemesis->began = nemesis->began != 0 ? nemesis->began : now;
     look_after(nemesis);
     watch_fleet(nemesis, now);
-    bool quiet = nemesis->calm || nemesis->trouble[0] != '\0' || is_lull(nemesis, now);
+    bool quiet = !nemesis_is_busy(nemesis, now);
     for (int kind = 0; kind < LANES; kind++) {
         struct lane *lane = &nemesis->lanes[kind];
         if (lane->active && now >= lane->until) {

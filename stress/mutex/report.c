@@ -16,7 +16,8 @@ static const struct rule {
     {"fences grow", FINDING_SPLIT_FENCE, FINDING_TURNED_AWAY},
     {"no protected update is lost", FINDING_LOST_FENCED, FINDING_LEDGER},
     {"a lock lasts for its lease", FINDING_GONE, FINDING_GONE},
-    {"waiters are served fairly", FINDING_OVERTAKEN, FINDING_STARVED},
+    {"waiters are served in time, and in order except on a quorum", FINDING_OVERTAKEN,
+     FINDING_STARVED},
     {"processes end cleanly", FINDING_CRASHED, FINDING_LITTERED},
 };
 
@@ -35,6 +36,7 @@ static struct {
     char findings[RULES][FINDINGS_MAX_BYTES];
     char verdict[LINE_MAX_BYTES];
     char report[REPORT_MAX_BYTES];
+    const char *after_verdict;   /* in `report` */
 } texts;
 
 /* Returns the buffer for its message. */
@@ -59,7 +61,7 @@ static bool add_rule(const struct verdict *verdict, const struct rule *rule, cha
     }
     if (found > 0) {
         (void)snprintf(add_case("rules", rule->name, OUTCOME_FAILED, details), LINE_MAX_BYTES,
-                       "violations: %" PRIu64, found);
+                       "%" PRIu64 " violation%s", found, found == 1 ? "" : "s");
     } else {
         enum outcome outcome = verdict->acquisitions > 0 ? OUTCOME_PASSED : OUTCOME_SKIPPED;
         (void)add_case("rules", rule->name, outcome, NULL);
@@ -73,7 +75,8 @@ static void add_situation(const struct verdict *verdict, int situation)
     char *message = add_case("situations", situation_means(situation),
                              count > 0 ? OUTCOME_PASSED : OUTCOME_SKIPPED, NULL);
     if (count > 0) {
-        (void)snprintf(message, LINE_MAX_BYTES, "times: %" PRIu64, count);
+        (void)snprintf(message, LINE_MAX_BYTES, "exercised %" PRIu64 " time%s", count,
+                       count == 1 ? "" : "s");
     } else {
         situation_needs(verdict, situation, message, LINE_MAX_BYTES);
     }
@@ -88,8 +91,9 @@ static bool add_texts(const struct report *report, const struct verdict *verdict
     verdict_print(out, verdict);
     (void)fprintf(out, "\n%s", report->command);
     bool good = fclose(out) == 0;
-    (void)snprintf(texts.verdict, sizeof texts.verdict, "%.*s", (int)strcspn(texts.report, "\n"),
-                   texts.report);
+    size_t length = strcspn(texts.report, "\n");
+    (void)snprintf(texts.verdict, sizeof texts.verdict, "%.*s", (int)length, texts.report);
+    texts.after_verdict = texts.report + length + strspn(texts.report + length, "\n");
     return good;
 }
 
@@ -98,11 +102,11 @@ bool report_write(const struct report *report, const struct verdict *verdict)
     memset(&texts, 0, sizeof texts);
     bool good = add_texts(report, verdict);
     if (report->unfinished != NULL) {
-        (void)snprintf(add_case("run", "the run is complete", OUTCOME_ERROR, NULL), LINE_MAX_BYTES,
-                       "%s", report->unfinished);
+        (void)snprintf(add_case("run", "the whole run", OUTCOME_ERROR, NULL), LINE_MAX_BYTES, "%s",
+                       report->unfinished);
     }
     if (report->unfinished != NULL && verdict_violations(verdict) == 0) {
-        (void)snprintf(texts.verdict, sizeof texts.verdict, "verdict: none: %s",
+        (void)snprintf(texts.verdict, sizeof texts.verdict, "verdict: not proven: %s",
                        report->unfinished);
     }
     for (size_t i = 0; good && i < RULES; i++) {
@@ -117,7 +121,7 @@ bool report_write(const struct report *report, const struct verdict *verdict)
     }
     const struct summary summary = {.program = program_name(),
                                     .verdict = texts.verdict,
-                                    .details = texts.report,
+                                    .details = texts.after_verdict,
                                     .seconds = (double)verdict->lasted / 1e6,
                                     .cases = texts.cases,
                                     .count = texts.count};

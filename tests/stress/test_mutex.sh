@@ -150,6 +150,17 @@ run 90 "$mutex" --seconds 3 --holders 2,3,shared --keys 1 --hold-us 5000 --json 
 check '--holders: status 0' is "$status" 0
 check '--holders: locks were shared' json shared '[1-9][0-9]*'
 
+run 60 "$mutex" --seconds 2 --holders 5 --hold-us 50000 --faults none --json "$work/json"
+check '--holders: all seats are used' json most_sharers 5
+
+run 60 "$mutex" --seconds 2 --keys 1 --expiry-ms 10000 --faults none --json "$work/json"
+check 'a long lease: no hold takes the whole run' [ "$(number acquisitions)" -gt 32 ]
+
+run 20 "$mutex" --url "unix://$work/no.sock" --json "$work/json"
+check 'no server: the earlier JSON is gone' [ ! -s "$work/json" ]
+run 20 "$mutex" --json "$work/json" --junit "$work/./json"
+check 'one file for two reports is refused' eval "is $status 2 && says 'two reports'"
+
 run 60 "$mutex" --demo --seconds 6 --json "$work/json"
 check '--demo: status 0' is "$status" 0
 check '--demo: without a fence, updates are lost' lost unfenced '[1-9][0-9]*'
@@ -162,6 +173,7 @@ leaves_nothing '--demo'
 in_the_middle() { grep -q 's: [1-9][0-9]* acquisitions' "$out"; }
 ends_early "$mutex" --seconds 20 --json "$work/json" --junit "$work/xml"
 check 'SIGINT: JUnit has an error' junit 0 1 '[0-5]'
+check 'SIGINT: the report says so' says 'it was interrupted'
 check 'SIGINT: within 20 s' fast 20
 check 'SIGINT: a verdict all the same' json verdict '"good"'
 check 'SIGINT: that says so' json interrupted true

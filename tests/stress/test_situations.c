@@ -5,11 +5,11 @@
 #include <stdlib.h>
 
 /* Process 1 queues at 30 and is killed at 50. Process 2 asks at `asked`, and enters at 70. */
-static uint64_t dead_waiters(int firm, int64_t asked, int fault)
+static uint64_t dead_waiters(int manner, int firm, int64_t asked, int fault)
 {
     clear(3, 1);
     hold(0, 10, 20, 60, 1);
-    write_note(1, NOTE_ASKED, 0, 25);
+    write_note(1, NOTE_ASKED, 0, 25)->code = manner;
     write_note(1, NOTE_WAITING, 0, 30)->code = firm;
     write_note(1, NOTE_DIED, -1, 50);
     write_fault(FAULT_KILL_WAITER, 1, 50, 50);
@@ -21,10 +21,12 @@ static uint64_t dead_waiters(int firm, int64_t asked, int fault)
 static void a_dead_waiter_counts_only_if_the_queue_has_passed_it(void **state)
 {
     (void)state;
-    assert_int_equal(dead_waiters(1, 40, FAULT_SCRIPT_FLUSH), 1);
-    assert_int_equal(dead_waiters(0, 40, FAULT_SCRIPT_FLUSH), 0);   /* perhaps not queued    */
-    assert_int_equal(dead_waiters(1, 22, FAULT_SCRIPT_FLUSH), 0);   /* the other was ahead   */
-    assert_int_equal(dead_waiters(1, 40, FAULT_FLUSHALL), 0);       /* the queue was deleted */
+    assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 40, FAULT_SCRIPT_FLUSH), 1);
+    /* It only polled; it may not have queued; the other was ahead; the queue was deleted. */
+    assert_int_equal(dead_waiters(MANNER_POLL, 1, 40, FAULT_SCRIPT_FLUSH), 0);
+    assert_int_equal(dead_waiters(MANNER_QUEUE, 0, 40, FAULT_SCRIPT_FLUSH), 0);
+    assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 22, FAULT_SCRIPT_FLUSH), 0);
+    assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 40, FAULT_FLUSHALL), 0);
 }
 
 /* A holder whose write at `at` is rejected. */
@@ -76,7 +78,7 @@ static void the_report_says_what_was_not_exercised_and_has_no_zero_rows(void **s
     char *text = NULL;
     size_t length = 0;
     (void)state;
-    clear(1, 1);
+    clear(2, 1);
     hold(0, 10, 20, 30, 1);
     write_fault(FAULT_PROXY_CUT, -1, 100, 200);
     paper.history.lost_releases = 3;

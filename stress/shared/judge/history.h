@@ -70,7 +70,7 @@ struct tape {
     X(STOP_SERVER, "stop-server", "SIGSTOP of the server for a while", false) \
     X(RESTART_SERVER, "restart-server", "kill and restart the server, with its data", false) \
     X(LOSE_SERVER, "lose-server", "kill and restart the server, without its data", true) \
-    X(KILL_CLIENTS, "kill-clients", "CLIENT KILL of commands and inboxes", false) \
+    X(KILL_CLIENTS, "kill-clients", "CLIENT KILL of command and subscriber connections", false) \
     X(SCRIPT_FLUSH, "script-flush", "SCRIPT FLUSH", false) \
     X(FLUSHALL, "flushall", "FLUSHALL", true) \
     X(CLIENT_PAUSE, "client-pause", "CLIENT PAUSE", false) \
@@ -80,7 +80,8 @@ struct tape {
     X(PROXY_SWALLOW, "proxy-swallow", "requests are executed, replies vanish", false) \
     X(LOSE_ACQUIRE, "lose-acquire", "an acquire is executed, and its reply is lost", false) \
     X(LOSE_RELEASE, "lose-release", "a release is executed, and its reply is lost", false) \
-    X(DELAY_GRANT, "delay-grant", "the reply that grants a lock is held back for a lease", false) \
+    X(DELAY_GRANT, "delay-grant", "the reply that grants a lock comes a lease late, at most 2 s", \
+      false) \
     X(FAILOVER, "failover", "a replica takes the master's place", true) \
     X(KILL_MASTER, "kill-master", "SIGKILL of the master; it comes back", true) \
     X(STOP_MASTER, "stop-master", "SIGSTOP of the master for a while", true) \

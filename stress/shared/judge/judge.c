@@ -891,7 +891,7 @@ static void judge_wait(struct court *court, const struct hold *hold)
  * the lock after the death, and the server had not lost the queue by then. */
 static bool reached_dead_waiter(const struct court *court, const struct hold *dead, size_t solid)
 {
-    if (!dead->died_waiting || dead->waiting == NEVER) {
+    if (!dead->died_waiting || !in_line(dead) || dead->waiting == NEVER) {
         return false;
     }
     size_t next = begun_before(court, solid, dead->over);

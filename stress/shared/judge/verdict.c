@@ -131,6 +131,9 @@ void situation_needs(const struct verdict *verdict, int situation, char *text, s
     int fault = situations[situation].fault;
     if (verdict->impossible[fault]) {
         snprintf(text, room, "needs a single server without TLS");
+    } else if (verdict->processes < 2 &&
+               (situation == SITUATION_STALE_WRITE || situation == SITUATION_DEAD_WAITER)) {
+        snprintf(text, room, "needs at least 2 processes");
     } else {
         snprintf(text, room, "needs %s %s",
                  verdict->chosen[fault] ? "a longer run with" : "the fault", fault_texts[fault]);
@@ -190,7 +193,7 @@ static void print_locks(FILE *out, const struct verdict *verdict)
     print_codes(out, "  released          ", verdict->released);
     print_count(out, "  holder killed     ", verdict->killed, "\n");
     print_spread(out, "  wait time         ", &verdict->waits);
-    if (verdict->longest_wait > 0) {
+    if (verdict->longest_wait > 0 && verdict->quiet >= 100000) {
         fprintf(out, "                    longest %.1f ms in the %.1f s without faults\n",
                 ms(verdict->longest_wait), (double)verdict->quiet / 1e6);
     }
@@ -199,14 +202,17 @@ static void print_locks(FILE *out, const struct verdict *verdict)
 
 static void print_updates(FILE *out, const struct verdict *verdict)
 {
+    bool is_expected = verdict->lost_unfenced > 0 && verdict_violations(verdict) == 0;
     if (verdict->writes == 0) {
         return;
     }
     fprintf(out,
             "\nupdates of a counter under the lock\n"
-            "  without a fence   %" PRIu64 " written, %" PRIu64 " lost\n"
+            "  without a fence   %" PRIu64 " written, %" PRIu64 " lost%s\n"
             "  with a fence      %" PRIu64 " written, %" PRIu64 " lost",
-            verdict->writes, verdict->lost_unfenced, verdict->fenced_writes, verdict->lost_fenced);
+            verdict->writes, verdict->lost_unfenced,
+            is_expected ? ", as expected after these faults" : "", verdict->fenced_writes,
+            verdict->lost_fenced);
     print_count(out, ", ", verdict->turned_away, " rejected as stale");
     fputs("\n", out);
 }

@@ -18,7 +18,7 @@
     X(WRONG_SEAT, "wrong_seats", "a seat outside the limit", true) \
     X(SPLIT_FENCE, "split_fences", "two sharers had different fences", true) \
     X(FENCE, "fences", "a fence did not grow", true) \
-    X(OLD_FENCE, "old_fences", "a holder saw an earlier fence as large as its own", true) \
+    X(OLD_FENCE, "old_fences", "a holder found that its fence had not grown", true) \
     X(TURNED_AWAY, "turned_away_valid", "the fence rejected a valid holder's write", true) \
     X(LOST_FENCED, "lost_fenced", "an update was lost despite its fence", true) \
     X(LOST_UNFENCED, "lost_unexplained", "an update was lost, and no lease had expired", true) \
@@ -29,8 +29,8 @@
     X(CRASHED, "crashed", "a process crashed", true) \
     X(STUCK, "stuck", "a process did not stop when asked", true) \
     X(LITTERED, "littered", "a lock or a waiter was left after the run", true) \
-    X(EXCUSED, "excused", "a lock was lost when the server lost data", false) \
-    X(EXPLAINED, "explained", "a holder saw another just after its own lease expired", false) \
+    X(EXCUSED, "excused", "effects of data that the server had lost", false) \
+    X(EXPLAINED, "explained", "a holder saw another holder just after its own lease", false) \
     X(OVERSTAY, "overstays", "a holder outlived its lease", false)
 
 #define FINDING(name, text, means, bad) FINDING_##name,

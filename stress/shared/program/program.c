@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { OPTIONS_MAX = 32 };
@@ -132,6 +133,37 @@ bool read_options(int argc, char **argv, const struct setting *settings, const c
         complain("unexpected argument \"%s\"; see %s --help", argv[optind], program_name());
     }
     return optind == argc;
+}
+
+bool can_write(const char *path)
+{
+    FILE *file = path != NULL ? fopen(path, "w") : NULL;
+    if (path != NULL && file == NULL) {
+        complain("cannot write \"%s\": %s", path, strerror(errno));
+        return false;
+    }
+    return file == NULL || fclose(file) == 0;
+}
+
+static bool is_one_file(const char *first, const char *second)
+{
+    struct stat a;
+    struct stat b;
+    return first != NULL && second != NULL && stat(first, &a) == 0 && stat(second, &b) == 0 &&
+           S_ISREG(a.st_mode) && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+bool files_differ(const char *const *paths, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < i; k++) {
+            if (is_one_file(paths[i], paths[k])) {
+                complain("two reports would be written to \"%s\"", paths[i]);
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
 void clear_progress(void)

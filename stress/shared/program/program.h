@@ -31,6 +31,12 @@ const char *program_name(void);
 /* One line to stderr, behind the program's name. */
 __attribute__((format(printf, 1, 2))) void complain(const char *format, ...);
 
+/* Empties the report of an earlier run, and complains now if the path is wrong. NULL is no file. */
+bool can_write(const char *path);
+
+/* Complains and returns false if two of these paths name one regular file. A path may be NULL. */
+bool files_differ(const char *const *paths, size_t count);
+
 /* Takes the line of progress off a terminal. */
 void clear_progress(void);
 

@@ -21,7 +21,8 @@ struct store {
 struct witness {
     _Atomic int ending;   /* the processes shall end                 */
     _Atomic int full;     /* a tape is full: the run ends here       */
-    _Atomic int64_t long_hold_at;   /* when the next long hold is due */
+    _Atomic int64_t long_hold_at;   /* when the next long hold is due; 0 = not set yet */
+    _Atomic bool faulty;            /* faults are being injected                    */
     struct place places[PROCESSES_MAX];
     _Atomic int64_t inside[KEYS_MAX][PROCESSES_MAX];   /* a packed presence; 0 = not inside */
     _Atomic uint64_t last_fence[KEYS_MAX];   /* doubled, plus 1 if a writer had it */

@@ -11,7 +11,7 @@
 
 enum {
     WRITES_MAX = 3,          /* of one hold                                             */
-    LONG_HOLD_LEASES = 4,    /* so often one hold is renewed beyond its first lease     */
+    LONG_HOLD_LEASES = 32,   /* so often a key is held beyond one lease, with renewals  */
     SEVERAL_ONE_IN = 4,      /* of the holds: may write more than once                  */
     WRITER_ONE_IN = 5,       /* of the requests, if locks are shared                    */
     STRUCK_LEAVING_ONE_IN = 8,
@@ -43,7 +43,7 @@ static struct worker {
     int seat;                   /* as in struct presence                 */
     int64_t until;              /* the end of the validity, as last seen */
     pthread_mutex_t asking_mutex;
-    bool patient;               /* it waits for longer than a lease      */
+    bool patient;               /* it queues for longer than a lease     */
     bool asking;                /* WAITING may be noted                  */
     int64_t asked_at;
     int64_t inbox_since;        /* 0 = there is none now                 */
@@ -205,7 +205,7 @@ static bool ask(dlock_factory *factory, enum manner manner)
     dlock_options options = options_of(manner);
     be_at(WAITING);
     note(NOTE_ASKED, manner);
-    me.patient = manner != MANNER_SHORT;
+    me.patient = manner == MANNER_QUEUE || manner == MANNER_RENEW;
     set_asking(true);
     bool entered = dlock_acquire(factory, &lock, me.name, &options);
     set_asking(false);
@@ -383,9 +383,9 @@ static int64_t choose_stay(enum manner manner)
 {
     int64_t now = now_us();
     int64_t due = atomic_load(&me.witness->long_hold_at);
-    int64_t next = now + LONG_HOLD_LEASES * me.work->expiry_ms * 1000;
+    int64_t next = now + LONG_HOLD_LEASES * me.work->expiry_ms * 1000 / me.work->keys;
     bool longer = manner == MANNER_RENEW && !me.work->plain && now >= due &&
-                  atomic_compare_exchange_strong(&me.witness->long_hold_at, &due, next);
+                  atomic_compare_exchange_strong(&me.witness->long_hold_at, &due, next) && due != 0;
     return longer ? me.work->expiry_ms * 1200 : me.work->stay_ms * 1000;
 }
 
@@ -403,18 +403,32 @@ static void work_inside(enum manner manner)
 
 /* ---------------------------------------------------------------------------------------- life */
 
+/* The number of processes that a key needs to fill its seats and still have waiters. */
+static int crowd_needed(void)
+{
+    int most = 0;
+    for (int i = 0; i < me.work->limit_count; i++) {
+        most = me.work->limits[i] > most ? me.work->limits[i] : most;
+    }
+    return most + (me.work->processes + me.work->keys - 1) / me.work->keys + 1;
+}
+
 /* A fault can block a key for a whole lease. If all processes queued there, nothing else would be
- * tested meanwhile. So a key gets at most one process more than its share. */
+ * tested meanwhile. So during faults a key gets only the processes that it needs. At other times
+ * the first keys are preferred, which gives long queues. */
 static int choose_key(void)
 {
     int crowds[KEYS_MAX] = {0};
     int keys = me.work->keys;
     int key = (int)random_below((uint64_t)keys);
+    if (!atomic_load(&me.witness->faulty)) {
+        return (int)random_below((uint64_t)key + 1);
+    }
     for (int other = 0; other < me.work->processes; other++) {
         const struct place *place = &me.witness->places[other];
         crowds[atomic_load(&place->key)] += atomic_load(&place->where) != OUTSIDE;
     }
-    while (crowds[key] > (me.work->processes + keys - 1) / keys) {
+    while (crowds[key] >= crowd_needed()) {
         key = (key + 1) % keys;
     }
     return key;
