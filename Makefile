@@ -119,6 +119,10 @@ NETWORK := $(call OBJECTS_IN,stress/shared/* stress/network) $(RELAY)
 SIM := $(call OBJECTS_IN,stress/sim stress/shared/program) tests/model/model.o
 ANY := $(call OBJECTS_IN,stress/any stress/shared/program) stress/shared/servers/server.o $(RELAY)
 COMMAND := $(call OBJECTS_IN,cli)
+# Compiling the implementation takes longer than most suites run, so they share one copy. A suite
+# that defines a DLOCK_ macro compiles its own copy.
+LINKED := $(filter-out $(call TESTS_WITH,^.define DLOCK_),$(call TESTS_IN,unit engine live))
+LIBRARY := tests/support/linked/library.o
 
 # $(call LINK,configuration,libraries) makes $@ of the objects $^.
 LINK = $($(1)_FLAGS) $(LDFLAGS) -o $@ $^ $(2) $(if $(filter %/support/cleanup.o,$^),-lcmocka) \
@@ -170,6 +174,18 @@ build/$(1)/%: build/$(1)/examples/%.o
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1),$$(EXAMPLE_LIBS))
 endef
 $(foreach name,$(CONFIGURATIONS),$(eval $(call CONFIGURATION,$(name))))
+# Coverage is measured on the real header, and release builds optimize across it.
+define LINKED_IN
+$(LINKED:%=build/$(1)/%): build/$(1)/$(LIBRARY)
+$(LINKED:%=build/$(1)/%.o): build/split/declared/dlock.h
+$(LINKED:%=build/$(1)/%.o): OUR_FLAGS += -iquote build/split/declared
+build/$(1)/$(LIBRARY): build/split/defined/dlock.h
+build/$(1)/$(LIBRARY): OUR_FLAGS += -iquote build/split/defined
+endef
+$(foreach name,debug asan tsan hiredis,$(eval $(call LINKED_IN,$(name))))
+build/split/declared/dlock.h build/split/defined/dlock.h: tools/split.awk $(filter src/%,$(SOURCES))
+	@mkdir -p $(@D)
+	$(Q)awk -v keep=$(if $(findstring defined,$@),.) -f tools/split.awk >$@
 # redis-server loads it, so it gets no sanitizer.
 CLOCK_FLAGS := -std=gnu11 -Wall -Wextra -O2 -shared -fPIC
 build/%/any-clock.so: stress/any/preload/clock.c | deps
@@ -182,6 +198,7 @@ build/lua54/model54.o: tests/model/model.c | deps
 	$(Q)$(CC) -std=gnu11 $(OUR_FLAGS) -O2 -g $(LUA54_CFLAGS) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
 build/lua54/test_%: build/debug/test_%.o $(call WITH_LUA54,$(SHARED))
 	$(Q)$(CC) $(CFLAGS) $(call LINK,debug,$(LUA54_LIBS) -lm)
+$(LINKED:%=build/lua54/%): build/debug/$(LIBRARY)
 build/lua54/sim: $(call WITH_LUA54,$(SIM))
 	$(Q)$(CC) $(CFLAGS) $(call LINK,debug,$(LUA54_LIBS) -lm)
 # The suites of the C++ layer: build/cxx/SUITE-COMPILER-STANDARD-CONFIGURATION. In the default list
@@ -375,7 +392,7 @@ build/debug/test_command_scriptless build/debug/test_command_urls: \
 build/matrix/ready: tools/matrix.sh | deps
 	@sh tools/matrix.sh fetch build/matrix
 $(TESTS:%=build/hiredis/%.o) $(SHARED:%=build/hiredis/%): | build/matrix/ready
-$(EXAMPLES:%=build/hiredis/examples/%.o): | build/matrix/ready
+$(EXAMPLES:%=build/hiredis/examples/%.o) build/hiredis/$(LIBRARY): | build/matrix/ready
 
 fuzz: $(FUZZ_TARGETS:%=build/fuzz/%)  ## fuzz each of FUZZ_TARGETS for FUZZ_SECONDS (60)
 	@sh fuzz/run.sh build/fuzz $(FUZZ_TARGETS)

@@ -1,0 +1,6 @@
+/* The one copy of the implementation that most suites are linked with. See tools/split.awk. */
+#include <stdlib.h>
+
+#define DLOCK_ASSERT(condition) ((condition) ? (void)0 : abort())
+#define DLOCK_IMPLEMENTATION
+#include "dlock.h"
