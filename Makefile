@@ -55,8 +55,8 @@ help:  ## list the targets
 
 CONFIGURATIONS := debug release asan tsan hiredis fuzz coverage
 OUR_FLAGS := -I. -Wall -Wextra -MMD -MP
-# Each test program compiles the whole header, which takes longer than most of them run: four times
-# as long with -O1. Only code that computes for long is optimized.
+# Compiling takes longer than most tests run, and four times as long with -O1. So only code that
+# computes for long is optimized, and the library that the suites share. CFLAGS=-O0 overrides that.
 # With -iquote src, "dlock.h" is src/dlock.h, so that errors and debuggers name the real file.
 debug_FLAGS := -O0 -g -iquote src
 release_FLAGS := -O2 -g
@@ -66,7 +66,9 @@ tsan_FLAGS := $(debug_FLAGS) -fsanitize=thread
 fuzz_FLAGS := -O1 -g -iquote src $(SANITIZERS) -fsanitize=fuzzer-no-link
 %/model.o: debug_FLAGS += -O2
 %/model.o: hiredis_FLAGS += -O2
-%/model.o %_random.o %/ops.o build/asan/stress/sim/%.o: asan_FLAGS += -O1
+%/linked/library.o: debug_FLAGS += -O1
+%/linked/library.o: hiredis_FLAGS += -O1
+%/model.o %/linked/library.o %_random.o %/ops.o build/asan/stress/sim/%.o: asan_FLAGS += -O1
 # No count is lost where threads meet, nor (%c in LLVM's manual) in a child that is killed.
 coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic \
     -Xclang -mllvm -Xclang -runtime-counter-relocation
@@ -174,7 +176,7 @@ build/$(1)/%: build/$(1)/examples/%.o
 	$$(Q)$$(CC) $$(CFLAGS) $$(call LINK,$(1),$$(EXAMPLE_LIBS))
 endef
 $(foreach name,$(CONFIGURATIONS),$(eval $(call CONFIGURATION,$(name))))
-# Coverage is measured on the real header, and release builds optimize across it.
+# Coverage is measured on the real header.
 define LINKED_IN
 $(LINKED:%=build/$(1)/%): build/$(1)/$(LIBRARY)
 $(LINKED:%=build/$(1)/%.o): build/split/declared/dlock.h
@@ -182,7 +184,7 @@ $(LINKED:%=build/$(1)/%.o): OUR_FLAGS += -iquote build/split/declared
 build/$(1)/$(LIBRARY): build/split/defined/dlock.h
 build/$(1)/$(LIBRARY): OUR_FLAGS += -iquote build/split/defined
 endef
-$(foreach name,debug asan tsan hiredis,$(eval $(call LINKED_IN,$(name))))
+$(foreach name,debug release asan tsan hiredis,$(eval $(call LINKED_IN,$(name))))
 build/split/declared/dlock.h build/split/defined/dlock.h: tools/split.awk $(filter src/%,$(SOURCES))
 	@mkdir -p $(@D)
 	$(Q)awk -v keep=$(if $(findstring defined,$@),.) -f tools/split.awk >$@
