@@ -209,6 +209,27 @@ link() {
         $tls_libs $lua_libs -lm -lpthread
 }
 
+# split_header DIRECTORY PATTERN: writes DIRECTORY/dlock.h; see split.awk.
+split_header() {
+    mkdir -p "$1" && awk -v keep="$2" -f tools/split.awk >"$1/dlock.h"
+}
+
+declarations() { awk -f tools/split.awk | grep -v '^#line '; }
+
+# Succeeds if this directory differs from the base only inside of functions that are not inline.
+changes_only_bodies() { declarations | cmp -s - "$work/base/out/declarations"; }
+
+# link_patched SUITE SOURCE: compiles only the files that the mutant changes. Their functions come
+# first in the link, and so replace those of the unchanged library, which is not optimized.
+link_patched() {
+    object=$work/base/out/$1.o
+    [ -f "$object" ] || compile -iquote "$work/base/out/declared" -c -o "$object" "$2" || return
+    changed=$(diff -rq src "$work/base/src" | cut -d ' ' -f 2 | paste -s -d '|' -)
+    split_header "out/$1.patch" "$changed" &&
+        link "out/$1" -iquote "out/$1.patch" tests/support/linked/library.c "$object" \
+            "$work/base/out/library.o" -Wl,--allow-multiple-definition
+}
+
 # script SUITE TEXT: makes out/SUITE.
 script() {
     printf '#!/bin/sh\n%s\n' "$2" >"out/$1" && chmod +x "out/$1"
@@ -266,7 +287,13 @@ build() (
         link out/simulator stress/sim/*.c stress/shared/program/program.c &&
             script "$2" "exec out/simulator --first $setup"
         ;;
-    *) link "out/$2" "$file" ;;
+    *)
+        if ! grep -q '^#define DLOCK_' "$file" && changes_only_bodies; then
+            link_patched "$2" "$file"
+        else
+            link "out/$2" "$file"
+        fi
+        ;;
     esac
 )
 
@@ -428,12 +455,15 @@ place "$work/base" || exit 1
     for part in tests/support/*.c tests/servers/*.c; do
         compile -O2 -c -o "$work/${part##*/}.o" "$part" || exit 1
     done
-    compile -O2 -c -o "$work/model/5.1.o" tests/model/model.c
+    compile -O2 -c -o "$work/model/5.1.o" tests/model/model.c &&
+        declarations >out/declarations &&
+        split_header out/declared '' && split_header out/defined . &&
+        compile -iquote out/defined -c -o out/library.o tests/support/linked/library.c
 ) || exit 1
 
 # Is it the copy that is compiled? Else everything would be green, or nothing.
 place "$work/error" || exit 1
-echo '#error "the mutant is compiled"' >>"$work/error/dlock.h"
+echo '#error "the mutant is compiled"' | tee -a "$work/error/dlock.h" >>"$work/error/src/dlock.h"
 first=${suites%% *}
 case $(source_of "$first") in
 *.c)
