@@ -125,6 +125,8 @@ COMMAND := $(call OBJECTS_IN,cli)
 # that defines a DLOCK_ macro compiles its own copy.
 LINKED := $(filter-out $(call TESTS_WITH,^.define DLOCK_),$(call TESTS_IN,unit engine live))
 LIBRARY := tests/support/linked/library.o
+# The dlock.h in this folder declares the functions of the implementation, without their bodies.
+DECLARED := build/split/declared
 
 # $(call LINK,configuration,libraries) makes $@ of the objects $^.
 LINK = $($(1)_FLAGS) $(LDFLAGS) -o $@ $^ $(2) $(if $(filter %/support/cleanup.o,$^),-lcmocka) \
@@ -179,13 +181,13 @@ $(foreach name,$(CONFIGURATIONS),$(eval $(call CONFIGURATION,$(name))))
 # Coverage is measured on the real header.
 define LINKED_IN
 $(LINKED:%=build/$(1)/%): build/$(1)/$(LIBRARY)
-$(LINKED:%=build/$(1)/%.o): build/split/declared/dlock.h
-$(LINKED:%=build/$(1)/%.o): OUR_FLAGS += -iquote build/split/declared
+$(LINKED:%=build/$(1)/%.o): $(DECLARED)/dlock.h
+$(LINKED:%=build/$(1)/%.o): OUR_FLAGS += -iquote $(DECLARED)
 build/$(1)/$(LIBRARY): build/split/defined/dlock.h
 build/$(1)/$(LIBRARY): OUR_FLAGS += -iquote build/split/defined
 endef
 $(foreach name,debug release asan tsan hiredis,$(eval $(call LINKED_IN,$(name))))
-build/split/declared/dlock.h build/split/defined/dlock.h: tools/split.awk $(filter src/%,$(SOURCES))
+$(DECLARED)/dlock.h build/split/defined/dlock.h: tools/split.awk $(filter src/%,$(SOURCES))
 	@mkdir -p $(@D)
 	$(Q)awk -v keep=$(if $(findstring defined,$@),.) -f tools/split.awk >$@
 # redis-server loads it, so it gets no sanitizer.
@@ -470,7 +472,15 @@ OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter %.cc,$(OTHERS)))
 # Less: OpenSSL's macros make these casts and calls.
 LINT_TLS := -DDLOCK_TLS -Wno-cast-qual -Wno-used-but-marked-unused
 STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*:%-tls=%) -I. \
-    -MMD -MP $(HIREDIS_CFLAGS) -c -o $@ $<
+    -MMD -MP -MF $(@:.o=.d) -MT $@ $(HIREDIS_CFLAGS) $<
+# Some warnings of gcc come from its optimizer; those of clang do not. The optimizer is slow and is
+# the same for every standard, so it runs once for each language, with and without TLS.
+GCC_MODE = $(if $(filter c99 c17-tls c++11-tls c++20,$*),-c -o $@,-fsyntax-only)
+# These checks are about the file's own code, so they leave out the bodies of the implementation.
+WITHOUT_BODIES := $(filter-out $(OWN_SUITES),$(OWN)) $(OWNXX) \
+    $(filter $(addprefix %/,$(LINKED:=.o)),$(OWN_SUITES))
+$(WITHOUT_BODIES): OUR_FLAGS += -iquote $(DECLARED)
+$(WITHOUT_BODIES): $(DECLARED)/dlock.h
 
 $(LINT) $(OWN) $(OWNXX): Makefile | deps $(sort $(dir $(OWN) $(OWNXX)))
 build/lint/%:
@@ -483,19 +493,18 @@ $(OWN_SUITES): build/lint/%.o: %.c
 	    $(HIREDIS_CFLAGS) -MF $(@:.o=.d) -MT $@ $< || exit 1; done; touch $@
 $(OWNXX): build/lint/%.o: %.cc
 	$(Q)g++ -std=gnu++17 $(OUR_FLAGS) -Werror -O1 $(HIREDIS_CFLAGS) -c -o $@ $<
-# Some warnings of gcc come from its optimizer; those of clang do not.
 build/lint/gcc-%.o: tests/building/compile/calls.c
-	$(Q)gcc -O2 $(GCC_WARNINGS) -Wstrict-prototypes $(STRICT)
+	$(Q)gcc -O2 $(GCC_MODE) $(GCC_WARNINGS) -Wstrict-prototypes $(STRICT) && touch $@
 build/lint/g++-%.o: tests/building/compile/calls.cc
-	$(Q)g++ -O2 $(GCC_WARNINGS) $(STRICT)
+	$(Q)g++ -O2 $(GCC_MODE) $(GCC_WARNINGS) $(STRICT) && touch $@
 build/lint/clang-%.o: tests/building/compile/calls.c
-	$(Q)clang $(CLANG_WARNINGS) $(STRICT)
+	$(Q)clang -fsyntax-only $(CLANG_WARNINGS) $(STRICT) && touch $@
 build/lint/clang++-%.o: tests/building/compile/calls.cc
-	$(Q)clang++ $(CLANGXX_WARNINGS) $(STRICT)
+	$(Q)clang++ -fsyntax-only $(CLANGXX_WARNINGS) $(STRICT) && touch $@
 build/lint/layer-g++-%.o: tests/building/compile/layer.cc
-	$(Q)g++ -O2 $(GCC_WARNINGS) $(STRICT)
+	$(Q)g++ -O2 -c -o $@ $(GCC_WARNINGS) $(STRICT)
 build/lint/layer-clang++-%.o: tests/building/compile/layer.cc
-	$(Q)clang++ $(CLANGXX_WARNINGS) $(STRICT)
+	$(Q)clang++ -c -o $@ $(CLANGXX_WARNINGS) $(STRICT)
 
 # `make lint/FILE` checks one file. A header is checked alone, so it must include what it uses.
 EXEMPT := $(shell grep -s '^[.a-z]' tools/lint-exempt.txt)
@@ -504,7 +513,11 @@ LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
 # A header is C++ if its folder has only C++ sources.
 IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h,$*) \
     $(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc)))
+# The analyzer would spend most of its time on a suite inside of the implementation.
+LINT_SUITES := $(filter $(addprefix %/,$(LINKED:=.c)) lint/tests/engine/%.h,$(LINT_FILES))
+$(LINT_SUITES): $(DECLARED)/dlock.h
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
+    $(if $(filter $@,$(LINT_SUITES)),-iquote $(DECLARED)) \
     -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) $(if $(filter src/net/tls_%,$*),-DDLOCK_TLS) \
     $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
     -Werror=implicit-function-declaration -Wno-pragma-once-outside-header

@@ -10,6 +10,7 @@
 # Prints a line of the implementation. The formatter puts a function's braces on lines of their own.
 function convert(line, is_kept) {
     if (line ~ /^static (inline|DLOCKI_HOT) |weakref/) {
+        sub(/weakref/, "unused, weakref", line)
         print line
     } else if (line ~ /^(static|DLOCK_DEF) [^=]*\(/) {
         sub(/^static /, "", line)
@@ -21,7 +22,7 @@ function convert(line, is_kept) {
     } else if (state == "body") {
         if (line == "}") state = ""
     } else {
-        sub(/^static /, is_kept ? "" : "__attribute__((weak)) ", line)
+        sub(/^static /, is_kept ? "" : "DLOCKI_WEAK ", line)
         print line
     }
 }
@@ -50,4 +51,9 @@ function emit(name,    path, line, number, status, quoted) {
     close(path)
 }
 
-BEGIN { emit("dlock.h") }
+BEGIN {
+    # A constant of C++ cannot be weak. C++ files get this form only from `make lint`.
+    print "#ifdef __cplusplus\n#define DLOCKI_WEAK static __attribute__((unused))"
+    print "#else\n#define DLOCKI_WEAK __attribute__((weak))\n#endif"
+    emit("dlock.h")
+}
