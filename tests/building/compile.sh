@@ -6,17 +6,25 @@ libraries=${HIREDIS_LIBS:--lhiredis}
 TLS_LIBS=${TLS_LIBS:--lssl -lcrypto}
 . tests/support/checks.sh
 
-# compile FILE: an object of it, by $c or $cxx, with their standards $c_std and $cxx_std and $flags.
-# Strict standards hide POSIX's names, so POSIX is asked for.
+# compile FILE [FLAG]: makes FILE.o with $c or $cxx, their standards $c_std and $cxx_std and $flags,
+# unless the same command has made it. Strict standards hide POSIX's names, so POSIX is asked for.
 posix=-D_POSIX_C_SOURCE=200809L
 compile() {
     case $1 in
-    *.cc) set -- "$1" "$cxx" "-std=$cxx_std" ;;
-    *) set -- "$1" "$c" "-std=$c_std $posix" ;;
+    *.cc) set -- "$1" "$cxx -std=$cxx_std $flags $2" ;;
+    *) set -- "$1" "$c -std=$c_std $posix $flags $2" ;;
     esac
+    ! grep -qsxF -- "$2" "$place/$1.made" || return 0
+    rm -f "$place/$1.made"
     # shellcheck disable=SC2086 # flags are words
-    $2 $3 $flags $HIREDIS_CFLAGS -I. -Wall -Wextra -Wpedantic -Werror -c -o "$place/${1%.*}.o" \
-        "$here/$1"
+    $2 $HIREDIS_CFLAGS -I. -Wall -Wextra -Wpedantic -Werror -c -o "$place/$1.o" "$here/$1" &&
+        echo "$2" >"$place/$1.made"
+}
+
+# parses WHAT FILE: the compiler has nothing to warn of. It makes no code, which takes far longer.
+parses() {
+    said=$(compile "$2" -fsyntax-only 2>&1)
+    verdict $? "$1, syntax only" "$said"
 }
 
 # works WHAT FILE...: they compile, link, run, and the program finds nothing wrong.
@@ -33,7 +41,7 @@ works() {
             verdict $status "$what" "$said"
             return
         fi
-        objects="$objects $place/${file%.*}.o"
+        objects="$objects $place/$file.o"
     done
     # shellcheck disable=SC2086 # objects and libraries are words
     said=$($linker -o "$place/program" $objects $libraries $threads 2>&1 && "$place/program" 2>&1)

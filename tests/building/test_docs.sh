@@ -75,11 +75,29 @@ compiler() { # of a file
     esac
 }
 
+# shellcheck disable=SC2086 # words
+${CC:-cc} $HIREDIS_CFLAGS -DDLOCK_IMPLEMENTATION -x c -c -o "$work/dlock.o" dlock.h
+
+# builds FILE COMPILER ARGUMENT...: runs the compiler. Making code of the implementation is slow. So
+# a C file that includes it is only checked together with it, and is then linked with dlock.o.
+# examples/dinner.c gets stdarg.h from the implementation.
+builds() {
+    source=$1
+    driver=$2
+    shift 2
+    if [ "${source##*.}" = c ] && grep -q '^#define DLOCK_IMPLEMENTATION' "$source"; then
+        "$driver" -fsyntax-only -Wno-unused-command-line-argument "$@" &&
+            "$driver" -DDLOCKI_IMPLEMENTED -include stdarg.h "$work/dlock.o" "$@"
+    else
+        "$driver" "$@"
+    fi
+}
+
 # compiles WHAT FILE [FLAG]: as a beginner would compile it, but warnings count.
 compiles() {
     # shellcheck disable=SC2046,SC2086 # words
-    said=$($(compiler "$2") $3 -I. $HIREDIS_CFLAGS -Wall -Wextra -Wno-unused -Werror "$2" \
-        -o "$work/program" ${HIREDIS_LIBS:--lhiredis} -lpthread 2>&1)
+    said=$(builds "$2" $(compiler "$2") $3 -I. $HIREDIS_CFLAGS -Wall -Wextra -Wno-unused -Werror \
+        "$2" -o "$work/program" ${HIREDIS_LIBS:--lhiredis} -lpthread 2>&1)
     same "$1 compiles and links" "$?$said" 0
 }
 
@@ -114,8 +132,6 @@ done
 
 # One that includes dlock.h is a whole file and is left as it is. Others are lines of a file: they
 # get every header, and are wrapped in a function if they have none of their own.
-# shellcheck disable=SC2086 # words
-${CC:-cc} $HIREDIS_CFLAGS -DDLOCK_IMPLEMENTATION -x c -c -o "$work/dlock.o" dlock.h
 cxx_context() {
     printf '%s\n' '#include <iostream>' '#include <mutex>' 'using namespace std::chrono_literals;'
 }
@@ -245,16 +261,15 @@ check "$building: so does Meson" says 'acquired, fence 1'
 
 # --- the steps of the CI workflow, with a shorter run
 
-workflow() { # against this socket
-    rm -rf "$work/user/dlock"
-    shown yaml docs/testing.md | sed -n 's/^ *- run: //p' |
+workflow() { # against this socket, from this step on
+    shown yaml docs/testing.md | sed -n 's/^ *- run: //p' | tail -n "+$2" |
         sed "s|redis://[^ ']*|unix://$1|; s/--seconds 60/--seconds 3/" >"$work/steps"
     run 300 env -C "$work/user" MAKEFLAGS= CFLAGS=-O0 GITHUB_STEP_SUMMARY="$work/summary.md" \
         sh -e "$work/steps"
 }
-workflow "$socket"
+workflow "$socket" 1
 check 'docs/testing.md: the workflow passes' eval "is $status 0 && says 'verdict: good'"
-workflow "$work/no.sock"
+workflow "$work/no.sock" 2
 check 'docs/testing.md: without a server it fails' eval "is $status 2 && says 'mutex: '"
 
 # --- a fuzz target of the user's, in that clone
@@ -279,10 +294,11 @@ loop() {
     case $flags in pkg-config*) flags=$($flags) ;; esac
     first=$work/event-loops.c
     ! grep -q '^int main' "$1" || first=/dev/null # it is a whole program by itself
-    here "$first" "$1" >"$work/loop.${1##*.}"
-    # shellcheck disable=SC2086 # words
-    said=$($(compiler "$1") $flags -I. $HIREDIS_CFLAGS -Wall -Wextra -Wno-unused -Werror \
-        "$work/loop.${1##*.}" -o "$work/loop" ${HIREDIS_LIBS:--lhiredis} -lpthread $flags 2>&1)
+    whole=$work/loop.${1##*.}
+    here "$first" "$1" >"$whole"
+    # shellcheck disable=SC2046,SC2086 # words
+    said=$(builds "$whole" $(compiler "$1") $flags -I. $HIREDIS_CFLAGS -Wall -Wextra -Wno-unused \
+        -Werror "$whole" -o "$work/loop" ${HIREDIS_LIBS:--lhiredis} -lpthread $flags 2>&1)
     same "$anchor: compiles and links" "$?$said" 0
     run 20 "$work/loop"
     check "$anchor: ends" is "$status" 0
@@ -329,7 +345,8 @@ done
 # The command that stands in the comment of an example, with another place for the program.
 for file in examples/*.c examples/*.cc; do
     command=$(sed -n 's/^ \*  *\(c[c+]* .*\)/\1/p' "$file")
-    said=$(sh -c "$command -Wall -Wextra -Werror -o '$work/program'" 2>&1)
+    # shellcheck disable=SC2086 # words
+    said=$(builds "$file" $command -Wall -Wextra -Werror -o "$work/program" 2>&1)
     same "the command in $file compiles it" "$?$said" 0
 done
 

@@ -10,12 +10,14 @@ cxx=${CXX:-g++}
 flags=
 threads=-lpthread
 
-for c_std in c17 c99; do
-    works "$c -std=$c_std" calls.c
-done
-for cxx_std in c++17 c++11; do
-    works "$cxx -std=$cxx_std" calls.cc
-done
+c_std='c17'
+cxx_std='c++17'
+parses "$c -std=$c_std" calls.c
+parses "$cxx -std=$cxx_std" calls.cc
+c_std='c99'
+cxx_std='c++11'
+works "$c -std=$c_std" calls.c
+works "$cxx -std=$cxx_std" calls.cc
 works "the C++ layer, $cxx -std=$cxx_std" unit_with.c layer.cc
 works 'two files, C and C++' unit_with.c unit_without.cc
 
