@@ -240,22 +240,25 @@ RUNNER := sh tools/run.sh
 BUILT_FOR = $(filter-out %/,$(filter build/%,$(subst ',,$(1))))
 # The fuzzers' seeds, and every input that once found a bug. The second argument is for options.
 REPLAY = $(foreach target,$(TARGETS),'build/$(1)/replay_$(target) $(2) fuzz/corpus/$(target)')
-# Scripts that test whole programs, and the programs that they use without naming them.
+# Scripts that test whole programs, and the programs that they use without naming them. The second
+# argument names scripts of the command to leave out.
 WHOLE = 'tests/examples/test_dinner.sh build/$(1)/dinner' \
     'tests/examples/test_examples.sh build/$(1)/' \
     $(patsubst %,'% build/$(1)/mutex',$(wildcard tests/stress/test_mutex*.sh)) \
-    $(patsubst %,'% build/$(1)/dlock',$(wildcard tests/cli/test_command*.sh))
+    $(patsubst %,'% build/$(1)/dlock',$(filter-out $(2),$(wildcard tests/cli/test_command*.sh)))
+# These compile their own programs without a sanitizer, so `make asan` would only repeat them.
+SELF_BUILT := tests/cli/test_command_layers.sh tests/cli/test_command_portable.sh
 UNNAMED = $(addprefix build/$(1)/,$(EXAMPLES) sentinels nodes)
 # Tests of random schedules; DLOCK_SEEDS sets their number.
 SEEDED := $(filter-out test_model,$(call TESTS_WITH,DLOCK_SEEDS))
 
-# make test
+# make test. Two slow engine suites are left to test-rest.
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
-    $(call TESTS_IN,engine unit)
+    $(filter-out test_engine_tls test_engine_patience,$(call TESTS_IN,engine unit))
 CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh layers.sh)
 CONTROLS = 'tests/stress/test_any_short.sh build/$(1)/any build/$(1)/any-dlock'
-CORE := $(call CONTROLS,debug) $(CORE_TESTS:%=build/debug/%) $(CORE_SCRIPTS) \
-    'tests/stress/test_sim_short.sh build/debug/sim 60' $(call REPLAY,debug,--mutations 20)
+CORE := $(CORE_SCRIPTS) 'tests/stress/test_sim_short.sh build/debug/sim 60' $(call CONTROLS,debug) \
+    $(CORE_TESTS:%=build/debug/%) $(call REPLAY,debug,--mutations 20)
 # make test-rest
 REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_sim.sh build/release/sim' $(call WHOLE,debug) \
@@ -270,15 +273,17 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
 # make test-all: both, without the short runs of what REST runs at full length.
 ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS) \
     $(call CONTROLS,debug)
-SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' $(call WHOLE,asan) \
+SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' $(call WHOLE,asan,$(SELF_BUILT)) \
     $(addprefix build/asan/,$(call TESTS_IN,stress live model engine unit)) \
     $(call CONTROLS,asan) \
     $(call REPLAY,asan,--mutations 50)
 # Tests in which a process has several threads.
 THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
 # Those that show what another hiredis, or another server, does otherwise.
-PARSING := $(call TESTS_IN,unit engine) test_live_acquire \
-    test_live_queue
+# QUICK=1 leaves out slow suites whose replies the other suites parse too.
+SLOW_PARSING := test_url $(addprefix test_engine_,tls patience awake told random)
+PARSING := $(filter-out $(if $(QUICK),$(SLOW_PARSING)),$(call TESTS_IN,unit engine)) \
+    test_live_acquire test_live_queue
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
 # Those that also run on servers with DELEX and DELIFEQ.
 NEWEST := test_live_scripts test_live_features
