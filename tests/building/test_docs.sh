@@ -80,14 +80,13 @@ ${CC:-cc} $HIREDIS_CFLAGS -DDLOCK_IMPLEMENTATION -x c -c -o "$work/dlock.o" dloc
 
 # builds FILE COMPILER ARGUMENT...: runs the compiler. Making code of the implementation is slow. So
 # a C file that includes it is only checked together with it, and is then linked with dlock.o.
-# examples/dinner.c gets stdarg.h from the implementation.
 builds() {
     source=$1
     driver=$2
     shift 2
     if [ "${source##*.}" = c ] && grep -q '^#define DLOCK_IMPLEMENTATION' "$source"; then
         "$driver" -fsyntax-only -Wno-unused-command-line-argument "$@" &&
-            "$driver" -DDLOCKI_IMPLEMENTED -include stdarg.h "$work/dlock.o" "$@"
+            "$driver" -DDLOCKI_IMPLEMENTED "$work/dlock.o" "$@"
     else
         "$driver" "$@"
     fi
@@ -262,15 +261,15 @@ check "$building: so does Meson" says 'acquired, fence 1'
 # --- the steps of the CI workflow, with a shorter run
 
 workflow() { # against this socket, from this step on
-    shown yaml docs/testing.md | sed -n 's/^ *- run: //p' | tail -n "+$2" |
+    shown yaml docs/stress.md | sed -n 's/^ *- run: //p' | tail -n "+$2" |
         sed "s|redis://[^ ']*|unix://$1|; s/--seconds 60/--seconds 3/" >"$work/steps"
     run 300 env -C "$work/user" MAKEFLAGS= CFLAGS=-O0 GITHUB_STEP_SUMMARY="$work/summary.md" \
         sh -e "$work/steps"
 }
 workflow "$socket" 1
-check 'docs/testing.md: the workflow passes' eval "is $status 0 && says 'verdict: good'"
+check 'docs/stress.md: the workflow passes' eval "is $status 0 && says 'verdict: good'"
 workflow "$work/no.sock" 2
-check 'docs/testing.md: without a server it fails' eval "is $status 2 && says 'mutex: '"
+check 'docs/stress.md: without a server it fails' eval "is $status 2 && says 'mutex: '"
 
 # --- a fuzz target of the user's, in that clone
 

@@ -139,7 +139,7 @@ bool can_write(const char *path)
 {
     FILE *file = path != NULL ? fopen(path, "w") : NULL;
     if (path != NULL && file == NULL) {
-        complain("cannot write \"%s\": %s", path, strerror(errno));
+        complain("cannot write %s: %s", *path != '\0' ? path : "\"\"", strerror(errno));
         return false;
     }
     return file == NULL || fclose(file) == 0;
