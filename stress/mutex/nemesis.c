@@ -19,8 +19,7 @@ enum {
     SHORT_PAUSE_MAX_MS = 100, /* after a fault that disturbs few workers                  */
     RECOVERY = 2,             /* a pause grows by so many times the stall before it       */
     LONG_ONE_IN = 4,          /* of the faults that stall all workers                     */
-    AIM_MS = 50,              /* the time to wait for a certain reply                     */
-    AIM_PROCESS_MS = 300,     /* the time to wait for an exposed process                  */
+    AIM_MS = 300,             /* the time to wait for an exposed process, or for a reply  */
     EXPOSED_MS = 5,
     UNAIMED_ONE_IN = 6,
     HAND_OFF_MS = 30,         /* a waiter's turn comes by then                            */
@@ -935,7 +934,7 @@ static void choose_fault(struct nemesis *nemesis, struct lane *lane, int kind)
     }
     nemesis->deck[lane->wanted]--;
     bool aims = ++nemesis->turns[lane->wanted] % UNAIMED_ONE_IN != 0;
-    lane->aim_until = aims ? now_us() + AIM_PROCESS_MS * 1000 : 0;
+    lane->aim_until = aims ? now_us() + AIM_MS * 1000 : 0;
 }
 
 static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
@@ -968,6 +967,10 @@ static void look_after(struct nemesis *nemesis)
     bool down = restarts(lane) && !lane->waits;
     if (restarts(lane) && lane->waits && server_answers(server)) {
         finish(nemesis, lane, -1);
+    }
+    struct lane *replies = &nemesis->lanes[LANE_REPLIES];
+    if (replies->active && struck_by_proxy(nemesis, replies) != replies->struck) {
+        replies->until = 0;
     }
     if (server != NULL && !down && server_ended(server)) {
         give_up(nemesis, "%.200s", server->why);
