@@ -13,7 +13,7 @@
  *   table        prints locks as a table        metrics    prints them for Prometheus
  *   watch        repeats status                 changes    prints what has changed
  *   screen       draws on a terminal            text       escapes keys, formats times
- *   slips        refuses a guessed action */
+ *   slips        refuses a guessed action    proc_text  parses the files of /proc */
 #ifndef COMMAND_H
 #define COMMAND_H
 

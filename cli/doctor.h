@@ -2,7 +2,8 @@
  * or problem, with the reason and advice. Each file has one job:
  *   doctor          picks the checks              doctor_locks   tries locks
  *   doctor_server   judges one server's settings  doctor_cluster visits the masters
- *   doctor_quorum   visits a quorum's servers     doctor_report  prints the findings */
+ *   doctor_quorum   visits a quorum's servers     doctor_report  prints the findings
+ *   doctor_nodes    parses CLUSTER NODES */
 #ifndef DOCTOR_H
 #define DOCTOR_H
 

@@ -94,10 +94,10 @@ void processes_visit_children(bool (*visit)(pid_t))
 #else
 /* --------------------------------------------------------------------------------------- /proc */
 
+#include "proc_text.h"
+
 #include <ctype.h>
 #include <dirent.h>
-
-enum { NAMESPACES_MAX = 33 };
 
 /* How this process appears in /proc. */
 struct view {
@@ -137,11 +137,7 @@ static char *read_record(int id, const char *name, int separator, const char *pr
 static int read_pids(int id, pid_t pids[NAMESPACES_MAX])
 {
     char *line = read_record(id, "status", '\n', "NSpid:");
-    char *rest = line != NULL ? line + strlen("NSpid:") : NULL;
-    int count = 0;
-    while (rest != NULL && count < NAMESPACES_MAX && *rest == '\t') {
-        pids[count++] = (pid_t)strtol(rest, &rest, 10);
-    }
+    int count = proc_parse_pids(line, pids);
     free(line);
     return count;
 }
@@ -171,18 +167,10 @@ static pid_t pid_of(struct view view, int id)
 static bool read_process(struct view view, int id, struct process *process)
 {
     char *line = read_record(id, "stat", '\0', "");
-    const char *name_end = line != NULL ? strrchr(line, ')') : NULL;   /* a name may contain ')' */
-    char state = 0;
-    int threads = 0;
     *process = (struct process){.id = id, .pid = pid_of(view, id)};
-    bool is_read =
-        name_end != NULL &&
-        sscanf(name_end,
-               ") %c %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d %*s %lld",
-               &state, &process->parent_id, &threads, &process->started) == 4;
+    bool is_read = proc_parse_stat(line, process);
     free(line);
     process->group = getpgid(process->pid);
-    process->is_dead = state == 'Z' && threads <= 1;   /* Z describes only the main thread */
     return is_read && process->pid > 0;
 }
 

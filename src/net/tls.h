@@ -37,6 +37,7 @@ static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
 #else
 
 #include "net/tls_base.h"
+#include "net/tls_pem.h"
 #include "net/tls_files.h"
 #include "net/tls_context.h"
 #include "net/tls_link.h"

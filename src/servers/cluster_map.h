@@ -1,4 +1,4 @@
-/* Reads the map of slots that a node has sent. */
+/* Reads what a node says about slots: its map, and its redirections. */
 #pragma once
 #include "servers/cluster_routes.h"
 
@@ -65,4 +65,28 @@ static void dlocki_map_forget(dlock_factory *factory)
         member->id[0] = 0;
     }
     cluster->mapped = false;
+}
+
+/* Reads "MOVED slot host:port" or "ASK slot host:port". NULL: that address cannot be used. */
+static dlocki_member *dlocki_redirection_read(dlocki_node *node, bool moved)
+{
+    dlock_factory *factory = node->factory;
+    const char *text = node->link.reply.text;
+    dlocki_part all = {text, text + strlen(text)};
+    dlocki_part digits = {dlocki_find(all, ' ', false) + 1, dlocki_find(all, ' ', true)};
+    dlocki_part host = {digits.to + 1, dlocki_find(all, ':', true)};
+    dlocki_part port = {host.to + 1, all.to};
+    dlocki_member *member;
+    int64_t slot;
+    if (!dlocki_number(digits, DLOCKI_SLOTS - 1, &slot) || host.from > host.to ||
+        (member = dlocki_member_parse(node, host, port, true)) == NULL) {
+        return NULL;
+    }
+    member->doubt = 0;
+    member->named_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
+    if (moved && factory->cluster->slots[slot] != member - factory->cluster->members + 1) {
+        factory->cluster->slots[slot] = (uint16_t)(member - factory->cluster->members + 1);
+        dlocki_cluster_stir(factory);
+    }
+    return member;
 }

@@ -1,0 +1,30 @@
+/* See proc_text.h. */
+#include "proc_text.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+int proc_parse_pids(char *line, pid_t pids[NAMESPACES_MAX])
+{
+    char *rest = line != NULL ? line + strlen("NSpid:") : NULL;
+    int count = 0;
+    while (rest != NULL && count < NAMESPACES_MAX && *rest == '\t') {
+        pids[count++] = (pid_t)strtol(rest, &rest, 10);
+    }
+    return count;
+}
+
+bool proc_parse_stat(const char *line, struct process *process)
+{
+    const char *name_end = line != NULL ? strrchr(line, ')') : NULL;   /* a name may contain ')' */
+    char state = 0;
+    int threads = 0;
+    bool is_read =
+        name_end != NULL &&
+        sscanf(name_end,
+               ") %c %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d %*s %lld",
+               &state, &process->parent_id, &threads, &process->started) == 4;
+    process->is_dead = state == 'Z' && threads <= 1;   /* Z describes only the main thread */
+    return is_read;
+}
