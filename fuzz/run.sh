@@ -60,12 +60,18 @@ finish() {
     wait "${1#*:}"
     status=$?
     running=${running#" $1"}
-    echo "$target: $(said 'number_of_executed_units') runs, $(said 'average_exec_per_sec') a" \
-        "second, coverage: $(said cov) edges, $(said ft) features; status $status"
+    inputs=$(said number_of_executed_units)
     if [ "$status" -eq 0 ]; then
         passed=$((passed + 1))
+        echo "$target: no bug found in $inputs inputs, which reached $(said cov) edges of the code"
     else
         failed=$((failed + 1))
+        set -- "$directory/work-$target/found-"*
+        if [ -e "$1" ]; then
+            echo "$target: found a bug${inputs:+ with input number $inputs}; see $log"
+        else
+            echo "$target: the fuzzer failed with exit status $status; see $log"
+        fi
         grep -E 'not so|ERROR:|SUMMARY:|runtime error' "$log" | sed 's/^/    /' | head -n 10
         keep
     fi
