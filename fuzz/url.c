@@ -214,6 +214,7 @@ static void repeats_check(const char *says, const char *url)
         "command_timeout_ms",
         "replicas_timeout_ms",
         "config.tls_insecure",
+        "sentinel_tls=true",
         "REDIS_SERVICE_PORT",
         "tcp://host:port",
     };
@@ -249,6 +250,24 @@ static bool word_take(const char **text, const char *of, char word[10])
     return true;
 }
 
+/* A redis-cli line and a StackExchange.Redis string with the same values mean the same. */
+static void forms_check(const dlocki_url *url)
+{
+    dlocki_url *again = (dlocki_url *)malloc(sizeof *again);
+    char forms[2][160];
+    FUZZ_CHECK(again != NULL);
+    sprintf(forms[0], "redis-cli -h %.9s -p %d -n %d --user '%.9s' -a \"%.9s\"", url->places->host,
+            (int)url->places->port, (int)url->database, url->username, url->password);
+    sprintf(forms[1], "%.9s:%d,defaultDatabase=%d,user=%.9s,password=%.9s", url->places->host,
+            (int)url->places->port, (int)url->database, url->username, url->password);
+    for (int i = 0; i < 2; i++) {
+        memset(again, 0, sizeof *again);
+        FUZZ_CHECK(dlocki_url_parse(forms[i], again, NULL));
+        FUZZ_CHECK(memcmp(url, again, sizeof *url) == 0);
+    }
+    free(again);
+}
+
 /* The second reading, from left to right, of scheme://user:password@host:port/database, of which
  * only the host must be there. `url` is what the library has read; NULL: it refuses. */
 static void plain_check(const char *text, const dlocki_url *url)
@@ -279,6 +298,7 @@ static void plain_check(const char *text, const dlocki_url *url)
         FUZZ_CHECK(!url->places->is_unix && strcmp(url->places->host, host) == 0);
         FUZZ_CHECK(url->places->port == atoi(port) && url->database == atoi(database));
         FUZZ_CHECK(strcmp(url->username, user) == 0 && strcmp(url->password, password) == 0);
+        forms_check(url);
     }
 }
 
