@@ -1,9 +1,11 @@
 /* Bytes into verdicts, and commands into bytes. The first byte says which: a kind of command whose
- * replies follow; what comes on an inbox; or a command that is to be written.
+ * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
+ * dialogue with a whole factory, as fuzz/dialogue.h describes it.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
  * stricter rules, and compared. What is written has to be read as the command that was meant. */
+#include "fuzz/dialogue.h"
 #include "fuzz/fuzz.h"
 
 enum {
@@ -472,6 +474,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     unsigned flags;
     if (mode.kind == FUZZ_WIRE_WRITE) {
         write_try(&input);
+        return 0;
+    }
+    if (mode.kind == FUZZ_WIRE_DIALOGUE) {
+        dialogue_try(input);
         return 0;
     }
     flags = fuzz_byte(&input);

@@ -1,0 +1,83 @@
+/* The part of fuzz/fuzz.h that needs no dlock: checks, and reading the input. */
+#ifndef FUZZ_INPUT_H
+#define FUZZ_INPUT_H
+
+#include <inttypes.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Says where, and ends the program: a fuzzer keeps the input. */
+#define FUZZ_CHECK(condition) \
+    ((condition) ? (void)0 : fuzz_fail(__FILE__, __LINE__, __func__, #condition))
+
+static inline __attribute__((noreturn)) void fuzz_fail(const char *file, int line,
+                                                       const char *function, const char *what)
+{
+    fprintf(stderr, "%s:%d: %s: not so: %s\n", file, line, function, what);
+    abort();
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+struct fuzz_input {
+    const uint8_t *at;
+    size_t left;
+};
+
+/* The next byte; 0 behind the end. */
+static inline unsigned fuzz_byte(struct fuzz_input *input)
+{
+    if (input->left == 0) {
+        return 0;
+    }
+    input->left--;
+    return *input->at++;
+}
+
+/* The next eight bytes as a number; fewer at the end. */
+static inline int64_t fuzz_number(struct fuzz_input *input)
+{
+    uint64_t number = 0;
+    for (int i = 0; i < 8 && input->left > 0; i++) {
+        number |= (uint64_t)fuzz_byte(input) << (8 * i);
+    }
+    return (int64_t)number;
+}
+
+/* The same bytes in a block of their own, so that whoever reads past them is caught; `tail` more
+ * behind them are zero. The caller frees it. */
+static inline char *fuzz_copy(const void *bytes, size_t count, size_t tail)
+{
+    char *copy = (char *)malloc(count + tail + (count + tail == 0));
+    FUZZ_CHECK(copy != NULL);
+    if (count > 0) {
+        memcpy(copy, bytes, count);
+    }
+    memset(copy + count, 0, tail);
+    return copy;
+}
+
+/* Cuts off and returns the bytes before the next separator, and drops the separator. */
+static inline struct fuzz_input fuzz_until(struct fuzz_input *input, char separator)
+{
+    struct fuzz_input part = {input->at, 0};
+    while (input->left > 0 && (char)fuzz_byte(input) != separator) {
+        part.left++;
+    }
+    return part;
+}
+
+/* Do these bytes hold a string of printable ASCII, with its NUL? */
+static inline bool fuzz_is_printable(const char *text, size_t size)
+{
+    size_t i = 0;
+    while (i < size && text[i] >= ' ' && text[i] <= '~') {
+        i++;
+    }
+    return i < size && text[i] == 0;
+}
+
+#endif /* FUZZ_INPUT_H */
