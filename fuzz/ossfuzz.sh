@@ -32,7 +32,9 @@ for source in fuzz/*.c; do
     objects=$work/$target.o
     libraries="$(static hiredis) -lpthread"
     compile "$source"
-    if [ "$target" = ops ]; then
+    if [ "$target" = pem ]; then
+        libraries="$libraries $(static ssl) $(static crypto) -ldl"
+    elif [ "$target" = ops ]; then
         compile tests/model/model.c
         objects="$objects $work/model.o"
         libraries="$libraries $(static lua5.1) $(static ssl) $(static crypto) -lcmocka -lm -ldl"

@@ -1,0 +1,153 @@
+/* The files of certificates and keys. The first line says what the other bytes are: 'c' a file of
+ * certificates, 'k' a file with a key, 'p' an errno and a path. After any other letter they are
+ * only repaired, which is a thousand times faster than to let OpenSSL read them.
+ *
+ * The repair may drop characters and move line ends, but never invents or reorders anything. What
+ * was parsed is written again, damaged as people damage it, and must then parse to the same. */
+#define DLOCK_TLS
+#include "fuzz/fuzz.h"
+
+/* The caller frees the text. */
+static char *stripped(const char *bytes, size_t size)
+{
+    const BUF_MEM file = {.length = size, .data = fuzz_copy(bytes, size, 0)};
+    char *text = fuzz_copy(bytes, size, 1);
+    dlocki_pem_strip(&file, text);
+    free(file.data);
+    return text;
+}
+
+/* Apart from line ends, is `part` the bytes with some left out? */
+static bool is_part_of(const char *part, size_t count, const char *bytes, size_t size)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < count; i++) {
+        while (part[i] != '\n' && at < size && bytes[at] != part[i]) {
+            at++;
+        }
+        if (part[i] != '\n' && at++ == size) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void repair_check(const char *bytes, size_t size)
+{
+    char *text = stripped(bytes, size);
+    size_t length = strlen(text);
+    char *pem = fuzz_copy(text, length, length);
+    size_t wrapped = dlocki_pem_wrap(text, pem);
+    for (const char *c = text; *c != 0; c++) {
+        FUZZ_CHECK(*c == '\n' || (*c >= ' ' && *c <= '~' && strchr("\\\"'", *c) == NULL));
+    }
+    FUZZ_CHECK(is_part_of(text, length, bytes, size) && is_part_of(pem, wrapped, text, length));
+    FUZZ_CHECK(wrapped == 0 || (wrapped < 2 * length && strncmp(pem, "-----BEGIN ", 11) == 0));
+    /* With a '#' ahead of each line, nothing may be left. */
+    char *comment = fuzz_copy("#", 1, 2 * length + 1);
+    for (size_t i = 0, to = 1; i < length; i++) {
+        comment[to++] = text[i];
+        if (text[i] == '\n') {
+            comment[to++] = '#';
+        }
+    }
+    FUZZ_CHECK(dlocki_pem_wrap(comment, pem) == 0);
+    free(comment);
+    free(pem);
+    free(text);
+}
+
+/* Parses a file, and returns what OpenSSL writes for the result; NULL: the file is refused. The
+ * caller frees the text. */
+static char *rewritten(const char *bytes, size_t size, bool is_key)
+{
+    const BUF_MEM content = {.length = size, .data = fuzz_copy(bytes, size, 0)};
+    dlocki_file file = {0};
+    void *parsed =
+        dlocki_file_parse(&file, &content, is_key ? dlocki_key_parse : dlocki_certificates_parse);
+    BIO *out = BIO_new(BIO_s_mem());
+    char *text = NULL;
+    FUZZ_CHECK(out != NULL && (parsed == NULL) == (file.cause != NULL) && file.os_errno == 0);
+    if (parsed != NULL && is_key) {
+        (void)PEM_write_bio_PrivateKey(out, parsed, NULL, NULL, 0, NULL, NULL);
+        EVP_PKEY_free(parsed);
+    } else if (parsed != NULL) {
+        FUZZ_CHECK(OPENSSL_sk_num(parsed) > 0);
+        for (int i = 0; i < OPENSSL_sk_num(parsed); i++) {
+            FUZZ_CHECK(PEM_write_bio_X509(out, OPENSSL_sk_value(parsed, i)) == 1);
+        }
+        dlocki_certificates_free(parsed);
+    }
+    long length = BIO_get_mem_data(out, &text);
+    text = length > 0 ? fuzz_copy(text, (size_t)length, 1) : NULL;
+    BIO_free(out);
+    free(content.data);
+    ERR_clear_error();
+    return text;
+}
+
+/* Puts the text into a variable's value in quotes, with other line ends. */
+static char *damaged(const char *pem, size_t how)
+{
+    static const char *const line_ends[] = {"\r\n", "\\n", "\\r\\n", " ", "", "\n    "};
+    char *text = fuzz_copy("PEM=\"", 5, 5 * strlen(pem) + 2);
+    char *to = text + 5;
+    for (; *pem != 0; pem++) {
+        if (*pem == '\n') {
+            to = stpcpy(to, line_ends[how % (sizeof line_ends / sizeof *line_ends)]);
+        } else {
+            *to++ = *pem;
+        }
+    }
+    *to = '"';
+    return text;
+}
+
+/* OpenSSL may not write what it has read in the same way, so the comparison starts from its own
+ * output. */
+static void file_check(const char *bytes, size_t size, bool is_key)
+{
+    char *proper = rewritten(bytes, size, is_key);
+    if (proper == NULL) {
+        return;
+    }
+    char *text = damaged(proper, size);
+    char *expected = rewritten(proper, strlen(proper), is_key);
+    char *repaired = rewritten(text, strlen(text), is_key);
+    FUZZ_CHECK(expected == NULL || (repaired != NULL && strcmp(expected, repaired) == 0));
+    free(repaired);
+    free(expected);
+    free(text);
+    free(proper);
+}
+
+/* A key that stands where its path belongs must not reach a log, nor may a password after '='. */
+static void path_check(struct fuzz_input input)
+{
+    int os_errno = 1 + (int)(fuzz_byte(&input) % 64);
+    char *path = fuzz_copy(input.at, input.left, sizeof "=" FUZZ_SECRET);
+    bool may_show = strstr(path, FUZZ_SECRET) != NULL;
+    dlocki_file file = {0};
+    dlock_error error;
+    memcpy(path + strlen(path), "=" FUZZ_SECRET, sizeof "=" FUZZ_SECRET);
+    FUZZ_CHECK(!dlocki_file_fail_errno(&file, os_errno));
+    FUZZ_CHECK(!dlocki_say_file(&error, &file, "tls_key_file", path));
+    FUZZ_CHECK(fuzz_is_printable(error.text, sizeof error.text) && error.os_errno == os_errno);
+    FUZZ_CHECK(may_show || strstr(error.text, FUZZ_SECRET) == NULL);
+    FUZZ_CHECK(strstr(path, "-----") == NULL || strchr(error.text, '"') == NULL);
+    free(path);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct fuzz_input input = {data, size};
+    struct fuzz_input first = fuzz_until(&input, '\n');
+    unsigned mode = fuzz_byte(&first);
+    repair_check((const char *)input.at, input.left);
+    if (mode == 'p') {
+        path_check(input);
+    } else if ((mode == 'c' || mode == 'k') && input.left > 0) {   /* an empty file is not parsed */
+        file_check((const char *)input.at, input.left, mode == 'k');
+    }
+    return 0;
+}
