@@ -1,0 +1,451 @@
+/* The parsers of the command dlock. The first letter of the first line says what the rest is:
+ *
+ *     arguments   one on each line; then a line "@NAME" and its value for each variable
+ *     doctor      a line such as "@INFO", "@timeout" or "@replica TIME" ahead of each reply
+ *     nodes       the reply to CLUSTER NODES
+ *     key         any bytes, to be shown in each format
+ *     words       a password on one line, and then a server's error
+ *     process     a file of /proc, or the name of a process
+ *
+ * What was accepted is written again, and must be read as the same. No output may hold a password
+ * or control a terminal. */
+#include "fuzz/command.h"
+
+#define SECRET "s3cr3t"
+#define SECRET_URL "redis://:" SECRET "@host"
+
+enum { ARGUMENTS_MAX = 40 };
+
+static void capture_end(struct capture *capture)
+{
+    if (capture->file != NULL) {
+        fclose(capture->file);
+        free(capture->text);
+    }
+    *capture = (struct capture){NULL, NULL, 0};
+}
+
+static void capture_begin(struct capture *capture)
+{
+    capture_end(capture);
+    capture->file = open_memstream(&capture->text, &capture->length);
+    FUZZ_CHECK(capture->file != NULL);
+}
+
+/* Returns the output so far. It has no control character but the line feed. */
+static const char *captured(struct capture *capture)
+{
+    FUZZ_CHECK(fflush(capture->file) == 0);
+    const unsigned char *bytes = (const unsigned char *)capture->text;
+    for (size_t i = 0; i < capture->length; i++) {
+        FUZZ_CHECK(bytes[i] == '\n' || (bytes[i] >= ' ' && bytes[i] != 0x7f));
+        FUZZ_CHECK(bytes[i] != 0xc2 || bytes[i + 1] < 0x80 || bytes[i + 1] > 0x9f);
+    }
+    return capture->text;
+}
+
+static size_t count_of(const char *text, char wanted)
+{
+    size_t count = 0;
+    for (; *text != 0; text++) {
+        count += *text == wanted;
+    }
+    return count;
+}
+
+/* --- arguments */
+
+struct arguments {
+    int count;
+    char *all[ARGUMENTS_MAX + 32];   /* room for the options that settings_write adds */
+    struct settings settings;
+};
+
+static __attribute__((format(printf, 2, 3))) void argument_add(struct arguments *arguments,
+                                                               const char *format, ...)
+{
+    struct capture word = {NULL, NULL, 0};
+    va_list values;
+    capture_begin(&word);
+    va_start(values, format);
+    vfprintf(word.file, format, values);
+    va_end(values);
+    FUZZ_CHECK(fflush(word.file) == 0);
+    arguments->all[arguments->count++] = fuzz_copy(word.text, word.length, 1);
+    capture_end(&word);
+}
+
+/* False: dlock would have exited. */
+static bool arguments_read(struct arguments *arguments)
+{
+    optind = 0;   /* makes getopt start again */
+    if (setjmp(world.exited) != 0) {
+        return false;
+    }
+    read_arguments(&arguments->settings, arguments->count, arguments->all);
+    return true;
+}
+
+static void arguments_free(struct arguments *arguments)
+{
+    for (int i = 0; i < arguments->count; i++) {
+        free(arguments->all[i]);
+    }
+    free(arguments->settings.url);
+}
+
+static int secrets_in(const struct arguments *arguments)
+{
+    int count = 0;
+    for (int i = 0; i < arguments->count; i++) {
+        count += strstr(arguments->all[i], SECRET) != NULL;
+    }
+    return count;
+}
+
+/* Writes the arguments that mean these settings, in one fixed form. */
+static void settings_write(const struct settings *is, struct arguments *to)
+{
+    static const char *const actions[] = {NULL, "hold", "status", "break", "doctor"};
+    static const char *const on_lost[] = {"term", "kill", "ignore"};
+    const struct {
+        bool is_given;
+        const char *name;
+        int64_t value;
+    } flags[] = {{is->mode == MODE_SHARED, "shared", 0},
+                 {is->mode == MODE_EXCLUSIVE, "exclusive", 0},
+                 {is->no_scripts, "no-scripts", 0},
+                 {is->insecure, "insecure", 0},
+                 {is->verbose, "verbose", 0},
+                 {is->json, "json", 0},
+                 {is->watch, "watch", 0},
+                 {is->prometheus, "prometheus", 0},
+                 {is->force, "force", 0}},
+      numbers[] = {{true, "conflict-exit-code", is->busy_status},
+                   {is->seats > 0, "holders", is->seats},
+                   {is->max_locks >= 0, "max-locks", is->max_locks}},
+      times[] = {{is->wait_ms >= 0, "wait", is->wait_ms},
+                 {true, "lease", is->lease_ms},
+                 {is->keep_ms > 0, "keep", is->keep_ms},
+                 {true, "grace", is->grace_ms}};
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        if (flags[i].is_given) {
+            argument_add(to, "--%s", flags[i].name);
+        }
+        if (i < sizeof numbers / sizeof *numbers && numbers[i].is_given) {
+            argument_add(to, "--%s=%" PRId64, numbers[i].name, numbers[i].value);
+        }
+        if (i < sizeof times / sizeof *times && times[i].is_given) {
+            argument_add(to, "--%s=%" PRId64 ".%03d", times[i].name, times[i].value / 1000,
+                         (int)(times[i].value % 1000));
+        }
+    }
+    argument_add(to, "--on-lost=%s", on_lost[is->on_lost]);
+    argument_add(to, "--url=%s", is->url);
+    if (is->match != NULL) {
+        argument_add(to, "--match=%s", is->match);
+    }
+    if (is->action != ACTION_RUN) {
+        argument_add(to, "%s", actions[is->action]);
+    }
+    if (is->key != NULL) {
+        argument_add(to, "--");
+        argument_add(to, "%s", is->key);
+    }
+    if (is->action == ACTION_RUN) {
+        argument_add(to, "--");
+        argument_add(to, "%s", is->command[0]);
+    }
+}
+
+static bool is_same_text(const char *one, const char *other)
+{
+    return one == NULL || other == NULL ? one == other : strcmp(one, other) == 0;
+}
+
+static void settings_check(const struct settings *is)
+{
+    struct arguments again = {0};
+    const struct settings *other = &again.settings;
+    FUZZ_CHECK(is->url != NULL && is->lease_ms >= 100 && 2 * is->grace_ms <= is->lease_ms);
+    FUZZ_CHECK(is->grace_ms >= 0 && is->wait_ms >= DLOCK_FOREVER);
+    FUZZ_CHECK(is->keep_ms == 0 || (is->wait_ms == 0 && is->action == ACTION_RUN));
+    FUZZ_CHECK(is->key != NULL ? is->key[0] != 0
+                               : is->action == ACTION_STATUS || is->action == ACTION_DOCTOR);
+    FUZZ_CHECK((is->action == ACTION_RUN) == (is->command != NULL && is->command[0] != NULL));
+    argument_add(&again, "dlock");
+    settings_write(is, &again);
+    FUZZ_CHECK(arguments_read(&again));
+    FUZZ_CHECK(is->action == other->action && is->on_lost == other->on_lost);
+    FUZZ_CHECK(is->wait_ms == other->wait_ms && is->lease_ms == other->lease_ms);
+    FUZZ_CHECK(is->keep_ms == other->keep_ms && is->grace_ms == other->grace_ms);
+    FUZZ_CHECK(holders_of(is) == holders_of(other) && is->busy_status == other->busy_status);
+    FUZZ_CHECK(is_same_text(is->url, other->url) && is_same_text(is->key, other->key));
+    FUZZ_CHECK(is_same_text(is->match, other->match) && is->max_locks == other->max_locks);
+    arguments_free(&again);
+}
+
+/* The word URL, alone or after a '=', stands for a URL with a password. */
+static void arguments_try(const char *text)
+{
+    struct arguments arguments = {0};
+    argument_add(&arguments, "dlock");
+    while (*text != 0 && *text != '@' && arguments.count < ARGUMENTS_MAX) {
+        int length = (int)strcspn(text, "\n");
+        bool is_url = length >= 3 && strncmp(text + length - 3, "URL", 3) == 0 &&
+                      (length == 3 || text[length - 4] == '=');
+        argument_add(&arguments, "%.*s%s", length - 3 * is_url, text, is_url ? SECRET_URL : "");
+        text += length + (text[length] != 0);
+    }
+    bool may_show = strstr(world.input, SECRET) != NULL;
+    int secrets = secrets_in(&arguments);
+    if (arguments_read(&arguments)) {
+        FUZZ_CHECK(*captured(&world.out) == 0 && *captured(&world.err) == 0);
+        FUZZ_CHECK(may_show || strstr(arguments.settings.url, SECRET) == NULL ||
+                   secrets_in(&arguments) < secrets);   /* ps no longer shows it */
+        settings_check(&arguments.settings);
+    } else if (world.status == STATUS_FINE) {
+        FUZZ_CHECK(*captured(&world.out) != 0 && *captured(&world.err) == 0);
+    } else {
+        const char *complaint = captured(&world.err);
+        FUZZ_CHECK(world.status == STATUS_USAGE && *captured(&world.out) == 0);
+        FUZZ_CHECK(count_of(complaint, '\n') == 1);
+        FUZZ_CHECK(may_show || strstr(complaint, SECRET) == NULL);
+    }
+    arguments_free(&arguments);
+}
+
+/* --- doctor */
+
+/* A field's value is the rest of the first line that begins with its name. */
+static void info_check(const struct server *server, const char *name)
+{
+    struct value value = server_info(server, name);
+    size_t length = strlen(name);
+    for (const char *at = server->info; (at = strstr(at, name)) != NULL; at++) {
+        if (at[length] == ':' && (at == server->info || at[-1] == '\n' || at[-1] == '\r')) {
+            size_t kept = strcspn(at + length + 1, "\r\n");
+            kept = kept < sizeof value.text ? kept : sizeof value.text - 1;
+            FUZZ_CHECK(strlen(value.text) == kept &&
+                       memcmp(value.text, at + length + 1, kept) == 0);
+            return;
+        }
+    }
+    FUZZ_CHECK(value.text[0] == 0);
+}
+
+/* `how` is the first line: its words choose the format and the set-up. */
+static void doctor_try(const char *how)
+{
+    const struct settings settings = {.json = strstr(how, "json") != NULL};
+    struct report report = {.settings = &settings, .server.factory = &world_master};
+    report.in_cluster = strstr(how, "cluster") != NULL;
+    report.setup.quorum = strstr(how, "quorum") != NULL ? 3 : 0;
+    report.setup.abstain_ms = strstr(how, "abstain") != NULL ? 60000 : 0;
+    if (!server_replies(&report.server)) {
+        return;
+    }
+    check_server(&report);
+    info_check(&report.server, "role");
+    info_check(&report.server, "maxmemory");
+    enum level worst = LEVEL_OK;
+    for (const char *line = captured(&world.out); *line != 0;) {
+        size_t length = strcspn(line, "\n");
+        const char *word = settings.json ? line + strlen(" {\"level\": \"") : line;
+        enum level level = LEVEL_OK;
+        while (strncmp(word, levels[level], strlen(levels[level])) != 0) {
+            FUZZ_CHECK(level++ < LEVEL_PROBLEM);   /* no server can begin a line of its own */
+        }
+        worst = level > worst ? level : worst;
+        line += length + (line[length] != 0);
+    }
+    FUZZ_CHECK(report.began && report.worst == worst);
+    FUZZ_CHECK(!report.at_risk || worst > LEVEL_OK);
+}
+
+/* Writes a node's line as a server would, and reads it again. */
+static void node_check(const struct node *node)
+{
+    struct node again;
+    int slots = 0;
+    capture_begin(&world.out);
+    printf("%s %s:%d@1 %smaster%s - 0 0 1 connected", node->id, node->host, node->port,
+           node->is_myself ? "myself," : "", node->has_failed ? ",fail" : "");
+    const bool *end = node->serves + CLUSTER_SLOTS;
+    for (const bool *first = node->serves; (first = memchr(first, true, end - first)) != NULL;) {
+        const bool *after = memchr(first, false, end - first);
+        after = after != NULL ? after : end;
+        printf(" %td-%td", first - node->serves, after - 1 - node->serves);
+        slots += (int)(after - first);
+        first = after;
+    }
+    FUZZ_CHECK(node->moving > 0 ? slots <= node->slots : slots == node->slots);
+    FUZZ_CHECK(fflush(stdout) == 0);
+    const char *text = world.out.text;
+    FUZZ_CHECK(next_node(&text, &again) && *text == 0);
+    FUZZ_CHECK(strcmp(node->id, again.id) == 0 && strcmp(node->host, again.host) == 0);
+    FUZZ_CHECK(node->port == again.port && again.slots == slots && again.moving == 0);
+    FUZZ_CHECK(node->is_myself == again.is_myself && node->has_failed == again.has_failed);
+    FUZZ_CHECK(memcmp(node->serves, again.serves, sizeof again.serves) == 0);
+}
+
+static void nodes_try(const char *text)
+{
+    struct node node;
+    for (const char *line = text; next_node(&text, &node); line = text) {
+        line += strspn(line, " \n");
+        FUZZ_CHECK(text == line + strcspn(line, "\n"));
+        node_check(&node);
+    }
+    FUZZ_CHECK(*text == 0);
+}
+
+/* --- output */
+
+/* Decodes the escapes that begin with `mark` and have that many hex digits, and compares. A code
+ * above 0x7f in JSON stands for a whole character, or for one byte that is not UTF-8. */
+static void escapes_check(const char *text, const char *end, const char *mark, size_t digits,
+                          struct fuzz_input key)
+{
+    while (text < end) {
+        unsigned long code = (unsigned char)*text;
+        char hex[5] = "";
+        bool is_escape = strncmp(text, mark, 2) == 0;
+        FUZZ_CHECK(key.left > 0 && (is_escape || digits == 2 || strchr("\"\\", *text) == NULL));
+        if (is_escape) {
+            code = strtoul(memcpy(hex, text + 2, digits), NULL, 16);
+        }
+        text += is_escape ? 2 + digits : 1;
+        if (is_escape && digits == 4 && code > 0x7f) {
+            FUZZ_CHECK(fuzz_byte(&key) > 0x7f);
+            for (int more = code == 0xfffd ? 0 : code < 0x800 ? 1 : 2; more > 0; more--) {
+                FUZZ_CHECK(fuzz_byte(&key) >> 6 == 2);
+            }
+        } else {
+            FUZZ_CHECK(fuzz_byte(&key) == code);
+        }
+    }
+    FUZZ_CHECK(key.left == 0);
+}
+
+/* Each series of the lock must have its whole key as the only label. */
+static void metrics_check(const dlock_listing *lock, const char *escaped)
+{
+    dlock_listing copy = *lock;
+    struct snapshot snapshot = {.locks = &copy, .count = 1};
+    capture_begin(&world.out);
+    metrics_print(&snapshot, 1);
+    const char *label = strstr(captured(&world.out), "{key=\"");
+    FUZZ_CHECK(label != NULL);
+    for (label += strlen("{key=\""); *label != '"'; label++) {
+        label += *label == '\\';
+        FUZZ_CHECK(*escaped != 0 && *label == *escaped++);
+    }
+    FUZZ_CHECK(*escaped == 0 && label[1] == '}');
+}
+
+static void key_try(struct fuzz_input key, size_t width)
+{
+    char *bytes = fuzz_copy(key.at, key.left, 0);
+    char *escaped = text_escape(bytes, key.left);
+    size_t length = strlen(escaped);
+    escapes_check(escaped, escaped + length, "\\x", 2, key);
+    FUZZ_CHECK(text_is_utf8(escaped, length) && strchr(escaped, '\n') == NULL);
+    size_t used = text_print_within(stdout, escaped, width);
+    FUZZ_CHECK(used <= width && used == text_width(captured(&world.out)));
+    FUZZ_CHECK(text_is_utf8(world.out.text, world.out.length));
+    metrics_check(&(dlock_listing){.key = bytes, .key_length = key.left}, escaped);
+    capture_begin(&world.out);
+    text_print_json(bytes, key.left);
+    const char *json = captured(&world.out);
+    FUZZ_CHECK(text_is_utf8(json, world.out.length) && strchr(json, '\n') == NULL);
+    if (strstr(escaped, "\\xef\\xbf\\xbd") == NULL) {   /* U+FFFD itself has two readings */
+        escapes_check(json + 1, json + world.out.length - 1, "\\u", 4, key);
+    }
+    free(escaped);
+    free(bytes);
+}
+
+/* The times that a server can report are below 2^53 microseconds. */
+static void times_try(int64_t ms)
+{
+    static const int64_t units[] = {['s'] = 1000, ['m'] = 60000, ['h'] = 3600000, ['d'] = 86400000};
+    struct short_text duration = text_duration(ms);
+    char *rest;
+    int64_t whole = strtoll(duration.text, &rest, 10);
+    FUZZ_CHECK(*rest != 0 && strchr(".smhd", *rest) != NULL);
+    FUZZ_CHECK(whole == ms / units[*rest == '.' ? 's' : *rest]);
+    struct short_text time = text_time(ms % INT32_MAX);
+    FUZZ_CHECK(strlen(time.text) == strlen("2000-01-01T00:00:00+00:00"));
+}
+
+/* No word that is shown has four bytes of the password in a row, or the start of an owner. */
+static void words_try(char *text)
+{
+    const struct settings settings = {.verbose = true};
+    size_t length = strcspn(text, "\n");
+    world.strange_error = text + length + (text[length] != 0);
+    text[length] = 0;
+    world.password = text;
+    struct words words = words_take(&world_master);
+    FUZZ_CHECK(fuzz_is_printable(words.text, sizeof words.text));
+    FUZZ_CHECK(strstr(words.text, "dl1-") == NULL);
+    for (size_t at = 0; at + 4 <= length && strchr(words.text, '\\') == NULL; at++) {
+        char piece[5] = "";
+        memcpy(piece, text + at, 4);
+        FUZZ_CHECK(strpbrk(piece, " *.") != NULL || strstr(words.text, piece) == NULL);
+    }
+    words_tell(&settings, &world_master);
+    FUZZ_CHECK(strstr(captured(&world.err), words.text) != NULL);
+}
+
+/* Whatever a process calls itself, it cannot pose as a child of another one, or as dead. */
+static void process_try(char *text)
+{
+    struct process process = {0};
+    pid_t pids[NAMESPACES_MAX];
+    FUZZ_CHECK(!proc_parse_stat(text, &process) || strchr(text, ')') != NULL);
+    if (strncmp(text, "NSpid:", 6) == 0) {
+        int count = proc_parse_pids(text, pids);
+        FUZZ_CHECK(count <= NAMESPACES_MAX && (count > 0) == (text[6] == '\t'));
+    }
+    printf("7 (%s) S 41 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 4300 0\n", text);
+    FUZZ_CHECK(fflush(stdout) == 0 && proc_parse_stat(world.out.text, &process));
+    FUZZ_CHECK(process.parent_id == 41 && process.started == 4300 && !process.is_dead);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct fuzz_input input = {data, size};
+    struct fuzz_input first = fuzz_until(&input, '\n');
+    char *all = fuzz_copy(data, size, 1);
+    char *how = fuzz_copy(first.at, first.left, 1);
+    char *text = fuzz_copy(input.at, input.left, 1);
+    memset(&world, 0, sizeof world);
+    world.input = all;
+    capture_begin(&world.out);
+    capture_begin(&world.err);
+    if (how[0] == 'a') {
+        arguments_try(text);
+    } else if (how[0] == 'd') {
+        doctor_try(how);
+    } else if (how[0] == 'n') {
+        nodes_try(text);
+    } else if (how[0] == 'w') {
+        words_try(text);
+    } else if (how[0] == 'p') {
+        process_try(text);
+    } else {   /* a number in the first line is a width, and a time */
+        uint64_t given = strtoull(how + strcspn(how, "0123456789"), NULL, 10);
+        key_try(input, given % 100);
+        times_try((int64_t)(given % (UINT64_C(1) << 43)));
+        complain("%s", text);
+        FUZZ_CHECK(count_of(captured(&world.err), '\n') == 1);
+    }
+    capture_end(&world.out);
+    capture_end(&world.err);
+    free(text);
+    free(how);
+    free(all);
+    return 0;
+}

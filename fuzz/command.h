@@ -1,0 +1,143 @@
+/* The parsers of the command dlock, in a world of their own for fuzz/command.c. The library is not
+ * linked in, so nothing can connect: a server's replies come from the input. Output is collected in
+ * memory, and exit() returns to the target. */
+#ifndef FUZZ_COMMAND_H
+#define FUZZ_COMMAND_H
+
+#include "fuzz/input.h"
+
+#include <setjmp.h>
+
+struct capture {
+    FILE *file;
+    char *text;
+    size_t length;
+};
+
+static struct {
+    struct capture out;
+    struct capture err;
+    jmp_buf exited;
+    int status;
+    const char *input;           /* with the environment, or with the servers' replies */
+    const char *strange_error;   /* for words.c; NULL = none                           */
+    const char *password;
+    char variable[256];
+} world;
+
+/* Copies the text after a line "@name", up to the next line with an '@'. False: there is none. */
+static bool world_section(const char *name, char *to, size_t size)
+{
+    char mark[64];
+    snprintf(mark, sizeof mark, "\n@%s\n", name);
+    const char *from = strstr(world.input, mark);
+    if (from == NULL) {
+        return false;
+    }
+    from += strlen(mark);
+    const char *end = strstr(from, "\n@");
+    snprintf(to, size, "%.*s", (int)(end != NULL ? (size_t)(end - from) : strlen(from)), from);
+    return true;
+}
+
+static char *world_getenv(const char *name)
+{
+    return world_section(name, world.variable, sizeof world.variable) ? world.variable : NULL;
+}
+
+static __attribute__((noreturn)) void world_exit(int status)
+{
+    world.status = status;
+    longjmp(world.exited, 1);
+}
+
+#undef stdout
+#undef stderr
+#undef printf
+#undef putchar
+#define stdout world.out.file
+#define stderr world.err.file
+#define printf(...) fprintf(stdout, __VA_ARGS__)
+#define putchar(c) fputc(c, stdout)
+#define getenv world_getenv
+#define exit world_exit
+
+/* NOLINTBEGIN(bugprone-suspicious-include): the macros above must apply to these files */
+#include "cli/arguments.c"
+#include "cli/command.c"
+#include "cli/describe.c"
+#include "cli/doctor_nodes.c"
+#include "cli/doctor_report.c"
+#include "cli/doctor_server.c"
+#include "cli/metrics.c"
+#include "cli/proc_text.c"
+#include "cli/server.c"
+#include "cli/text.c"
+#include "cli/words.c"
+/* NOLINTEND(bugprone-suspicious-include) */
+
+struct dlock_factory {
+    const char *prefix;   /* of the names of its sections */
+};
+
+static dlock_factory world_master = {""};
+static dlock_factory world_replica = {"replica "};
+
+/* This is dlock_open. doctor opens only replicas here, and sends them the login. So the address
+ * must be a plain one that the master has named. */
+dlock_factory *dlocki_open(const char *url, const dlock_config *config, dlock_error *error,
+                           size_t lock_size, int version)
+{
+    const char *host = config->host;
+    (void)url;
+    (void)error;
+    (void)lock_size;
+    (void)version;
+    FUZZ_CHECK(host[0] != 0 && fuzz_is_printable(host, strlen(host) + 1));
+    FUZZ_CHECK(strpbrk(host, " /@?#,") == NULL && strstr(world.input, host) != NULL);
+    FUZZ_CHECK(config->port > 0 && config->port < 65536);
+    return &world_replica;
+}
+
+void dlock_close(dlock_factory *factory)
+{
+    FUZZ_CHECK(factory != &world_master);
+}
+
+const char *dlock_code_text(int code)
+{
+    (void)code;
+    return "A code's text.";
+}
+
+bool dlock_server_command(dlock_factory *factory, const char *command, const char *argument,
+                          char *reply, size_t size, dlock_error *error)
+{
+    char name[48];
+    snprintf(name, sizeof name, "%s%s", factory->prefix, argument != NULL ? argument : command);
+    bool replies = world_section(name, reply, size);
+    *error = replies ? (dlock_error){.code = DLOCK_OK}
+                     : (dlock_error){.code = DLOCK_REFUSED, .text = "Refused."};
+    return replies;
+}
+
+bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
+{
+    (void)factory;
+    snprintf(text, STRANGE_ERROR_MAX, "%s", world.strange_error != NULL ? world.strange_error : "");
+    return text[0] != 0;
+}
+
+bool library_secret(const dlock_factory *factory, int i, struct secret *secret)
+{
+    (void)factory;
+    *secret = (struct secret){world.password, strlen(world.password)};
+    return i == 0;
+}
+
+int64_t clock_ms(void)
+{
+    return 0;
+}
+
+#endif /* FUZZ_COMMAND_H */
