@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SECONDS_MAX = 1000000000, LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS = 5000 };
+#define MS_MAX INT64_C(1000000000000)
+enum { LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS = 5000 };
 
 /* Long options without a letter. */
 enum {
@@ -116,19 +117,28 @@ static void refuse_option(int problem, char **argv)
                                      : "takes no value");
 }
 
+/* Returns milliseconds, rounded up. A double would make 2008 ms of "2.007". */
 static int64_t read_seconds(const char *option, const char *text, int64_t least_ms)
 {
-    char *end;
-    double seconds = strtod(text, &end);
-    if (*text == '\0' || text[strspn(text, "0123456789.")] != '\0' || *end != '\0' ||
-        seconds > SECONDS_MAX) {
+    static const char digits[] = "0123456789";
+    size_t whole = strspn(text, digits);
+    const char *fraction = text + whole + (text[whole] == '.');
+    size_t decimals = strspn(fraction, digits);
+    int64_t ms = 0;
+    for (size_t i = 0; i < whole && ms <= MS_MAX; i++) {
+        ms = 10 * ms + (text[i] - '0');
+    }
+    for (size_t i = 0; i < 3; i++) {
+        ms = 10 * ms + (i < decimals ? fraction[i] - '0' : 0);
+    }
+    bool has_rest = decimals > 3 && strspn(fraction + 3, "0") < decimals - 3;
+    if (whole + decimals == 0 || fraction[decimals] != '\0' || ms + has_rest > MS_MAX) {
         usage("%s needs a number of seconds, such as 10 or 0.5", option);
     }
-    if (seconds * 1000 < (double)least_ms) {
+    if (ms < least_ms) {
         usage("%s must be at least %g seconds", option, (double)least_ms / 1000);
     }
-    int64_t ms = (int64_t)(seconds * 1000);
-    return (double)ms < seconds * 1000 ? ms + 1 : ms;
+    return ms + has_rest;
 }
 
 static int read_number(const char *demand, const char *text, int least, int most)
