@@ -313,6 +313,7 @@ NEEDS_demo := $(NEEDS_cc) redis-server=redis-server
 NEEDS_sim := $(NEEDS_cc) lua5.1/lua.h=liblua5.1-0-dev
 NEEDS_fuzz-replay := $(NEEDS_sim) $(NEEDS_command) cmocka.h=libcmocka-dev
 NEEDS_fuzz := $(NEEDS_fuzz-replay) $(NEEDS_clang_rt)
+NEEDS_fuzz-coverage := $(NEEDS_fuzz) llvm-cov=llvm
 NEEDS_lua54 := lua5.4/lua.h=liblua5.4-dev
 NEEDS_suites := $(NEEDS_fuzz-replay) $(NEEDS_demo)
 NEEDS_matrix := $(NEEDS_suites) $(NEEDS_loops) $(NEEDS_lua54) openssl=openssl xz=xz-utils \
@@ -408,6 +409,9 @@ fuzz: $(FUZZ_TARGETS:%=build/fuzz/%)  ## fuzz each of FUZZ_TARGETS for FUZZ_SECO
 
 fuzz-replay: $(TARGETS:%=build/debug/replay_%)  ## run the fuzzers' seeds as plain tests
 	@$(RUNNER) build/debug/log $(call REPLAY,debug)
+
+fuzz-coverage: $(TARGETS:%=build/coverage/replay_%)  ## show how much of each parser the seeds reach
+	@sh fuzz/coverage.sh build/coverage $(TARGETS)
 
 stress: build/release/mutex  ## test many processes under real faults (STRESS_FLAGS)
 	@build/release/mutex $(STRESS_FLAGS)
