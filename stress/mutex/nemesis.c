@@ -31,6 +31,8 @@ enum {
     WAITER_STOP_MIN = 10,
     STOP_MAX = 250,
     AIMED_STOP_MAX = 130,     /* in a longer stop, another fault would cut the connection */
+    GRANT_LATE_MIN = 75,      /* after a whole lease the client would not read the reply  */
+    GRANT_LATE_MAX = 90,
     SERVER_STOP_MAX = 150,
     SERVER_DOWN_MAX_MS = 300,
     SERVER_BACK_MS = 15000,   /* then it is given up                                      */
@@ -51,7 +53,7 @@ enum {
     FLEET_MOST_MS = 20000,    /* mostly all is well again by then                         */
     FLEET_GIVEN_UP_MS = 90000,
     NODES_STEP_MS = 50,
-    LOSS_WEIGHT = 2,          /* a lost reply blocks no key, but a delayed grant does     */
+    LOSS_WEIGHT = 3,          /* a lost reply blocks no key, but a delayed grant does     */
     MOVE_WEIGHT = 6,          /* the other faults of a cluster take much longer           */
     STAND_TRIES = 200,        /* of 50 us, until a process stands still                   */
     TEXT_MAX = 256,
@@ -695,7 +697,7 @@ static bool reply_begins(struct nemesis *nemesis, struct lane *lane)
     lane->from = now_us();
     lane->until = lane->from + AIM_MS * 1000;
     if (lane->wanted == FAULT_DELAY_GRANT) {
-        int64_t late_us = leases(nemesis, lane, STOP_MIN, AIMED_STOP_MAX);
+        int64_t late_us = leases(nemesis, lane, GRANT_LATE_MIN, GRANT_LATE_MAX);
         order = (struct proxy_order){.fault = PROXY_DELAY, .aim = PROXY_GRANT};
         order.most_us = late_us < GRANT_MAX_US ? late_us : GRANT_MAX_US;
     } else if (lane->wanted == FAULT_LOSE_ACQUIRE) {

@@ -80,7 +80,7 @@ struct tape {
     X(PROXY_SWALLOW, "proxy-swallow", "requests are executed, replies vanish", false) \
     X(LOSE_ACQUIRE, "lose-acquire", "an acquire is executed, and its reply is lost", false) \
     X(LOSE_RELEASE, "lose-release", "a release is executed, and its reply is lost", false) \
-    X(DELAY_GRANT, "delay-grant", "the reply that grants a lock comes a lease late, at most 2 s", \
+    X(DELAY_GRANT, "delay-grant", "a grant arrives near the end of its lease, or after 2 s", \
       false) \
     X(FAILOVER, "failover", "a replica takes the master's place", true) \
     X(KILL_MASTER, "kill-master", "SIGKILL of the master; it comes back", true) \

@@ -43,6 +43,8 @@ static struct worker {
     int seat;                   /* as in struct presence                 */
     int64_t until;              /* the end of the validity, as last seen */
     pthread_mutex_t asking_mutex;
+    bool waited;                /* WAITING has been noted for this ask   */
+    bool slow;                  /* the reply took most of the lease      */
     bool patient;               /* it queues for longer than a lease     */
     bool asking;                /* WAITING may be noted                  */
     int64_t asked_at;
@@ -98,6 +100,7 @@ static void note(int kind, int code)
 static void note_waiting(bool firm)
 {
     me.in_line = firm;
+    me.waited = true;
     atomic_store(&me.place->exposed, firm && me.patient ? now_us() : 0);
     note(NOTE_WAITING, firm ? 1 : 0);
 }
@@ -127,6 +130,8 @@ static void set_asking(bool asking)
 {
     pthread_mutex_lock(&me.asking_mutex);
     me.asking = asking;
+    me.slow = !asking && !me.waited && now_us() - me.asked_at > me.work->expiry_ms * 700;
+    me.waited = false;
     me.asked_at = now_us();
     me.in_line = false;
     atomic_store(&me.place->exposed, 0);
@@ -381,6 +386,9 @@ static bool linger(int64_t span_us)
 /* For how long somebody stays before it does anything; now and then longer than a lease. */
 static int64_t choose_stay(enum manner manner)
 {
+    if (me.slow && !me.work->plain) {   /* to the end of the lease that the server has counted */
+        return me.work->expiry_ms * 300;
+    }
     int64_t now = now_us();
     int64_t due = atomic_load(&me.witness->long_hold_at);
     int64_t next = now + LONG_HOLD_LEASES * me.work->expiry_ms * 1000 / me.work->keys;
