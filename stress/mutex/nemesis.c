@@ -319,6 +319,7 @@ static int64_t pause_us(const struct nemesis *nemesis, struct lane *lane, int64_
     case LANE_SERVER:
     case LANE_PROXY:
         return between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) * 1000 + RECOVERY * lasted;
+    case LANE_HOLDERS:
     case LANE_WAITERS:
     case LANE_REPLIES:
         return between(lane, PAUSE_MIN_MS, SHORT_PAUSE_MAX_MS) * 1000;

@@ -13,6 +13,7 @@ enum {
     WRITES_MAX = 3,          /* of one hold                                             */
     LONG_HOLD_LEASES = 32,   /* so often a key is held beyond one lease, with renewals  */
     SEVERAL_ONE_IN = 4,      /* of the holds: may write more than once                  */
+    DIRECT_ONE_IN = 4,
     WRITER_ONE_IN = 5,       /* of the requests, if locks are shared                    */
     STRUCK_LEAVING_ONE_IN = 8,
     NOTES_MAX = 128,         /* of one round, at most                                   */
@@ -44,6 +45,7 @@ static struct worker {
     int64_t until;              /* the end of the validity, as last seen */
     pthread_mutex_t asking_mutex;
     bool waited;                /* WAITING has been noted for this ask   */
+    bool has_waited;            /* the same, for the lock that it holds  */
     bool slow;                  /* the reply took most of the lease      */
     bool patient;               /* it queues for longer than a lease     */
     bool asking;                /* WAITING may be noted                  */
@@ -131,6 +133,7 @@ static void set_asking(bool asking)
     pthread_mutex_lock(&me.asking_mutex);
     me.asking = asking;
     me.slow = !asking && !me.waited && now_us() - me.asked_at > me.work->expiry_ms * 700;
+    me.has_waited = me.waited;
     me.waited = false;
     me.asked_at = now_us();
     me.in_line = false;
@@ -348,7 +351,9 @@ static bool read_modify_write(int64_t hold_us)
     if (!still_inside()) {
         return false;
     }
-    atomic_store(&me.place->exposed, now_us());
+    /* Most grants are direct, so the nemesis is shown more of the hand-offs. */
+    bool shown = me.has_waited || random_below(DIRECT_ONE_IN) == 0;
+    atomic_store(&me.place->exposed, shown ? now_us() : 0);
     sleep_us(hold_us);
     atomic_store(&me.place->exposed, 0);
     write_plainly(plain);
