@@ -302,7 +302,8 @@ NEEDS_cxx := $(firstword $(CXX))=$(if $(findstring clang,$(CXX)),clang,g++)
 NEEDS_command := $(NEEDS_cc) openssl/ssl.h=libssl-dev
 NEEDS_loops := uv.h=libuv1-dev event2/event.h=libevent-dev
 NEEDS_compilers := gcc=gcc g++=g++ clang=clang
-NEEDS_linters := clang=clang clang-tidy=clang-tidy shellcheck=shellcheck
+NEEDS_linters := clang=clang clang-tidy=clang-tidy shellcheck=shellcheck \
+    /usr/share/mingw-w64/include/windows.h=mingw-w64-x86-64-dev
 NEEDS_shells := zsh=zsh fish=fish systemd-analyze=systemd
 NEEDS_neighbours := redis.py=python3-redis node=nodejs npm=npm
 # gcc brings its sanitizers along; clang does not.
@@ -326,6 +327,11 @@ NEEDS_asan := $(NEEDS_tsan) $(NEEDS_cxx) $(NEEDS_loops) $(NEEDS_status) $(NEEDS_
 NEEDS_mutants := $(NEEDS_test) $(NEEDS_compilers) openssl=openssl musl-gcc=musl-tools \
     luac5.1=lua5.1 $(NEEDS_lua54)
 NEEDS_test-cxx := $(NEEDS_suites) $(NEEDS_compilers) $(NEEDS_clang_rt)
+NEEDS_mingw := x86_64-w64-mingw32-gcc-posix=gcc-mingw-w64-x86-64-posix \
+    x86_64-w64-mingw32-g++-posix=g++-mingw-w64-x86-64-posix
+NEEDS_test-windows := $(NEEDS_demo) $(NEEDS_command) $(NEEDS_mingw) wine=wine wineserver=wine64 \
+    /usr/include/wine/wine/windows/windows.h=libwine-dev clang=clang openssl=openssl xz=xz-utils \
+    cmake=cmake meson=meson pkg-config=pkg-config
 NEEDS_dist := git=git
 NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
@@ -393,6 +399,16 @@ matrix: $(addprefix build/debug/,$(SERVED) $(NEWEST)) $(addprefix build/lua54/,$
 matrix: build/debug/dlock $(PARSING:%=build/hiredis/%)  ## test other versions and systems
 	@DLOCK_SEEDS=1000 PARSING='$(PARSING)' SERVED='$(SERVED)' NEWEST='$(NEWEST)' \
 	    PORTABLE='$(PORTABLE)' PORTS='$(PORTS)' sh tools/matrix.sh run build/matrix
+
+WINDOWS := $(patsubst %,build/windows/%.exe,layer live alone msvc worker)
+build/windows/ready: build/matrix/ready tests/windows/build.sh
+	@sh tests/windows/build.sh ready
+$(WINDOWS): build/windows/ready dlock.h stress/any/workers/dlock.c \
+    $(filter tests/windows/%,$(SOURCES))
+	@echo '  CC   $@'; sh tests/windows/build.sh $(@F)
+test-windows: $(addprefix build/debug/,dlock nodes sentinels any)
+test-windows: $(WINDOWS)  ## cross-compile for Windows, and run live tests under Wine
+	@$(RUNNER) build/windows/log tests/windows/test_windows.sh
 
 # matrix.sh runs programs without arguments.
 build/debug/test_command_scriptless build/debug/test_command_urls: \
@@ -474,7 +490,7 @@ LINT := $(foreach c,gcc clang,$(foreach std,c99 c11 c17,build/lint/$(c)-$(std).o
     $(foreach c,g++ clang++,$(foreach std,c++11 c++17 c++20,build/lint/$(c)-$(std).o))
 LINT += $(LINT:%.o=%-tls.o)
 LINT += $(foreach c,g++ clang++,$(foreach std,c++11 c++20,build/lint/layer-$(c)-$(std).o))
-OTHERS := $(filter-out fuzz/% tests/building/%,$(SOURCES))
+OTHERS := $(filter-out fuzz/% tests/building/% tests/windows/%,$(SOURCES))
 OWN := $(patsubst %.c,build/lint/%.o,$(filter %.c,$(OTHERS)))
 OWN_SUITES := $(patsubst %.c,build/lint/%.o,$(wildcard tests/*/test_*.c))
 OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter %.cc,$(OTHERS)))
@@ -520,15 +536,20 @@ EXEMPT := $(shell grep -s '^[.a-z]' tools/lint-exempt.txt)
 GONE = $(filter-out $(SOURCES) $(SCRIPTS),$(EXEMPT))
 LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
 # A header is C++ if its folder has only C++ sources.
-IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h,$*) \
+IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h %/as_msvc.h,$*) \
     $(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc)))
 # The analyzer would spend most of its time on a suite inside of the implementation.
 LINT_SUITES := $(filter $(addprefix %/,$(LINKED:=.c)) lint/tests/engine/%.h,$(LINT_FILES))
 $(LINT_SUITES): $(DECLARED)/dlock.h
+# Files for Windows are checked with MinGW's headers, and this system's hiredis and OpenSSL.
+FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc++ \
+    -idirafter /usr/include $(addprefix -idirafter ,$(wildcard /usr/include/*-linux-gnu))
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     $(if $(filter $@,$(LINT_SUITES)),-iquote $(DECLARED)) \
-    -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) $(if $(filter src/net/tls_%,$*),-DDLOCK_TLS) \
+    -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
+    $(if $(filter src/net/tls_% src/base/files.h,$*),-DDLOCK_TLS) \
     $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
+    $(if $(filter src/windows/% tests/windows/%.c tests/windows/strict.h,$*),$(FOR_WINDOWS)) \
     -Werror=implicit-function-declaration -Wno-pragma-once-outside-header
 .PHONY: $(LINT_FILES)
 $(SOURCES:%=lint/%): lint/%: | deps

@@ -5,8 +5,16 @@ project('dlock', 'c', license: 'MIT OR Unlicense', meson_version: '>=0.56',
 
 hiredis = dependency('hiredis', not_found_message: 'dlock needs hiredis. Install libhiredis-dev ' +
     '(Debian, Ubuntu) or hiredis-devel (Fedora), and pkg-config.')
+if host_machine.system() == 'windows'
+    compiler = meson.get_compiler('c')
+    system = [compiler.find_library('ws2_32'), compiler.find_library('bcrypt')]
+    system_flags = ['-lws2_32', '-lbcrypt']
+else
+    system = dependency('threads')
+    system_flags = '-lpthread'
+endif
 dlock_dep = declare_dependency(include_directories: include_directories('.', is_system: true),
-    dependencies: [hiredis, dependency('threads')])
+    dependencies: [hiredis, system])
 meson.override_dependency('dlock', dlock_dep)
 
 openssl = dependency('openssl', version: '>=1.1.1', required: false)
@@ -19,7 +27,7 @@ endif
 if not meson.is_subproject()
     install_headers('dlock.h')
     pkgconfig = import('pkgconfig')
-    pkgconfig.generate(name: 'dlock', requires: 'hiredis', libraries: '-lpthread',
+    pkgconfig.generate(name: 'dlock', requires: 'hiredis', libraries: system_flags,
         description: 'a lock shared by many machines, on Redis',
         install_dir: get_option('datadir') / 'pkgconfig')
     pkgconfig.generate(name: 'dlock-tls', requires: ['dlock', 'openssl'],

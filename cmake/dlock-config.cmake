@@ -1,5 +1,5 @@
-# Makes the target dlock::dlock: the header's folder, hiredis and threads; and dlock::tls, with
-# OpenSSL and DLOCK_TLS besides, where OpenSSL is found. find_package(dlock) reads this file in
+# Makes the target dlock::dlock: the header's folder, hiredis and system libraries; and
+# dlock::tls, which adds OpenSSL and DLOCK_TLS if OpenSSL is found. find_package reads this file in
 # PREFIX/share/cmake/dlock; CMakeLists.txt reads it here, and says where the header is.
 
 if(TARGET dlock::dlock)
@@ -9,7 +9,12 @@ if(NOT dlock_include_dir)
     get_filename_component(dlock_include_dir "${CMAKE_CURRENT_LIST_DIR}/../../../include" ABSOLUTE)
 endif()
 
-find_package(Threads REQUIRED)
+if(WIN32)
+    set(dlock_system_libraries ws2_32 bcrypt)
+else()
+    find_package(Threads REQUIRED)
+    set(dlock_system_libraries Threads::Threads)
+endif()
 find_path(DLOCK_HIREDIS_INCLUDE_DIR hiredis/hiredis.h)
 find_library(DLOCK_HIREDIS_LIBRARY hiredis)
 mark_as_advanced(DLOCK_HIREDIS_INCLUDE_DIR DLOCK_HIREDIS_LIBRARY)
@@ -23,7 +28,7 @@ endif()
 add_library(dlock::dlock INTERFACE IMPORTED GLOBAL)
 set_target_properties(dlock::dlock PROPERTIES
     INTERFACE_INCLUDE_DIRECTORIES "${dlock_include_dir};${DLOCK_HIREDIS_INCLUDE_DIR}"
-    INTERFACE_LINK_LIBRARIES "${DLOCK_HIREDIS_LIBRARY};Threads::Threads")
+    INTERFACE_LINK_LIBRARIES "${DLOCK_HIREDIS_LIBRARY};${dlock_system_libraries}")
 
 find_package(OpenSSL 1.1.1 QUIET)
 if(OPENSSL_FOUND)

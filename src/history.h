@@ -26,6 +26,7 @@ REVISION HISTORY
            and dlock::mutex. A stopped factory grants no degraded lock during an outage.
            New: dlock_list, dlock_watch and dlock_break_force. dlock_break refuses plain data that
            has an expiry. Connections have a name. A label travels with the acquire.
+           The header compiles for Windows. A sentinel's host name with a NUL is rejected.
     0.4.0  New: options.holders, dlock_seat and dlock_inspect_seat for locks that several hold;
            dlock_acquire_all, dlock_adopt, options.margin_ms; the guard works with std::shared_lock.
            The URL can select Redis Cluster, or a quorum of servers with config.abstain_ms.

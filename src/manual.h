@@ -312,13 +312,14 @@ MACROS                       (define before the include)
                              (default: 64, at least 2)
 
 LIMITS OF THIS VERSION
-    No Windows.
+    For Windows the code has run under Wine only, and has not met Microsoft's compiler. Link with
+    -lws2_32 -lbcrypt there. dlock_fd() is a socket, and starts a thread.
     For macOS and FreeBSD the code is cross-compiled, but has not run there.
 
 REVISIONS
     0.5.0  handles may be dropped, copied and moved; dlock_move, config.reserve_locks,
            dlock_release_all, config.fence_keep_ms; cancellation tokens; the C++ layer;
-           dlock_list, dlock_watch, dlock_break_force
+           dlock_list, dlock_watch, dlock_break_force; Windows
     0.4.0  several holders and seats; dlock_acquire_all, dlock_adopt, margin_ms; Cluster; a quorum
            of servers; servers that forbid scripts
     0.3.0  macOS; failover fixes; all sentinels are asked; certificate files are reloaded;

@@ -6,10 +6,25 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#if defined(_MSC_VER) && !defined(__clang__)
+#define DLOCKI_MSVC
+#define DLOCKI_ATTRIBUTE(list)
+#else
+#define DLOCKI_ATTRIBUTE(list) __attribute__(list)
+#endif
+#if defined(_MSVC_LANG)   /* there __cplusplus is 199711 by default */
+#define DLOCKI_CXX _MSVC_LANG
+#elif defined(__cplusplus)
+#define DLOCKI_CXX __cplusplus
+#endif
+
 /* If the language standard is too old, this is the only error: the code below either still compiles
  * or is left out. */
-#if defined(__cplusplus) && __cplusplus < 201103L
+#if defined(__cplusplus) && DLOCKI_CXX < 201103L
 #error "dlock.h: C++11 or later is needed: -std=c++11"
+#define DLOCKI_TOO_OLD
+#elif !defined(__cplusplus) && defined(DLOCKI_MSVC) && !defined(__STDC_VERSION__)
+#error "dlock.h: C11 or later is needed: /std:c11"
 #define DLOCKI_TOO_OLD
 #elif !defined(__cplusplus) && (!defined(__STDC_VERSION__) || __STDC_VERSION__ < 199901L)
 #error "dlock.h: C99 or later is needed: -std=gnu99"
@@ -30,7 +45,7 @@
 
 #ifndef DLOCK_DEF
 #ifdef DLOCK_STATIC
-#define DLOCK_DEF static __attribute__((unused))
+#define DLOCK_DEF static DLOCKI_ATTRIBUTE((unused))
 #else
 #define DLOCK_DEF extern
 #endif
@@ -38,7 +53,9 @@
 
 /* A C++20 module cannot export a static function. dlock_open is always inlined, so that it checks
  * the DLOCK_KEY_MAX of the calling file. */
-#if defined(__cplusplus) && !defined(DLOCK_STATIC)
+#if defined(DLOCKI_MSVC)
+#define DLOCKI_INLINE static __inline
+#elif defined(__cplusplus) && !defined(DLOCK_STATIC)
 #define DLOCKI_INLINE inline __attribute__((always_inline))
 #else
 #define DLOCKI_INLINE static __inline__
@@ -425,7 +442,8 @@ DLOCK_DEF bool dlock_is_pending(const dlock_lock *lock);
  * Do not close it: the factory owns it until dlock_close.
  * On failure returns -1 and sets errno: EMFILE if no descriptor is left; EPERM or ENOSYS, usually,
  * if a sandbox forbids epoll or timerfd (blocking calls need neither); EINVAL if the factory is
- * NULL, is closing, or belongs to another process. Thread-safe. */
+ * NULL, is closing, or belongs to another process. Thread-safe.
+ * On Windows it is a socket, and needs a thread: with DLOCK_NO_THREADS the error is ENOSYS. */
 DLOCK_DEF int dlock_fd(dlock_factory *factory);
 
 /* Reads, sends, handles timers, and runs the callbacks that are due: `done`, on_lost and on_event.
@@ -635,7 +653,21 @@ DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *con
 /* ------------------------------------------------------------------------- public: scope macro */
 
 /* DLOCK_SCOPED(lock); declares a handle that is released when its block exits. */
+#ifndef DLOCKI_MSVC
 #define DLOCK_SCOPED(name) __attribute__((cleanup(dlocki_scope_end))) dlock_lock name = DLOCK_INIT
+#elif defined(__cplusplus)
+struct dlocki_scope {
+    dlock_lock *lock;
+    ~dlocki_scope() { dlocki_scope_end(lock); }
+};
+#define DLOCK_SCOPED(name) \
+    dlock_lock name = DLOCK_INIT; \
+    dlocki_scope dlocki_scope_##name = {&name}
+#else
+#define DLOCK_SCOPED(name) \
+    _Static_assert(0, "dlock.h: in C, MSVC has no DLOCK_SCOPED: call dlock_release, or use C++"); \
+    dlock_lock name = DLOCK_INIT
+#endif
 
 #ifdef __cplusplus
 }
@@ -662,7 +694,7 @@ private:
 namespace dlock {
 
 struct defer_t {};
-#if __cplusplus >= 201703L
+#if DLOCKI_CXX >= 201703L
 inline constexpr defer_t defer = defer_t();
 #else
 static const defer_t defer = defer_t();
@@ -674,7 +706,7 @@ static const defer_t defer = defer_t();
  * The key is copied. For std::unique_lock and std::scoped_lock, use dlock::mutex instead. */
 class guard {
 public:
-#if __cplusplus >= 201703L
+#if DLOCKI_CXX >= 201703L
     [[nodiscard]]   /* an unnamed temporary would release the lock at once */
 #endif
     guard(dlock_factory *factory, const char *key, const dlock_options &options = dlock_options())

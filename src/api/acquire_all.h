@@ -256,7 +256,7 @@ static void dlocki_debts_flush(dlock_factory *factory, const dlocki_node *silent
 {
     int64_t until =
         dlocki_plus(factory->now, factory->connect_timeout_ms + factory->reply_timeout_ms);
-    struct pollfd none = {-1, 0, 0};
+    dlocki_pollfd none = {-1, 0, 0};
     while (factory->now < until && dlocki_debts_are_stuck(factory, silent)) {
         dlocki_factory_unlock(factory);
         (void)factory->kernel->wait(factory->context, &none, 1, 1);

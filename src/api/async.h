@@ -124,7 +124,7 @@ DLOCK_DEF void dlocki_async_wait(dlock_lock *lock)
         if (record != NULL) {
             dlocki_call_take_over(record->_factory, record);
         } else if (dlock_is_pending(lock)) {   /* a blocking call of another thread */
-            (void)poll(NULL, 0, 1);
+            dlocki_nap();
         }
     }
 }

@@ -39,8 +39,8 @@ static inline int dlocki_visit_begin(const dlock_lock *handle, dlocki_visit *vis
 {
     int64_t seal = visit->seal = dlocki_load_instant(&handle->_seal);
     int64_t epoch = dlocki_load_instant(&handle->_epoch);
-    dlocki_gate *gate = visit->gate = __atomic_load_n(&handle->_gate, __ATOMIC_ACQUIRE);
-    visit->lock = __atomic_load_n(&handle->_record, __ATOMIC_ACQUIRE);
+    dlocki_gate *gate = visit->gate = DLOCKI_LOAD(dlocki_gate *, &handle->_gate);
+    visit->lock = DLOCKI_LOAD(dlocki_record *, &handle->_record);
     visit->generation = dlocki_load_instant(&handle->_generation);
     if (gate == NULL || seal != dlocki_seal(gate, epoch, visit->lock, visit->generation)) {
         return DLOCKI_NAMES_NOTHING;
@@ -229,8 +229,8 @@ static void dlocki_assign(dlock_lock *to, const dlock_lock *from)
     to->_loss = from->_loss;
     dlocki_store(&to->_last_phase, from->_last_phase);
     dlocki_store_instant(&to->_lost_seal, dlocki_load_instant(&from->_lost_seal));
-    __atomic_store_n(&to->_gate, from->_gate, __ATOMIC_RELEASE);
-    __atomic_store_n(&to->_record, from->_record, __ATOMIC_RELEASE);
+    DLOCKI_STORE(&to->_gate, from->_gate);
+    DLOCKI_STORE(&to->_record, from->_record);
     dlocki_store_instant(&to->_epoch, from->_epoch);
     dlocki_store_instant(&to->_generation, from->_generation);
     dlocki_store_instant(&to->_seal, from->_seal);

@@ -34,6 +34,10 @@ static void dlocki_factory_free(dlock_factory *factory)
         dlocki_node_free(factory, factory->nodes[--factory->node_count]);
     }
     dlocki_tls_close(factory);
+    if (factory->kernel->context_size != 0 && factory->context != NULL) {
+        factory->kernel->context_close(factory->context);
+        dlocki_deallocate(factory, factory->context, factory->kernel->context_size);
+    }
     DLOCKI_UNPOISON(factory, sizeof *factory);
     dlocki_wipe(factory, sizeof *factory);
     if (release != NULL) {
@@ -114,9 +118,8 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
     failed = -dlocki_waker_open(factory, &factory->waker);
     if (failed != 0) {
         return dlocki_say(error, DLOCK_UNREACHABLE, failed,
-                          dlocki_is_shortage(failed)
-                              ? "The system has no descriptor left."
-                              : "The system allows neither eventfd nor socketpair.");
+                          dlocki_is_shortage(failed) ? "The system has no descriptor left."
+                                                     : DLOCKI_NO_WAKER);
     }
     if (!dlocki_handles_start(factory, (int32_t)factory->url.reserve_locks)) {
         dlocki_waker_close(factory, &factory->waker);
@@ -131,6 +134,25 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
     dlocki_condition_open(&factory->waits.told);
     dlocki_condition_open(&factory->waits.tellable);
     dlocki_condition_open(&factory->waits.answered);
+    return true;
+}
+
+static bool dlocki_context_start(dlock_factory *factory, dlock_error *error)
+{
+    const dlocki_kernel *kernel = factory->kernel;
+    void *context;
+    if (kernel->context_size == 0) {
+        return true;
+    }
+    context = dlocki_allocate(factory, kernel->context_size);
+    if (context == NULL) {
+        return dlocki_say_memory(error);
+    }
+    if (!kernel->context_open(context)) {
+        dlocki_deallocate(factory, context, kernel->context_size);
+        return dlocki_say(error, DLOCK_UNREACHABLE, 0, "The system provides no sockets.");
+    }
+    factory->context = context;
     return true;
 }
 
@@ -161,7 +183,7 @@ static dlock_factory *dlocki_open_in(const dlocki_kernel *kernel, void *context,
     factory->on_event = config->on_event;
     factory->login = config->login;
     factory->user = config->user;
-    if (!dlocki_urls_parse(factory, url, config, error) ||
+    if (!dlocki_context_start(factory, error) || !dlocki_urls_parse(factory, url, config, error) ||
         !dlocki_config_apply(factory, config, error) ||
         !dlocki_config_secure(factory, config, error) ||
         !dlocki_factory_start(factory, config, error)) {

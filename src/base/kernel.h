@@ -26,7 +26,7 @@ typedef struct dlocki_kernel {
     long (*send)(void *context, int fd, const void *bytes, size_t count);
     long (*receive)(void *context, int fd, void *bytes, size_t count);
     void (*close)(void *context, int fd);
-    int (*wait)(void *context, struct pollfd *fds, int count, int timeout_ms);
+    int (*wait)(void *context, dlocki_pollfd *fds, int count, int timeout_ms);
     int (*set_open)(void *context);        /* an epoll set or a kqueue                        */
     int (*set_watch)(void *context, int set, int fd, short events);   /* events 0: remove it  */
     int (*timer_open)(void *context);   /* NULL: a set has its own timer; timer_set takes the set */
@@ -46,6 +46,11 @@ typedef struct dlocki_kernel {
     void (*lookup_drop)(void *context, void *lookup, bool forked);   /* even while it runs        */
     /* Writes the host's name, and returns the program's. */
     const char *(*identify)(char *host, size_t size);
+    /* With a size, each factory allocates its own context, which starts as zeros. */
+    size_t context_size;
+    bool (*context_open)(void *context);
+    void (*context_close)(void *context);
+    bool wakes_lag;   /* a wake-up can arrive after the drain that was meant for it */
 } dlocki_kernel;
 
 /* Wakes a thread that polls. For an eventfd both descriptors are the same. */

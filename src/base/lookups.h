@@ -24,14 +24,14 @@ static int dlocki_resolve(void *context, const char *host, int port, dlocki_addr
     service[dlocki_digits(port, service)] = 0;
     errno = 0;
     failed = getaddrinfo(host, service, &hints, &list);
-    if (failed != 0) {   /* getaddrinfo says "no such name" even if it is out of descriptors */
-        bool tells = failed == EAI_SYSTEM || errno == EMFILE || errno == ENFILE;
+    if (failed != 0) {
+        bool tells = dlocki_lookup_sets_errno(failed);
         return failed == EAI_MEMORY ? -ENOMEM : tells && errno != 0 ? -errno : -ENOENT;
     }
     for (one = list; one != NULL && count < room; one = one->ai_next) {
         if (one->ai_addrlen <= sizeof found->at) {
             memcpy(&found[count].at, one->ai_addr, one->ai_addrlen);
-            found[count++].length = one->ai_addrlen;
+            found[count++].length = (socklen_t)one->ai_addrlen;
         }
     }
     freeaddrinfo(list);
@@ -73,8 +73,12 @@ static void *dlocki_lookup_run(void *argument)
 {
     dlocki_lookup *lookup = (dlocki_lookup *)argument;
     dlocki_found *found = &lookup->found;
-    found->count =
-        dlocki_resolve(NULL, lookup->host, lookup->port, found->addresses, DLOCKI_ADDRESS_MAX);
+    found->count = -ENOMEM;
+    if (dlocki_network_begin()) {   /* the factory may end its own use meanwhile */
+        found->count =
+            dlocki_resolve(NULL, lookup->host, lookup->port, found->addresses, DLOCKI_ADDRESS_MAX);
+        dlocki_network_end();
+    }
     found->at = dlocki_now(NULL);
     if (!dlocki_swap(&lookup->state, DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DONE)) {
         free(lookup);
@@ -110,28 +114,6 @@ static bool dlocki_lookup_collect(void *context, void *begun, dlocki_found *foun
     return true;
 }
 
-#ifdef __GLIBC__
-/* Weak, because before glibc 2.34 these need -ldl. dladdr is also hidden without _GNU_SOURCE. */
-static int dlocki_dladdr(const void *, void *) __attribute__((weakref("dladdr")));
-static void *dlocki_dlopen(const char *, int) __attribute__((weakref("dlopen")));
-#endif
-
-/* If this code is in a shared library, dlclose() must not unmap it under a running thread. */
-static void dlocki_code_keep(void)
-{
-#if defined(__GLIBC__)
-    const char *info[4];   /* a Dl_info, which begins with the name of the file */
-    if (dlocki_dladdr != NULL && dlocki_dlopen != NULL && dlocki_dladdr(__func__, info) != 0) {
-        (void)dlocki_dlopen(info[0], RTLD_LAZY | RTLD_NOLOAD);
-    }
-#elif !defined(__linux__)   /* musl never unmaps a library */
-    Dl_info info;
-    if (dladdr(__func__, &info) != 0) {
-        (void)dlopen(info.dli_fname, RTLD_LAZY | RTLD_LOCAL | RTLD_NOLOAD);
-    }
-#endif
-}
-
 /* A lookup that has only just begun gets a moment to end, so that usually no thread is left. */
 static void dlocki_lookup_drop(void *context, void *begun, bool forked)
 {
@@ -140,14 +122,14 @@ static void dlocki_lookup_drop(void *context, void *begun, bool forked)
     if (!forked) {
         while (dlocki_load(&lookup->state) == DLOCKI_LOOKUP_RUNS &&
                dlocki_now(context) < dlocki_plus(lookup->began_at, DLOCKI_LOOKUP_END_MS)) {
-            (void)poll(NULL, 0, 1);
+            dlocki_nap();
         }
         if (dlocki_swap(&lookup->state, DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DROPPED)) {
             dlocki_code_keep();
-            (void)pthread_detach(thread);
+            dlocki_thread_detach(thread);
             return;
         }
-        (void)pthread_join(thread, NULL);
+        dlocki_thread_join(thread);
     }
     free(lookup);
 }

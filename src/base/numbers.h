@@ -5,8 +5,12 @@
 /* A memset that the compiler cannot optimize away. */
 static void dlocki_wipe(void *memory, size_t size)
 {
+#ifdef DLOCKI_MSVC
+    SecureZeroMemory(memory, size);
+#else
     memset(memory, 0, size);
     __asm__ __volatile__("" : : "r"(memory) : "memory");
+#endif
 }
 
 /* Saturating addition, so that DLOCKI_NEVER does not overflow. */

@@ -5,6 +5,12 @@
 #include "base/system.h"
 #include "base/lookups.h"
 
+#ifdef _WIN32
+#include "windows/sockets.h"
+#include "windows/polls.h"
+#include "windows/set.h"
+#include "windows/kernel.h"
+#else
 /* Starts to connect. Nagle is off for latency. Keepalive detects a vanished host within 11 s even
  * if the program only waits, and stops firewalls from dropping the connection. Some tunnels and
  * clouds silently drop large packets, such as our scripts, so segments fit IPv6's minimum MTU. */
@@ -107,4 +113,9 @@ static const dlocki_kernel dlocki_system = {
     dlocki_lookup_collect,
     dlocki_lookup_drop,
     dlocki_identify,
+    0,
+    NULL,
+    NULL,
+    false,
 };
+#endif

@@ -3,6 +3,17 @@
 #include "base/config.h"
 #include "base/numbers.h"
 
+#ifdef _WIN32
+#include "windows/system.h"
+#else
+#define DLOCKI_NO_WAKER "The system allows neither eventfd nor socketpair."
+#define dlocki_nap() (void)poll(NULL, 0, 1)
+#define dlocki_network_begin() true
+#define dlocki_network_end() ((void)0)
+/* getaddrinfo says "no such name" even if it is out of descriptors. */
+#define dlocki_lookup_sets_errno(failed) \
+    ((failed) == EAI_SYSTEM || errno == EMFILE || errno == ENFILE)
+
 /* DLOCKI_CLOCK keeps running during suspend, as the server's clock does. */
 static int64_t dlocki_now(void *context)
 {
@@ -330,3 +341,4 @@ static int dlocki_wake_pair(void *context, int fds[2])
     dlocki_socket_prepare(fds[1]);
     return 0;
 }
+#endif

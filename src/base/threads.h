@@ -25,6 +25,9 @@ typedef int dlocki_thread;
 #define dlocki_thread_self() 0
 #define dlocki_thread_is_self(thread) ((void)(thread), true)
 #else
+#ifdef _WIN32
+#include "windows/threads.h"
+#else
 typedef pthread_mutex_t dlocki_mutex;
 typedef pthread_cond_t dlocki_condition;
 #define dlocki_mutex_open(mutex) (void)pthread_mutex_init(mutex, NULL)
@@ -36,7 +39,49 @@ typedef pthread_cond_t dlocki_condition;
 #define dlocki_condition_wait(condition, mutex) (void)pthread_cond_wait(condition, mutex)
 #define dlocki_condition_signal(condition) (void)pthread_cond_signal(condition)
 #define dlocki_condition_wake_all(condition) (void)pthread_cond_broadcast(condition)
-#ifdef DLOCKI_BSD   /* macOS has no unnamed semaphores */
+typedef pthread_t dlocki_thread;
+#define dlocki_thread_self() pthread_self()
+#define dlocki_thread_is_self(thread) (pthread_equal(thread, pthread_self()) != 0)
+#define dlocki_thread_detach(thread) (void)pthread_detach(thread)
+#define dlocki_thread_join(thread) (void)pthread_join(thread, NULL)
+
+/* The new thread blocks all signals, so that they go to the program's own threads. */
+static int dlocki_thread_open(void *argument, dlocki_thread *thread, void *(*run)(void *))
+{
+    sigset_t all;
+    sigset_t kept;
+    int failed;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &kept);
+    failed = pthread_create(thread, NULL, run, argument);
+    (void)pthread_sigmask(SIG_SETMASK, &kept, NULL);
+    return failed;
+}
+
+#ifdef __GLIBC__
+/* Weak, because before glibc 2.34 these need -ldl. dladdr is also hidden without _GNU_SOURCE. */
+static int dlocki_dladdr(const void *, void *) __attribute__((weakref("dladdr")));
+static void *dlocki_dlopen(const char *, int) __attribute__((weakref("dlopen")));
+#endif
+
+/* If this code is in a shared library, dlclose() must not unmap it under a running thread. */
+static void dlocki_code_keep(void)
+{
+#if defined(__GLIBC__)
+    const char *info[4];   /* a Dl_info, which begins with the name of the file */
+    if (dlocki_dladdr != NULL && dlocki_dlopen != NULL && dlocki_dladdr(__func__, info) != 0) {
+        (void)dlocki_dlopen(info[0], RTLD_LAZY | RTLD_NOLOAD);
+    }
+#elif !defined(__linux__)   /* musl never unmaps a library */
+    Dl_info info;
+    if (dladdr(__func__, &info) != 0) {
+        (void)dlopen(info.dli_fname, RTLD_LAZY | RTLD_LOCAL | RTLD_NOLOAD);
+    }
+#endif
+}
+#endif
+
+#if defined(DLOCKI_BSD) || defined(_WIN32)   /* macOS has no unnamed semaphores */
 typedef struct dlocki_semaphore {
     dlocki_mutex mutex;
     dlocki_condition changed;
@@ -81,24 +126,11 @@ typedef sem_t dlocki_semaphore;
     } while (sem_wait(semaphore) != 0)   /* EINTR */
 #define dlocki_semaphore_post(semaphore) (void)sem_post(semaphore)
 #endif
-typedef pthread_t dlocki_thread;
-#define dlocki_thread_self() pthread_self()
-#define dlocki_thread_is_self(thread) (pthread_equal(thread, pthread_self()) != 0)
-
-/* The new thread blocks all signals, so that they go to the program's own threads. */
-static int dlocki_thread_open(void *argument, dlocki_thread *thread, void *(*run)(void *))
-{
-    sigset_t all;
-    sigset_t kept;
-    int failed;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &kept);
-    failed = pthread_create(thread, NULL, run, argument);
-    (void)pthread_sigmask(SIG_SETMASK, &kept, NULL);
-    return failed;
-}
 #endif
 
+#ifdef DLOCKI_MSVC
+#include "windows/msvc.h"
+#else
 static int dlocki_load(const int *from)
 {
     return __atomic_load_n(from, __ATOMIC_ACQUIRE);
@@ -125,3 +157,18 @@ static bool dlocki_swap(int *value, int from, int to)
 {
     return __atomic_compare_exchange_n(value, &from, to, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE);
 }
+
+/* For pointers, and numbers of that size. A swap that fails stores the current value in *from. */
+#define DLOCKI_LOAD(type, at) __atomic_load_n(at, __ATOMIC_ACQUIRE)
+#define DLOCKI_STORE(at, to) __atomic_store_n(at, to, __ATOMIC_RELEASE)
+#define DLOCKI_EXCHANGE(at, to) __atomic_exchange_n(at, to, __ATOMIC_ACQ_REL)
+#define DLOCKI_SWAP(at, from, to) \
+    __atomic_compare_exchange_n(at, from, to, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)
+
+/* For an int64_t. */
+#define dlocki_swap_wide(at, from, to) DLOCKI_SWAP(at, from, to)
+#define dlocki_add_wide(at, step) (void)__atomic_add_fetch(at, step, __ATOMIC_ACQ_REL)
+
+/* Keeps writes in order for a child that is forked between them. */
+#define dlocki_fork_fence() __atomic_signal_fence(__ATOMIC_SEQ_CST)
+#endif

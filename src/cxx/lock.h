@@ -4,8 +4,13 @@
 #include "cxx/pending.h"
 
 /* `if (locks.acquire(key)) { ... }` would run the block without the lock. */
+#ifdef DLOCKI_MSVC
+#define DLOCK_CXX_UNNAMED \
+    __declspec(deprecated("this temporary is released at once: give the lock a name"))
+#else
 #define DLOCK_CXX_UNNAMED \
     __attribute__((deprecated("this temporary is released at once: give the lock a name")))
+#endif
 
 namespace dlock {
 

@@ -30,8 +30,7 @@ struct holding {
     /* Afterwards the handle may be freed, even if on_lost has made a call on it meanwhile. */
     void release() noexcept
     {
-        const bool is_empty = __atomic_load_n(&handle._seal, __ATOMIC_ACQUIRE) == 0 &&
-                              __atomic_load_n(&handle._claim, __ATOMIC_ACQUIRE) == 0;
+        const bool is_empty = detail::load(handle._seal) == 0 && detail::load(handle._claim) == 0;
         if (is_empty || (handle._result.code == DLOCK_OK && dlock_release(&handle))) {
             return;   /* the two common cases */
         }
@@ -46,8 +45,8 @@ struct holding {
     {
         static const dlock_error closed = {
             DLOCK_LOST, -1, 0, "The factory was closed, or it belongs to the parent process."};
-        const bool is_over = __atomic_load_n(&handle._seal, __ATOMIC_ACQUIRE) != 0 &&
-                             !dlock_is_acquired(&handle) && !dlock_is_pending(&handle);
+        const bool is_over = detail::load(handle._seal) != 0 && !dlock_is_acquired(&handle) &&
+                             !dlock_is_pending(&handle);
         const dlock_error *said = dlock_why(&handle);
         return is_over && said->code == DLOCK_OK ? closed : *said;
     }

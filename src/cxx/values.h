@@ -14,11 +14,11 @@
 #include <thread>
 #include <utility>
 #include <vector>
-#if __cplusplus >= 202002L && __has_include(<stop_token>)
+#if DLOCKI_CXX >= 202002L && __has_include(<stop_token>)
 #include <stop_token>
 #endif
 
-#if __cplusplus >= 201703L
+#if DLOCKI_CXX >= 201703L
 #define DLOCK_CXX_NODISCARD [[nodiscard]]
 #else
 #define DLOCK_CXX_NODISCARD
@@ -37,6 +37,16 @@ template <> struct is_error_code_enum<dlock_code> : true_type {
 
 namespace dlock {
 namespace detail {
+
+/* Reads a member of a handle that another thread may be writing. */
+template <class T> T load(const T &from) noexcept
+{
+#ifdef DLOCKI_MSVC
+    return reinterpret_cast<const std::atomic<T> &>(from).load(std::memory_order_acquire);
+#else
+    return __atomic_load_n(&from, __ATOMIC_ACQUIRE);
+#endif
+}
 
 /* A C string, a std::string or a std::string_view, for the time of a call. NULL stays NULL, so that
  * the C functions can report it. */

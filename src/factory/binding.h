@@ -70,8 +70,8 @@ static inline dlocki_record *dlocki_bind(dlock_factory *factory, dlock_lock *han
     lock->_reclaim_at = 0;
     lock->_caller = handle;
     handle->_loss.code = DLOCK_OK;
-    __atomic_store_n(&handle->_gate, lock->_gate, __ATOMIC_RELEASE);
-    __atomic_store_n(&handle->_record, lock, __ATOMIC_RELEASE);
+    DLOCKI_STORE(&handle->_gate, lock->_gate);
+    DLOCKI_STORE(&handle->_record, lock);
     dlocki_store_instant(&handle->_epoch, epoch);
     dlocki_store_instant(&handle->_generation, lock->_generation);
     dlocki_store_instant(&handle->_seal, dlocki_seal(lock->_gate, epoch, lock, lock->_generation));

@@ -33,13 +33,10 @@ typedef struct dlocki_life {
  * leave locked. Each copy of dlock in a program has its own, and can use the others' handles. */
 static dlocki_life *dlocki_lives;
 
-#define DLOCKI_SWAP(at, from, to) \
-    __atomic_compare_exchange_n(at, from, to, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)
-
 /* Takes an unused life, or adds one. NULL: out of memory. */
 static dlocki_life *dlocki_life_begin(void)
 {
-    dlocki_life *life = __atomic_load_n(&dlocki_lives, __ATOMIC_ACQUIRE);
+    dlocki_life *life = DLOCKI_LOAD(dlocki_life *, &dlocki_lives);
     int i;
     while (life != NULL && !dlocki_swap(&life->taken, 0, 1)) {
         life = life->next;
@@ -69,9 +66,9 @@ static void dlocki_life_end(dlocki_life *life, bool waits)
     dlocki_store(&life->is_open, 0);
     life->epoch += DLOCKI_EPOCH;
     for (gate = life->gates; gate < life->gates + DLOCKI_GATES; gate++) {
-        (void)__atomic_add_fetch(&gate->state, DLOCKI_EPOCH, __ATOMIC_ACQ_REL);
+        dlocki_add_wide(&gate->state, DLOCKI_EPOCH);
         while (waits && dlocki_load_instant(&gate->state) != life->epoch) {
-            (void)poll(NULL, 0, 1);
+            dlocki_nap();
         }
         visited = visited || (!waits && dlocki_load_instant(&gate->state) != life->epoch);
     }
@@ -82,7 +79,7 @@ static void dlocki_life_end(dlocki_life *life, bool waits)
 static inline bool dlocki_gate_enter(dlocki_gate *gate, int64_t epoch)
 {
     int64_t state = epoch;
-    while (!DLOCKI_SWAP(&gate->state, &state, state + 1)) {
+    while (!dlocki_swap_wide(&gate->state, &state, state + 1)) {
         if ((state & -DLOCKI_EPOCH) != epoch) {
             return false;
         }
@@ -92,5 +89,5 @@ static inline bool dlocki_gate_enter(dlocki_gate *gate, int64_t epoch)
 
 static inline void dlocki_gate_leave(dlocki_gate *gate)
 {
-    (void)__atomic_sub_fetch(&gate->state, 1, __ATOMIC_RELEASE);
+    dlocki_add_wide(&gate->state, -1);
 }

@@ -14,8 +14,7 @@
 
 DLOCK_DEF bool dlock_token_is_cancelled(const dlock_token *token)
 {
-    return token != NULL &&
-           __atomic_load_n(&token->_state, __ATOMIC_ACQUIRE) == DLOCKI_TOKEN_CANCELLED;
+    return token != NULL && DLOCKI_LOAD(uintptr_t, &token->_state) == DLOCKI_TOKEN_CANCELLED;
 }
 
 /* Call before an acquire first looks at its token. A later cancel then wakes this factory. */
@@ -31,7 +30,7 @@ static void dlocki_token_join(dlock_token *token, const dlocki_life *life)
 /* Makes the factory look for cancelled acquires, if it is still open. Async-signal-safe. */
 static void dlocki_life_wake(dlocki_life *life)
 {
-    (void)__atomic_add_fetch(&life->gates[0].state, 1, __ATOMIC_ACQ_REL);   /* in any epoch */
+    dlocki_add_wide(&life->gates[0].state, 1);   /* in any epoch */
     if (dlocki_load(&life->is_open) != 0 &&
         dlocki_is_opener(life->kernel, life->context, life->mark, life->pid)) {
         dlocki_wake(dlocki_load(&life->factory->cancel_fd));
@@ -47,8 +46,8 @@ DLOCK_DEF void dlock_token_cancel(dlock_token *token)
     if (token == NULL) {
         return;
     }
-    state = __atomic_exchange_n(&token->_state, DLOCKI_TOKEN_CANCELLED, __ATOMIC_ACQ_REL);
-    for (life = __atomic_load_n(&dlocki_lives, __ATOMIC_ACQUIRE); life != NULL; life = life->next) {
+    state = DLOCKI_EXCHANGE(&token->_state, DLOCKI_TOKEN_CANCELLED);
+    for (life = DLOCKI_LOAD(dlocki_life *, &dlocki_lives); life != NULL; life = life->next) {
         if (state == (uintptr_t)life || state == DLOCKI_TOKEN_SEVERAL) {
             dlocki_life_wake(life);
         }

@@ -141,7 +141,7 @@ static void dlocki_put_handshake(dlocki_link *link)
 
 /* Tells operators who this is. Some proxies hang up on that, so it is not part of the handshake: a
  * connection is named when it has worked for a lock, and a hang-up then costs only a reconnect. */
-static __attribute__((cold, noinline)) void dlocki_link_name(dlocki_link *link)
+static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *link)
 {
     const dlocki_node *node = link->node;
     if (dlocki_link_has_room(link)) {

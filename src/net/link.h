@@ -53,7 +53,7 @@ static void dlocki_link_hang_up(dlocki_link *link)
     link->fd = -1;
     link->state = DLOCKI_LINK_DOWN;
     /* Clear link->fd before close(), or a child forked in between could close a reused number. */
-    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    dlocki_fork_fence();
     if (fd >= 0) {
         dlocki_link_unwatch(link, fd);   /* a forked child may keep it open */
         if (aborts && factory->kernel->abort != NULL) {

@@ -118,7 +118,7 @@ static void dlocki_link_answered(dlocki_link *link, const dlocki_host *name)
     }
 }
 
-static __attribute__((cold)) void dlocki_names_collect(dlock_factory *factory)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_names_collect(dlock_factory *factory)
 {
     dlocki_host *name;
     int n;

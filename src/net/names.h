@@ -12,7 +12,7 @@
 static void dlocki_names_grow(dlock_factory *factory, dlocki_host *room)
 {
     room->next = factory->names.first;
-    __atomic_signal_fence(__ATOMIC_SEQ_CST);   /* a child forked meanwhile walks this list */
+    dlocki_fork_fence();   /* a child forked meanwhile walks this list */
     factory->names.first = room;
 }
 

@@ -88,6 +88,7 @@ static bool dlocki_tls_usable(void)
 #endif
 }
 
+#ifndef DLOCKI_MSVC   /* there dlock_open turns the exit handler off, if it is the first user */
 static void *dlocki_tls_malloc(size_t size, const char *file, int line)
 {
     (void)file;
@@ -111,3 +112,4 @@ __attribute__((constructor(200))) static void dlocki_tls_before_main(void)
         (void)CRYPTO_set_mem_functions(allocate, NULL, NULL);
     }
 }
+#endif

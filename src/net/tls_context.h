@@ -23,7 +23,7 @@ static bool dlocki_authorities_load(dlocki_tls *tls)
             return false;
         }
     } else if (directory[0] == 0) {
-        (void)SSL_CTX_set_default_verify_paths(tls->context);
+        dlocki_authorities_default(tls->context);
         return true;
     }
     store = X509_STORE_new();

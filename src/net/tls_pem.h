@@ -192,6 +192,7 @@ static bool dlocki_file_fail_errno(dlocki_file *file, int os_errno)
                   : os_errno == EISDIR  ? "is a directory, not a file"
                   : os_errno == ENOTDIR ? "has a file in its path where a directory is needed"
                   : os_errno == ELOOP   ? "is a loop of symbolic links"
+                  : os_errno == EILSEQ  ? "needs a path in ASCII, without a semicolon"
                   : os_errno == EFBIG   ? "is too large: the limit is 16 MiB"
                   : os_errno == EMFILE  ? "cannot be read: no descriptor is left"
                   : os_errno == ENOMEM  ? "cannot be read: no memory is left"

@@ -13,6 +13,7 @@ typedef struct dlocki_reply {
     bool strange;  /* none of our commands has a reply of this shape                 */
     bool is_long;  /* the command may be answered by an array of any length          */
     bool is_map;   /* and by arrays within arrays: see dlocki_reply_map              */
+    size_t most_fed;   /* the most bytes that the reader's buffer has held           */
     dlocki_text *copy;   /* NULL: only the beginning is kept, in the members below   */
     int64_t values[DLOCKI_VALUE_MAX];   /* an integer, or those in an array          */
     unsigned texts;   /* a bit for each array element that is a string               */
@@ -194,11 +195,21 @@ static void dlocki_reply_free(void *reply)
     (void)reply;
 }
 
+/* Notes how much of the reader's buffer was ever used. hiredis stores its size before the buffer,
+ * but in a layout that depends on the compiler that built hiredis. */
+static inline bool dlocki_reader_feed(redisReader *reader, const char *bytes, size_t count)
+{
+    dlocki_reply *reply = (dlocki_reply *)reader->privdata;
+    bool fed = redisReaderFeed(reader, bytes, count) == REDIS_OK;
+    reply->most_fed = reader->len > reply->most_fed ? reader->len : reply->most_fed;
+    return fed;
+}
+
 static void dlocki_reader_close(redisReader *reader)
 {
     if (reader != NULL) {
         if (reader->buf != NULL) {   /* a server may quote what it was sent */
-            dlocki_wipe(reader->buf, sdslen(reader->buf) + sdsavail(reader->buf));
+            dlocki_wipe(reader->buf, ((const dlocki_reply *)reader->privdata)->most_fed);
         }
         redisReaderFree(reader);
     }

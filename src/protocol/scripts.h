@@ -19,9 +19,11 @@ enum dlocki_script_name {
     DLOCKI_SCRIPTS
 };
 
-/* C promises only 4095 bytes in one literal, but gcc and clang have no such limit. */
+/* C promises only 4095 bytes in one literal, but our compilers allow more. */
+#ifndef DLOCKI_MSVC
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Woverlength-strings"
+#endif
 static const struct dlocki_script {
     const char *sha1;
     const char *text;
@@ -38,4 +40,6 @@ static const struct dlocki_script {
     {DLOCKI_LUA_SCAN_SHA1, DLOCKI_LUA_SCAN},
     {DLOCKI_LUA_CLIENTS_SHA1, DLOCKI_LUA_CLIENTS},
 };
+#ifndef DLOCKI_MSVC
 #pragma GCC diagnostic pop
+#endif

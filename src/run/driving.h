@@ -135,7 +135,11 @@ static void dlocki_leave(dlock_factory *factory)
 /* The thread may be the one that closes the factory. */
 static void dlocki_thread_end(dlocki_thread thread)
 {
-    (void)(dlocki_thread_is_self(thread) ? pthread_detach(thread) : pthread_join(thread, NULL));
+    if (dlocki_thread_is_self(thread)) {
+        dlocki_thread_detach(thread);
+    } else {
+        dlocki_thread_join(thread);
+    }
 }
 
 /* Unlocks the mutex while it joins the threads, because they need it to exit. */
@@ -148,7 +152,7 @@ static void dlocki_threads_end(dlock_factory *factory)
         dlocki_condition_signal(&factory->waits.tellable);
         dlocki_condition_signal(&factory->waits.answered);
         dlocki_factory_unlock(factory);
-        (void)pthread_join(crew->renewer, NULL);
+        dlocki_thread_join(crew->renewer);
         if (factory->waits.has_callback_thread) {
             dlocki_thread_end(crew->callback_thread);
         }

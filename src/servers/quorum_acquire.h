@@ -33,20 +33,20 @@ static bool dlocki_quorum_fence(dlock_factory *factory, dlocki_quorum *quorum, u
 {
     int64_t fences[DLOCKI_QUORUM_MAX] = {0};
     int64_t span_ms = 2 + dlocki_quorum_trip(factory);   /* as long as that extend would take */
-    bool near = false;
+    bool is_near = false;
     int known = 0;
     int i;
     for (i = 0; i < factory->node_count; i++) {
         const dlocki_record *part = &quorum->parts[i];
         fences[i] = DLOCKI_HOLDS(part->_phase) ? (int64_t)part->_fence : INT64_MAX;
-        near = near || dlocki_part_is_near(part, span_ms);
+        is_near = is_near || dlocki_part_is_near(part, span_ms);
     }
     *fence = (uint64_t)dlocki_middle(factory, fences);
     for (i = 0; i < factory->node_count; i++) {
         known += fences[i] >= (int64_t)*fence && fences[i] < INT64_MAX;
     }
     if (known >= factory->quorums->need ||
-        (near && dlocki_quorum_waits(factory, quorum, &quorum->fence_until, span_ms))) {
+        (is_near && dlocki_quorum_waits(factory, quorum, &quorum->fence_until, span_ms))) {
         return known >= factory->quorums->need;
     }
     for (i = 0; i < factory->node_count; i++) {

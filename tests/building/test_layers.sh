@@ -31,13 +31,14 @@ none 'no function is declared ahead' "$(
         !open { next }
         /^\{/ { open = 0; next }
         { text = text $0 }
-        /;$/ { open = 0; if (text !~ /=|__attribute__/) print text }' "$work/code"
+        /;$/ { open = 0; if (text !~ /=|__attribute__|DLOCKI_ATTRIBUTE/) print text }' "$work/code"
 )"
 none 'the core does not look into a set-up' "$(
     grep -nE '(->|\.)(cluster|member|quorums|_quorum|sentinels)\b|"servers/' \
         src/machine/*.h src/factory/*.h src/net/*.h src/run/*.h
     grep -nE -e '->(_is_part|_whole|_lift|_detour)' src/machine/*.h
 )"
+none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/base/')"
 none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' src/*/*.h)"
 
 # uses FILE MEMBER: this member of a factory is used from that file on.

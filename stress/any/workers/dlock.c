@@ -65,7 +65,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "%s\n", error.text);
         return 1;
     }
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, NULL, _IONBF, 0);   /* Windows has no buffering by line */
     printf("ready dlock %d.%d.%d%s\n", DLOCK_VERSION_MAJOR, DLOCK_VERSION_MINOR,
            DLOCK_VERSION_PATCH, waits ? " waiting" : "");
     serve(factory, waits ? waiting : (dlock_options){0});
