@@ -8,9 +8,6 @@
 
 #if defined(_MSC_VER) && !defined(__clang__)
 #define DLOCKI_MSVC
-#define DLOCKI_ATTRIBUTE(list)
-#else
-#define DLOCKI_ATTRIBUTE(list) __attribute__(list)
 #endif
 #if defined(_MSVC_LANG)   /* there __cplusplus is 199711 by default */
 #define DLOCKI_CXX _MSVC_LANG
@@ -44,8 +41,10 @@
 #endif
 
 #ifndef DLOCK_DEF
-#ifdef DLOCK_STATIC
-#define DLOCK_DEF static DLOCKI_ATTRIBUTE((unused))
+#if defined(DLOCK_STATIC) && defined(DLOCKI_MSVC)
+#define DLOCK_DEF static
+#elif defined(DLOCK_STATIC)
+#define DLOCK_DEF static __attribute__((unused))
 #else
 #define DLOCK_DEF extern
 #endif
