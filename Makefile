@@ -408,7 +408,7 @@ $(WINDOWS): build/windows/ready dlock.h stress/any/workers/dlock.c \
 	@echo '  CC   $@'; sh tests/windows/build.sh $(@F)
 test-windows: $(addprefix build/debug/,dlock nodes sentinels any)
 test-windows: $(WINDOWS)  ## cross-compile for Windows, and run live tests under Wine
-	@$(RUNNER) build/windows/log tests/windows/test_windows.sh
+	@$(RUNNER) build/windows/log tests/windows/wine.sh
 
 # matrix.sh runs programs without arguments.
 build/debug/test_command_scriptless build/debug/test_command_urls: \

@@ -357,7 +357,7 @@ done
 # shellcheck disable=SC2086 # words
 commands=$(awk '
     /^```/ { shell = /^```(sh|console|bash)$/; next }
-    (shell || /^    /) && sub(/^\$? *make /, "") && $1 !~ /^build\// { print $1 }
+    (shell || /^    /) && sub(/^\$? *make /, "") && $1 !~ /^(build\/|-)/ { print $1 }
     { while (match($0, /`make [a-z-]+[` ]/)) {
         print substr($0, RSTART + 6, RLENGTH - 7); $0 = substr($0, RSTART + RLENGTH) } }
     ' $pages | sort -u)

@@ -1,4 +1,4 @@
-/* The library on Windows, against a real server: live.exe URL CASE. tests/windows/test_windows.sh
+/* The library on Windows, against a real server: live.exe URL CASE. tests/windows/wine.sh
  * runs it under Wine. Each case must also leave no socket, memory or use of Winsock behind. */
 #include "dlock.h"
 #ifdef _WINDOWS_
