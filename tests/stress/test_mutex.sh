@@ -161,6 +161,13 @@ check 'no server: the earlier JSON is gone' [ ! -s "$work/json" ]
 run 20 "$mutex" --json "$work/json" --junit "$work/./json"
 check 'one file for two reports is refused' eval "is $status 2 && says 'two reports'"
 
+mkfifo "$work/pipe"
+timeout "$(stretched 60)" cat "$work/pipe" >"$work/json" &
+reader=$!
+run 60 "$mutex" --seconds 1 --faults none --json "$work/pipe"
+wait "$reader"
+check '--json into a named pipe' json verdict '"good"'
+
 run 60 "$mutex" --demo --seconds 6 --json "$work/json"
 check '--demo: status 0' is "$status" 0
 check '--demo: without a fence, updates are lost' lost unfenced '[1-9][0-9]*'

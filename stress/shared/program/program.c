@@ -137,6 +137,10 @@ bool read_options(int argc, char **argv, const struct setting *settings, const c
 
 bool can_write(const char *path)
 {
+    struct stat kind;
+    if (path != NULL && stat(path, &kind) == 0 && S_ISFIFO(kind.st_mode)) {
+        return true;   /* to open and close a pipe would end its reader */
+    }
     FILE *file = path != NULL ? fopen(path, "w") : NULL;
     if (path != NULL && file == NULL) {
         complain("cannot write %s: %s", *path != '\0' ? path : "\"\"", strerror(errno));
