@@ -41,11 +41,11 @@ USE IT
 
     In C++, also define DLOCK_CXX for dlock::factory, dlock::lock and dlock::mutex: see C++ LAYER.
 
-    In other files, include the header without DLOCK_IMPLEMENTATION. You need Linux or macOS, gcc or
-    clang, and at least C99 or C++11. Link with -lhiredis (0.14.1 or later) -lpthread. On Linux with
-    -std=c99, c11 or c17, add -D_POSIX_C_SOURCE=200809L. Only the implementation file needs the
-    hiredis headers. For TLS, compile that file with -DDLOCK_TLS, and link with -lssl -lcrypto
-    (OpenSSL 1.1.1 or later).
+    In other files, include the header without DLOCK_IMPLEMENTATION. You need gcc or clang, and at
+    least C99 or C++11. For systems other than Linux, see LIMITS OF THIS VERSION. Link with
+    -lhiredis (0.14.1 or later) -lpthread. On Linux with -std=c99, c11 or c17, add
+    -D_POSIX_C_SOURCE=200809L. Only the implementation file needs the hiredis headers. For TLS,
+    compile that file with -DDLOCK_TLS, and link with -lssl -lcrypto (OpenSSL 1.1.1 or later).
 
 WHAT IT GUARANTEES
     1. While dlock_is_acquired() is true and dlock_is_degraded() is false, no other client has been

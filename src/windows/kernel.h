@@ -23,7 +23,7 @@ static void dlocki_windows_close(void *context)
     dlocki_network_end();
 }
 
-/* Closes a socket, and the set if the socket stands for it. */
+/* Closes a socket, and ends the set if it is the socket of dlock_fd. */
 static void dlocki_close_fd(void *context, int fd)
 {
     dlocki_windows *windows = (dlocki_windows *)context;
