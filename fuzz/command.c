@@ -389,7 +389,9 @@ static void words_try(char *text)
     world.password = text;
     struct words words = words_take(&world_master);
     FUZZ_CHECK(fuzz_is_printable(words.text, sizeof words.text));
-    FUZZ_CHECK(strstr(words.text, "dl1-") == NULL);
+    for (const char *at = words.text; *at != 0; at += *at == '\\' ? strlen("\\x0d") : 1) {
+        FUZZ_CHECK(strncmp(at, "dl1-", 4) != 0);   /* the d of an escape begins no owner */
+    }
     for (size_t at = 0; at + 4 <= length && strchr(words.text, '\\') == NULL; at++) {
         char piece[5] = "";
         memcpy(piece, text + at, 4);

@@ -6,7 +6,7 @@
 # DIRECTORY/TARGET is the program, built with -fsanitize=fuzzer. Its seeds are in
 # fuzz/corpus/TARGET, and its dictionary, if it has one, is fuzz/TARGET.dict. New inputs are kept in
 # DIRECTORY/corpus, where the next run picks them up. An input that finds a bug is moved to
-# fuzz/findings/. The last line is "N passed, N failed".
+# fuzz/findings/. The last line is "N passed, N failed". FUZZ_FLAGS adds options of libFuzzer.
 
 seconds=${FUZZ_SECONDS:-60}
 here=$(dirname "$0")
@@ -46,9 +46,10 @@ start() {
     [ ! -d "$here/corpus/$target" ] || set -- "$@" "$here/corpus/$target"
     [ ! -f "$here/$target.dict" ] || set -- -dict="$here/$target.dict" "$@"
     echo "fuzzing $target for $seconds s"
+    # shellcheck disable=SC2086 # the flags are words
     "$directory/$target" -max_total_time="$seconds" -timeout="$(stretched 20)" -rss_limit_mb=2048 \
         -max_len=4096 -len_control=20 -entropic=0 -print_final_stats=1 \
-        -artifact_prefix="$directory/work-$target/found-" "$@" \
+        -artifact_prefix="$directory/work-$target/found-" $FUZZ_FLAGS "$@" \
         >"$directory/$target.log" 2>&1 </dev/null &
     running="$running $target:$!"
 }
