@@ -179,7 +179,7 @@ typedef struct dlock_config {
                                      or DLOCK_NO_ABSTAIN; 0 = from the URL, or else 30000        */
     int32_t reserve_locks;        /* allocate room for this many locks at once; 0 = 64           */
     int64_t fence_keep_ms;        /* the server keeps a fence this long after its lock has ended;
-                                     0 = from the URL, or else by a budget: see CONCEPTS         */
+                                     0 = from the URL, or else by a budget: see KEYS             */
 } dlock_config;
 
 /* The options of one acquire. All zeros means one attempt, and a lease of 30 seconds. */

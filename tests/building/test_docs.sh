@@ -23,16 +23,16 @@ macro() { # its value
 # --- the header about itself ---
 
 sed '/\*\//q' dlock.h >"$work/preamble"
-same 'the list of contents names the sections, in their order' \
-    "$(sed -n '/^CONTENTS/,/^$/p' "$work/preamble" | sed 1d | tr -s ' \n' ' ' |
+same 'the list of contents names the sections at the end, in their order' \
+    "$(sed '1,/end of the file has:$/d; $d' "$work/preamble" | tr -s ' \n' ' ' |
         sed 's/^ //; s/ $//; s/ - /\n/g')" \
-    "$(grep '^[A-Z][A-Z]' "$work/preamble" | grep -v '^CONTENTS' | sed 's/  .*//')"
+    "$(sed -n '/^\/\* The rules in detail/,/^LICENCE/p' dlock.h | grep '^[A-Z][A-Z]')"
 
 version=$(macro DLOCK_VERSION_MAJOR).$(macro DLOCK_VERSION_MINOR).$(macro DLOCK_VERSION_PATCH)
 same 'line 1 has the version of the macros' "$version" \
     "$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)"
 same 'the newest revision has it, too' "$version" \
-    "$(sed -n '/^REVISIONS/,$s/^ *\([0-9][0-9.]*\)  .*/\1/p' "$work/preamble" | head -n 1)"
+    "$(sed -n '/^REVISION HISTORY/,$s/^ *\([0-9][0-9.]*\)  .*/\1/p' dlock.h | head -n 1)"
 
 defaults=$(sed -n 's/^#define DLOCK_DEFAULT_\([A-Z_]*\) .*/\1/p' dlock.h)
 for default in $defaults; do
