@@ -10,9 +10,8 @@
  * quicker. They take turns in short batches, and a ratio is always one of two batches of one round,
  * so that a machine whose speed drifts slows all alike.
  *
- * Between the two stands the least that a lock can be whose releaser makes the next in line its
- * owner: scripts that do that and nothing else. What dlock costs above it is its promises; what it
- * costs above the token is the price of a hand-off by script.
+ * Between the two stand the scripts of floors.h, also in blocking hiredis. The least script shows
+ * the price of a hand-off by script, and the needed commands show that of dlock's guarantees.
  *
  * Nothing is pinned: as in real life the system places server and clients. The first hand-offs of
  * a batch, while the line forms, are not counted, and neither are those after its end, while it
@@ -25,6 +24,7 @@
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
+#include "floors.h"
 #include "support.h"
 
 #include <cmath>
@@ -44,7 +44,7 @@ enum {
     HANG_SECONDS = 60      /* longer than any lease: whoever is not back by then, never  */
 };
 
-enum { FLOOR, LEAST, OURS, KINDS };
+enum { FLOOR, LEAST, NEEDED, OURS, KINDS };
 
 const char USAGE[] =
     "usage: handoff [--seconds N] [--tcp | --url URL] [--check]\n"
@@ -149,57 +149,6 @@ public:
     virtual uint64_t commands() const { return 0; }
 };
 
-/* A connection as fast as blocking hiredis goes: argument vectors, not format strings. */
-class connection {
-public:
-    explicit connection(const char *url) : context_(bench::connect_url(url, &why_)) {}
-    ~connection()
-    {
-        if (context_ != nullptr) {
-            redisFree(context_);
-        }
-    }
-    connection(const connection &) = delete;
-    connection &operator=(const connection &) = delete;
-
-    /* Sends a command, if there is one, and awaits a reply of that type. Its integer, or 0 and
-     * more for any other; -1: why() says why. */
-    long long ask(const std::vector<std::string> &words, int type)
-    {
-        const char *texts[WORDS_MOST];
-        size_t lengths[WORDS_MOST];
-        for (size_t i = 0; i < words.size(); i++) {
-            texts[i] = words[i].c_str();
-            lengths[i] = words[i].size();
-        }
-        void *got = nullptr;
-        if (context_ == nullptr ||
-            (!words.empty() && redisAppendCommandArgv(context_, static_cast<int>(words.size()),
-                                                      texts, lengths) != REDIS_OK) ||
-            redisGetReply(context_, &got) != REDIS_OK) {
-            why_ = context_ != nullptr ? context_->errstr : why_;
-            return -1;
-        }
-        redisReply *reply = static_cast<redisReply *>(got);
-        bool good = reply->type == type;
-        long long value = good ? reply->integer : -1;
-        text_ = reply->type == REDIS_REPLY_STRING ? reply->str : "";
-        if (!good) {
-            why_ = reply->type == REDIS_REPLY_ERROR ? reply->str : "an unexpected reply";
-        }
-        freeReplyObject(reply);
-        return value;
-    }
-    const std::string &text() const { return text_; } /* of the last reply, if it was one */
-    const std::string &why() const { return why_; }
-
-private:
-    enum { WORDS_MOST = 8 };
-    std::string why_;
-    redisContext *context_;
-    std::string text_;
-};
-
 class token : public contender {
 public:
     token(const char *url, const std::string &key)
@@ -211,7 +160,7 @@ public:
     std::string why() const override { return "the bare token: " + link_.why(); }
 
 private:
-    connection link_;
+    bench::connection link_;
     std::vector<std::string> pop_;
     std::vector<std::string> push_;
 };
@@ -219,19 +168,12 @@ private:
 /* Its owner is the inbox that the next one is told on. */
 class least : public contender {
 public:
-    least(const char *url, const std::string &key, size_t me)
+    least(const char *url, const std::string &key, size_t me, const bench::scripts &scripts)
         : link_(url), inbox_(url), own_(key + ":" + std::to_string(me))
     {
         inbox_.ask({"SUBSCRIBE", own_}, REDIS_REPLY_ARRAY);
-        ask_ = command(key, "if redis.call('SET', KEYS[1], ARGV[1], 'NX') then return 1 end\n"
-                            "redis.call('RPUSH', KEYS[2], ARGV[1])\n"
-                            "return 0\n");
-        give_back_ = command(key, "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end\n"
-                                  "local next = redis.call('LPOP', KEYS[2])\n"
-                                  "if not next then return redis.call('DEL', KEYS[1]) end\n"
-                                  "redis.call('SET', KEYS[1], next)\n"
-                                  "redis.call('PUBLISH', next, '')\n"
-                                  "return 1\n");
+        ask_ = link_.script(scripts.acquire, key, own_);
+        give_back_ = link_.script(scripts.release, key, own_);
     }
     bool acquire() override
     {
@@ -245,14 +187,8 @@ public:
     }
 
 private:
-    std::vector<std::string> command(const std::string &key, const char *script)
-    {
-        link_.ask({"SCRIPT", "LOAD", script}, REDIS_REPLY_STRING);
-        return {"EVALSHA", link_.text(), "2", key, key + ":queue", own_};
-    }
-
-    connection link_;
-    connection inbox_;
+    bench::connection link_;
+    bench::connection inbox_;
     std::string own_;
     std::vector<std::string> ask_;
     std::vector<std::string> give_back_;
@@ -324,9 +260,10 @@ void live(void *argument, size_t me)
     const inheritance *born = static_cast<const inheritance *>(argument);
     board *shared = born->shared;
     token floor(born->url, born->keys[FLOOR]);
-    least bare(born->url, born->keys[LEAST], me);
+    least bare(born->url, born->keys[LEAST], me, bench::least_scripts());
+    least needed(born->url, born->keys[NEEDED], me, bench::needed_scripts());
     ours own(born->url, born->keys[OURS]);
-    contender *with[KINDS] = {&floor, &bare, &own};
+    contender *with[KINDS] = {&floor, &bare, &needed, &own};
     for (;;) {
         while (sem_wait(&shared->go[me]) != 0) {
         }
@@ -574,11 +511,14 @@ bool print_gaps(const std::vector<scenario> &scenarios)
     for (const scenario &each : scenarios) {
         print_gap(title_of(each), each.of[FLOOR], each.of[OURS], each.most_ratio, &good);
     }
-    putchar('\n');
-    printf(heading, "gap, us", "the bare token", "the least script", "ratio of the medians", "",
-           "ratio");
-    for (const scenario &each : scenarios) {
-        print_gap(title_of(each), each.of[FLOOR], each.of[LEAST], 0, &good);
+    for (int kind : {LEAST, NEEDED}) {
+        putchar('\n');
+        printf(heading, "gap, us", "the bare token",
+               kind == LEAST ? "the least script" : "needed commands", "ratio of the medians", "",
+               "ratio");
+        for (const scenario &each : scenarios) {
+            print_gap(title_of(each), each.of[FLOOR], each.of[kind], 0, &good);
+        }
     }
     return good;
 }
@@ -669,6 +609,7 @@ int run(const bench::settings &wanted, const bench::server &server, board *share
     const std::string prefix = "dlock:bench:" + std::to_string(std::random_device()()) + ":";
     born.keys[FLOOR] = prefix + "token";
     born.keys[LEAST] = prefix + "least";
+    born.keys[NEEDED] = prefix + "needed";
     born.keys[OURS] = prefix + "lock";
     sem_init(&shared->done, 1, 0);
     bench::children workers;

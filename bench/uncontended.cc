@@ -22,6 +22,7 @@
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
+#include "floors.h"
 #include "support.h"
 #include "tests/support/certificates.h"
 
@@ -69,6 +70,31 @@ struct meters {
 };
 
 std::string failure;
+
+/* The commands that a fence and a queue need, in blocking hiredis. */
+class needed_lock {
+public:
+    needed_lock(const char *url, const std::string &key)
+        : link_(url), acquire_(link_.script(bench::needed_scripts().acquire, key, "owner")),
+          release_(link_.script(bench::needed_scripts().release, key, "owner"))
+    {
+    }
+
+    bool pair()
+    {
+        bool good = link_.ask(acquire_, REDIS_REPLY_INTEGER) == 1 &&
+                    link_.ask(release_, REDIS_REPLY_INTEGER) == 1;
+        if (!good) {
+            failure = "the needed commands: " + link_.why();
+        }
+        return good;
+    }
+
+private:
+    bench::connection link_;
+    std::vector<std::string> acquire_;
+    std::vector<std::string> release_;
+};
 
 /* ------------------------------------------------------------------------------------- TLS */
 
@@ -379,13 +405,15 @@ int answer(const bench::settings &wanted, const bench::server &server, redisCont
            dlock_factory *factory, const secured &port, const others &by)
 {
     const std::string prefix = "dlock:bench:" + std::to_string(std::random_device()()) + ":";
-    const std::string keys[] = {prefix + "0", prefix + "1", prefix + "2"};
+    const std::string keys[] = {prefix + "0", prefix + "1", prefix + "2", prefix + "3"};
+    needed_lock needed(wanted.url != nullptr ? wanted.url : server.url().c_str(), keys[3]);
     bench::floor_lock floor(context, keys[0]);
     std::unique_ptr<bare_tls> bare(by.secure != nullptr ? new bare_tls(port, keys[1]) : nullptr);
     dlock_options plain = dlock_options();
     plain.no_fence = true;
     std::vector<variant> variants = {
         {"floor", "bare hiredis: SET NX PX + EVALSHA", 0, [&] { return floor.pair(&failure); }},
+        {"needed", "bare hiredis: the needed commands", 0, [&] { return needed.pair(); }},
         {"fence", "dlock, every default", 1.25,
          [&] { return dlock_pair(factory, keys[1].c_str(), nullptr); }},
         {"no_fence", "dlock, no_fence, one attempt", 1.00,
@@ -400,10 +428,10 @@ int answer(const bench::settings &wanted, const bench::server &server, redisCont
                             [&] { return dlock_pair(by.direct, keys[1].c_str(), nullptr); }});
         variants.push_back({"led", "dlock behind Sentinel", 1.05,
                             [&] { return dlock_pair(by.led, keys[1].c_str(), nullptr); }});
-        variants[3].floor = 3;
-        variants[4].floor = 3;
-        variants[5].floor = 5;
-        variants[6].floor = 5;
+        variants[4].floor = 4;
+        variants[5].floor = 4;
+        variants[6].floor = 6;
+        variants[7].floor = 6;
     }
     bench::instructions counter;
     const meters read = {counter, server};
