@@ -538,8 +538,9 @@ LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
 # A header is C++ if its folder has only C++ sources.
 IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h %/as_msvc.h,$*) \
     $(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc)))
-# The analyzer would spend most of its time on a suite inside of the implementation.
-LINT_SUITES := $(filter $(addprefix %/,$(LINKED:=.c)) lint/tests/engine/%.h,$(LINT_FILES))
+# The analyzer would spend most of its time on these files inside of the implementation.
+LINT_SUITES := $(filter $(addprefix %/,$(LINKED:=.c)) lint/tests/engine/%.h lint/bench/%, \
+    $(LINT_FILES))
 $(LINT_SUITES): $(DECLARED)/dlock.h
 # Files for Windows are checked with MinGW's headers, and this system's hiredis and OpenSSL.
 FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc++ \
