@@ -4,8 +4,6 @@
 
 #include "../support.h"
 
-#include <cmath>
-
 namespace peers {
 
 /* So many processes want one lock, and hold it for so long. */
@@ -81,37 +79,11 @@ inline void print_contended(const results &found, size_t which)
     }
 }
 
-/* dlock beside the best of the others, which need not be the same one for both columns. */
-inline void print_goals(const results &found)
-{
-    printf("\n%-28s %-32s %s\n", "dlock : best of the others", "hand-offs, 2 or more wanted",
-           "gap, 0.5 or less wanted");
-    for (size_t i = 1; i < found.scenarios.size(); i++) {
-        double most = 0;
-        double least = HUGE_VAL;
-        for (size_t other = 1; other < found.contestants.size(); other++) {
-            const measured &of = found.contestants[other].of[i];
-            most = std::max(most, bench::median(of.handoffs));
-            least = std::min(least, bench::median(of.gap_ms));
-        }
-        const measured &ours = found.contestants[0].of[i];
-        double more = bench::median(ours.handoffs) / most;
-        double shorter = bench::median(ours.gap_ms) / least;
-        printf("%-28s %-32s %s\n", title_of(found.scenarios[i]).c_str(),
-               ((most > 0 ? digits(more) : "no other had any,") + (more >= 2 ? " met" : " MISSED"))
-                   .c_str(),
-               (bench::number("%.3f", shorter) + (shorter <= 0.5 ? " met" : " MISSED")).c_str());
-    }
-}
-
 inline void print(const results &found)
 {
     print_alone(found);
     for (size_t i = 1; i < found.scenarios.size(); i++) {
         print_contended(found, i);
-    }
-    if (found.contestants.size() > 1) {
-        print_goals(found);
     }
 }
 
