@@ -2,6 +2,11 @@
  *
  *     redis_plus_plus PORT
  *
+ * RedMutex::lock() is the library's documented way to wait. Since version 1.3.11 it sleeps for a
+ * random 0 to 5 ms before every attempt, including the first, so even a free lock takes 2.5 ms on
+ * average. Calling try_lock() first would skip that sleep. But the holder would then reacquire the
+ * lock ahead of the waiters, and we would no longer measure what std::lock_guard gives a user.
+ *
  * No package of Debian brings that library: where it is not installed, this program says so. */
 #if __has_include(<sw/redis++/patterns/redlock.h>)
 
