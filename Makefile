@@ -170,7 +170,7 @@ build/$(1)/guard: build/$(1)/tests/building/compile/calls.o
 build/$(1)/service: build/$(1)/examples/service.o
 build/$(1)/guard build/$(1)/service:
 	$$(Q)$$(CXX) $$(CXXFLAGS) $$(call LINK,$(1))
-build/$(1)/bench/many_keys: build/$(1)/tests/servers/relay.o
+build/$(1)/bench/many_keys build/$(1)/bench/peers/peers: build/$(1)/tests/servers/relay.o
 build/$(1)/bench/several build/$(1)/bench/many_keys: $(NODES:%=build/$(1)/%)
 build/$(1)/bench/%: build/$(1)/bench/%.o
 	$$(Q)$$(CXX) $$(CXXFLAGS) $$(call LINK,$(1),$$(BENCH_LIBS))

@@ -1,0 +1,104 @@
+/* A proxy that makes a server on loopback seem to be a network's round trip away.
+ *
+ * It delays only what the server sends. All clients have the same delay, so they cannot tell this
+ * from half of the delay in each direction. */
+#ifndef PEERS_PROXY_H
+#define PEERS_PROXY_H
+
+#ifndef DLOCK_IMPLEMENTATION /* a linter or an editor reads this file alone */
+#define DLOCK_IMPLEMENTATION
+#include "dlock.h"
+#endif
+
+#include "../support.h"
+extern "C" {
+#include "tests/servers/relay.h"
+}
+
+#include <deque>
+
+#include <netinet/tcp.h>
+#include <poll.h>
+
+namespace peers {
+
+class proxy {
+public:
+    /* Starts a process that ends with this object. False: errno says why. */
+    bool start(int server_port, int delay_us)
+    {
+        sockaddr_in address = {AF_INET, htons(server_port), {htonl(INADDR_LOOPBACK)}, {}};
+        socklen_t length = sizeof address;
+        memcpy(&relay_.server, &address, length);
+        relay_.server_length = length;
+        relay_.listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        if (relay_.listener < 0) {
+            return false;
+        }
+        delay_us_ = delay_us;
+        address.sin_port = 0;
+        auto *general = reinterpret_cast<sockaddr *>(&address);
+        int on = 1; /* accepted sockets inherit TCP_NODELAY, which the server also sets */
+        bool good =
+            setsockopt(relay_.listener, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) == 0 &&
+            bind(relay_.listener, general, length) == 0 &&
+            listen(relay_.listener, CONNECTIONS) == 0 &&
+            getsockname(relay_.listener, general, &length) == 0 &&
+            process_.start([](void *self, size_t) { static_cast<proxy *>(self)->run(); }, this);
+        close(relay_.listener);
+        port_ = ntohs(address.sin_port);
+        return good;
+    }
+
+    int port() const { return port_; }
+    double processor_seconds() const { return process_.processor_seconds(); }
+
+private:
+    enum { CONNECTIONS = 256 };
+
+    static void delay_reply(void *self, pair *both)
+    {
+        auto *owner = static_cast<proxy *>(self);
+        both->down.due = relay_clock_us() + owner->delay_us_;
+        owner->due_.push_back(both->down.due);
+    }
+
+    void run()
+    {
+        std::vector<pair> pairs(CONNECTIONS);
+        relay_.pairs = pairs.data();
+        relay_.room = CONNECTIONS;
+        relay_.owner = this;
+        relay_.on_reply = delay_reply;
+        prctl(PR_SET_TIMERSLACK, 1UL); /* by default, a timer may fire 50 us late */
+        if (!relay_open(&relay_)) {
+            return;
+        }
+        for (;;) {
+            relay_run(&relay_, 0);
+            wait_for_work();
+        }
+    }
+
+    /* relay_run() rounds its timeout up to a millisecond, which could double the delay. */
+    void wait_for_work()
+    {
+        while (!due_.empty() && due_.front() <= relay_.now) {
+            due_.pop_front();
+        }
+        int64_t us = due_.empty() ? 0 : std::max<int64_t>(0, due_.front() - relay_clock_us());
+        timespec timeout = {us / 1000000, us % 1000000 * 1000};
+        pollfd ready = {relay_.epoll, POLLIN, 0};
+        ppoll(&ready, 1, due_.empty() ? nullptr : &timeout, nullptr);
+    }
+
+    relay relay_ = {};
+    std::deque<int64_t> due_;   /* when the delayed replies are due, the earliest first */
+    int delay_us_ = 0;
+    int port_ = 0;
+    bench::children process_;
+};
+
+}  // namespace peers
+
+#endif /* PEERS_PROXY_H */
