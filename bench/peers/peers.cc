@@ -2,7 +2,8 @@
  *
  * Processes take one lock again and again: each acquires, holds it for a moment, releases, and asks
  * again at once. Each library waits as it does by itself, but for as long as it takes. They take
- * turns in short batches, so that a machine whose speed drifts slows all alike.
+ * turns in short batches, so that a machine whose speed drifts slows all alike. The whole
+ * comparison runs twice: on loopback, and through a proxy that makes the round trip 1 ms.
  *
  * A gap begins when a client releases the lock and ends when another one has acquired it. If it was
  * taken back meanwhile by who released it, the gap goes on: others wanted it, and did not get it.
@@ -13,16 +14,19 @@
  *     LIBRARY HOLD_MS UNTIL
  *
  * and takes turns until that instant, in ns of CLOCK_MONOTONIC, which all processes share. Then it
- * says on stdout when: ACQUIRED RELEASED for each turn, one a line, and at last "done VERSION", or
- * "failed WHY". The last turn is the one that found the time to be over: nothing is held up in it.
+ * says on stdout when: ASKED ACQUIRED RELEASED for each turn, one a line, and at last
+ * "done VERSION", or "failed WHY". The last turn is the one that found the time to be over: nothing
+ * is held up in it.
  */
 
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
+#include "chart.h"
+#include "json.h"
+#include "proxy.h"
 #include "report.h"
 
-#include <functional>
 #include <iterator>
 
 #include <poll.h>
@@ -31,15 +35,16 @@ namespace {
 
 enum {
     PROCESSES_MOST = 32,
-    ROUNDS = 5,
+    ROUNDS = 3,         /* few, so that a batch outlasts a queue of 32 holds of 20 ms */
+    DELAY_US = 850,     /* loopback and the proxy's own work add the rest of 1 ms */
     HANG_SECONDS = 60   /* who has not answered by then never will */
 };
 
 const char USAGE[] = "usage: peers [--seconds N] [--json FILE] [--svg FILE]\n"
                      "What does a lock cost on this machine, with dlock and with other libraries?\n"
-                     "  --seconds N  measure for about so long (20 or more, default 240)\n"
+                     "  --seconds N  measure for about so long (20 or more, default 300)\n"
                      "  --json FILE  keep the figures for programs\n"
-                     "  --svg FILE   draw gaps and hand-offs against the number of processes\n"
+                     "  --svg FILE   draw a chart for both round trips\n"
                      "  --help       this text\n";
 
 const peers::scenario SCENARIOS[] = {{1, 0}, {2, 0}, {8, 0}, {32, 0}, {2, 20}, {8, 20}, {32, 20}};
@@ -49,6 +54,7 @@ std::string failure;
 /* ------------------------------------------------------------------------------ the processes */
 
 struct turn {
+    int64_t asked;
     int64_t acquired;
     int64_t released;
     size_t who;
@@ -112,8 +118,9 @@ public:
             }
             const char *at = workers_[i].said.c_str();
             for (char *end = nullptr; isdigit(static_cast<unsigned char>(*at)); at = end + 1) {
-                int64_t acquired = strtoll(at, &end, 10);
-                turns->push_back({acquired, strtoll(end, &end, 10), i});
+                int64_t asked = strtoll(at, &end, 10);
+                int64_t acquired = strtoll(end, &end, 10);
+                turns->push_back({asked, acquired, strtoll(end, &end, 10), i});
             }
             if (good) {
                 *said = strchr(at, ' ') + 1;
@@ -197,12 +204,15 @@ struct batch {
     int64_t until;
     std::vector<turn> turns;
     uint64_t commands;
+    double server_seconds;   /* processor time */
+    double proxy_seconds;
+    std::vector<double> pings_ms;
 
     bool counts(int64_t at) const { return at >= from && at < until; }
 };
 
 /* The gaps, in ms, and how often the lock went to another client. */
-double hand_offs(const batch &now, std::vector<double> *gaps)
+double hand_offs(const batch &now, std::vector<double> *gaps, size_t *cut_off)
 {
     double count = 0;
     int64_t free_since = 0; /* when the one who has it, or had it last, gave it back first */
@@ -213,11 +223,24 @@ double hand_offs(const batch &now, std::vector<double> *gaps)
         }
         if (i > 0 && free_since < now.until && each.acquired >= now.from) {
             gaps->push_back(static_cast<double>(each.acquired - free_since) / 1e6);
+            *cut_off += each.acquired >= now.until ? 1 : 0;
         }
         count += i > 0 && now.counts(each.acquired) ? 1 : 0;
         free_since = each.released;
     }
     return count;
+}
+
+/* After the end of a batch no client competes, so a starved client gets the lock easily. Its wait
+ * therefore counts only until the end, as a lower bound. */
+void add_waits(const batch &now, std::vector<peers::figure> *waits_ms)
+{
+    for (const turn &each : now.turns) {
+        if (each.asked < now.until && each.acquired >= now.from) {
+            int64_t waited = std::min(each.acquired, now.until) - each.asked;
+            waits_ms->push_back({static_cast<double>(waited) / 1e6, each.acquired >= now.until});
+        }
+    }
 }
 
 /* What came of a batch is added to what is known. */
@@ -239,12 +262,19 @@ void evaluate(const batch &now, const peers::scenario &in, peers::measured *of)
         }
     }
     std::vector<double> gaps;
+    size_t cut_off = 0;
     of->commands += static_cast<double>(now.commands) / std::max(1.0, acquisitions) / ROUNDS;
-    of->handoffs.push_back(hand_offs(now, &gaps) / seconds);
+    of->handoffs.push_back(hand_offs(now, &gaps, &cut_off) / seconds);
     of->acquisitions.push_back(acquisitions / seconds);
+    of->server_us.push_back(now.server_seconds * 1e6 / std::max(1.0, acquisitions));
+    of->proxy_share.push_back(now.proxy_seconds / seconds);
+    of->pings_ms.insert(of->pings_ms.end(), now.pings_ms.begin(), now.pings_ms.end());
+    add_waits(now, &of->waits_ms);
     of->gaps_ms.insert(of->gaps_ms.end(), gaps.begin(), gaps.end());
     if (!gaps.empty()) {
         of->gap_ms.push_back(bench::median(gaps));
+        of->gaps_cut_off += cut_off;
+        of->medians_cut_off += 2 * cut_off >= gaps.size() ? 1 : 0;
     }
     if (!pairs.empty()) {
         of->pairs_us.push_back(bench::median(pairs));
@@ -253,12 +283,34 @@ void evaluate(const batch &now, const peers::scenario &in, peers::measured *of)
 
 /* ------------------------------------------------------------------------------ the measuring */
 
+using connection = std::unique_ptr<redisContext, void (*)(redisContext *)>;
+
 struct measuring {
-    redisContext *context;
+    const bench::server *server;
+    const peers::proxy *proxy;
+    redisContext *context;   /* straight to the server */
+    redisContext *probe;     /* by the same route as the processes */
     bench::progress *progress;
-    double batch_seconds;
     uint64_t overlaps;
+    double bystanders;       /* the largest share of a processor that other programs took */
 };
+
+/* The round trips of PINGs, in ms. The pauses keep the PINGs from loading the server. */
+std::vector<double> ping_until(redisContext *probe, int64_t at)
+{
+    std::vector<double> trips;
+    while (bench::interrupted == 0 && bench::now_ns() < at) {
+        int64_t sent = bench::now_ns();
+        void *reply = redisCommand(probe, "PING");
+        if (reply == nullptr) {
+            break;
+        }
+        trips.push_back(static_cast<double>(bench::now_ns() - sent) / 1e6);
+        freeReplyObject(reply);
+        bench::pause_ms(1);
+    }
+    return trips;
+}
 
 void sleep_until(int64_t at)
 {
@@ -268,31 +320,38 @@ void sleep_until(int64_t at)
 }
 
 /* One batch of one library. False: *said says why; else it is the library's version. */
-bool run_batch(redisContext *context, const library &with, const peers::scenario &in,
+bool run_batch(const measuring &with, const library &whose, const peers::scenario &in,
                double seconds, batch *now, std::string *said)
 {
     now->from = bench::now_ns() + static_cast<int64_t>(seconds * 1e8);
     now->until = now->from + static_cast<int64_t>(seconds * 1e9);
-    with.program->tell(std::string(with.name) + " " + std::to_string(in.hold_ms) + " " +
-                           std::to_string(now->until) + "\n",
-                       in.processes);
+    whose.program->tell(std::string(whose.name) + " " + std::to_string(in.hold_ms) + " " +
+                            std::to_string(now->until) + "\n",
+                        in.processes);
+    /* Our own PING and INFO stay outside of the time in which the server's work is counted. */
+    now->pings_ms = ping_until(with.probe, now->from - static_cast<int64_t>(seconds * 1e7));
     sleep_until(now->from);
-    uint64_t sent = bench::sent_to(context, with.sends).commands;
+    uint64_t sent = bench::sent_to(with.context, whose.sends).commands;
+    double server = bench::processor_seconds_of(with.server->pid());
+    double proxy = with.proxy->processor_seconds();
     sleep_until(now->until);
-    now->commands = bench::sent_to(context, with.sends).commands - sent;
-    bool good = with.program->hear(in.processes, &now->turns, said);
+    now->server_seconds = bench::processor_seconds_of(with.server->pid()) - server;
+    now->proxy_seconds = with.proxy->processor_seconds() - proxy;
+    now->commands = bench::sent_to(with.context, whose.sends).commands - sent;
+    bool good = whose.program->hear(in.processes, &now->turns, said);
     std::sort(now->turns.begin(), now->turns.end(),
               [](const turn &one, const turn &other) { return one.acquired < other.acquired; });
     return good;
 }
 
-bool measure(measuring *with, const library &whose, const peers::scenario &in, peers::measured *of)
+bool measure(measuring *with, const library &whose, const peers::scenario &in, double batch_seconds,
+             peers::measured *of)
 {
     batch now = batch();
     /* alone everybody is quick, and even */
-    double seconds = in.processes > 1 ? with->batch_seconds : with->batch_seconds / 4;
+    double seconds = in.processes > 1 ? batch_seconds : batch_seconds / 4;
     std::string said;
-    if (!run_batch(with->context, whose, in, seconds, &now, &said)) {
+    if (!run_batch(*with, whose, in, seconds, &now, &said)) {
         failure = std::string(whose.name) + ": " + said;
         return false;
     }
@@ -304,14 +363,14 @@ bool measure(measuring *with, const library &whose, const peers::scenario &in, p
 }
 
 /* Everybody connects. Who cannot take part is left out, and it is said why. False: dlock is. */
-bool warm_up(redisContext *context, std::vector<library> *libraries, peers::results *found)
+bool warm_up(const measuring &with, std::vector<library> *libraries, peers::comparison *found)
 {
     const peers::scenario all = {PROCESSES_MOST, 0};
     std::vector<library> ready;
     for (const library &each : *libraries) {
         batch now = batch();
         std::string said;
-        bool good = run_batch(context, each, all, 0.01, &now, &said);
+        bool good = run_batch(with, each, all, 0.01, &now, &said);
         if (bench::interrupted != 0) {
             return false;
         }
@@ -320,7 +379,7 @@ bool warm_up(redisContext *context, std::vector<library> *libraries, peers::resu
         if (good) {
             ready.push_back(each);
             found->contestants.push_back(
-                {each.name, said, std::vector<peers::measured>(found->scenarios.size())});
+                {each.name, said, std::vector<peers::measured>(std::size(SCENARIOS))});
         }
     }
     *libraries = ready;
@@ -328,16 +387,17 @@ bool warm_up(redisContext *context, std::vector<library> *libraries, peers::resu
 }
 
 /* In each round every library in every scenario, and another library first. */
-bool run_rounds(measuring *with, const std::vector<library> &libraries, peers::results *found)
+bool run_rounds(measuring *with, const std::vector<library> &libraries, double batch_seconds,
+                peers::comparison *found)
 {
     for (size_t round = 0; round < ROUNDS; round++) {
-        for (size_t i = 0; i < found->scenarios.size(); i++) {
+        for (size_t i = 0; i < std::size(SCENARIOS); i++) {
             for (size_t turn = 0; turn < libraries.size(); turn++) {
                 size_t which = (round + turn) % libraries.size();
-                with->progress->show((std::string(libraries[which].name) + ", " +
-                                      std::to_string(found->scenarios[i].processes) + " processes")
+                with->progress->show((found->name + ", " + libraries[which].name + ", " +
+                                      std::to_string(SCENARIOS[i].processes))
                                          .c_str());
-                if (!measure(with, libraries[which], found->scenarios[i],
+                if (!measure(with, libraries[which], SCENARIOS[i], batch_seconds,
                              &found->contestants[which].of[i])) {
                     return false;
                 }
@@ -347,10 +407,111 @@ bool run_rounds(measuring *with, const std::vector<library> &libraries, peers::r
     return true;
 }
 
+/* The processes of all libraries, connected to one port. */
+class teams {
+public:
+    explicit teams(const std::string &port)
+        : own_({"build/release/bench/peers/ours", port}),
+          node_({"node", "bench/peers/worker.js", port}),
+          python_({"/usr/bin/python3", "bench/peers/worker.py", port}),
+          redis_plus_plus_({"build/release/bench/peers/redis_plus_plus", port})
+    {
+    }
+
+    bool start()
+    {
+        return own_.start() && node_.start() && python_.start() && redis_plus_plus_.start();
+    }
+
+    std::vector<library> libraries()
+    {
+        return {
+            {"dlock", &own_, ""},          {"redis-semaphore", &node_, "set"},
+            {"redlock", &node_, ""},       {"redlock-universal", &node_, "set"},
+            {"redis-py", &python_, "set"}, {"redis-plus-plus", &redis_plus_plus_, "set"},
+        };
+    }
+
+    double processor_seconds() const
+    {
+        return own_.processor_seconds() + node_.processor_seconds() + python_.processor_seconds() +
+               redis_plus_plus_.processor_seconds();
+    }
+
+private:
+    team own_;
+    team node_;
+    team python_;
+    team redis_plus_plus_;
+};
+
+/* Measures and prints what the route and the server cost while no process uses the lock. */
+void measure_idle(const measuring &with, peers::comparison *found)
+{
+    const double seconds = 0.5;
+    double server = bench::processor_seconds_of(with.server->pid());
+    bench::pause_ms(static_cast<long>(seconds * 1e3));
+    server = bench::processor_seconds_of(with.server->pid()) - server;
+    std::vector<double> trips =
+        ping_until(with.probe, bench::now_ns() + static_cast<int64_t>(seconds * 1e9));
+    found->round_trip_ms = bench::median(trips);
+    printf("idle     a PING takes %.3f ms (p99 %.3f ms); the server uses %.0f us per second\n",
+           found->round_trip_ms, bench::quantile(trips, 0.99), server * 1e6 / seconds);
+    fflush(stdout);
+}
+
+/* The length of a batch with which both comparisons together take about that many seconds. */
+double batch_seconds_for(double seconds, size_t libraries)
+{
+    const double overhead = 1.3; /* the line forms before a batch, and waiters finish after it */
+    double scenarios = static_cast<double>(std::size(SCENARIOS)) - 0.75; /* the first is short */
+    return seconds / 2 / overhead / ROUNDS / static_cast<double>(libraries) / scenarios;
+}
+
+/* The whole comparison, with processes that connect to this port. False: `failure` says why. */
+bool compare(measuring *with, int port, double seconds, peers::results *all,
+             peers::comparison *found)
+{
+    with->progress->clear();
+    printf("\nroute    %s\n", found->name.c_str());
+    teams processes(std::to_string(port));
+    if (!processes.start()) {
+        failure = std::string("cannot start the processes: ") + strerror(errno);
+        return false;
+    }
+    const timeval limit = {5, 0};
+    connection probe(redisConnectWithTimeout("127.0.0.1", port, limit), redisFree);
+    if (probe == nullptr || probe->err != 0 || redisSetTimeout(probe.get(), limit) != REDIS_OK) {
+        failure = "cannot connect to port " + std::to_string(port);
+        return false;
+    }
+    with->probe = probe.get();
+    std::vector<library> libraries = processes.libraries();
+    if (!warm_up(*with, &libraries, found)) {
+        failure = "there is no comparison without dlock";
+        return false;
+    }
+    if (peers::names_of(*found) != peers::names_of(all->loopback)) {
+        failure = "a library works on only one of the two routes";
+        return false;
+    }
+    measure_idle(*with, found);
+    all->batch_seconds = batch_seconds_for(seconds, libraries.size());
+    auto used = [&] {
+        return with->server->processor_seconds() + with->proxy->processor_seconds() +
+               processes.processor_seconds();
+    };
+    bench::bystanders others;
+    others.begin(used());
+    bool good = run_rounds(with, libraries, all->batch_seconds, found);
+    with->bystanders = std::max(with->bystanders, others.share(used()));
+    return good;
+}
+
 /* -------------------------------------------------------------------------------- the program */
 
 struct wishes {
-    double seconds = 240;
+    double seconds = 300;
     std::string json;
     std::string svg;
 };
@@ -419,32 +580,32 @@ bool report(const wishes &wanted, const measuring &with, const peers::results &f
     return (wanted.svg.empty() || peers::draw(wanted.svg, found)) && good;
 }
 
-int run(const wishes &wanted, redisContext *context, const std::function<double()> &used,
-        std::vector<library> *libraries)
+int run(const wishes &wanted, const bench::server &server, redisContext *context)
 {
-    peers::results found = {
-        bench::server_version(context), 0, {std::begin(SCENARIOS), std::end(SCENARIOS)}, {}};
-    if (!warm_up(context, libraries, &found)) {
-        return bench::interrupted != 0 ? 128 + bench::interrupted : 1;
+    const int port = std::stoi(server.url().substr(server.url().rfind(':') + 1));
+    peers::proxy proxy;
+    if (!proxy.start(port, DELAY_US)) {
+        fprintf(stderr, "cannot start the proxy: %s\n", strerror(errno));
+        return 1;
     }
-    /* A sixth of the time goes by until the last ones who wait have noticed the end of a batch. */
-    found.batch_seconds = wanted.seconds / 1.3 / ROUNDS / static_cast<double>(libraries->size()) /
-                          (static_cast<double>(found.scenarios.size()) - 0.75);
+    peers::results found;
+    found.server = bench::server_version(context);
+    found.scenarios.assign(std::begin(SCENARIOS), std::end(SCENARIOS));
+    found.loopback.name = "loopback";
+    found.delayed.name = "1 ms";
     bench::progress progress(wanted.seconds);
-    measuring with = {context, &progress, found.batch_seconds, 0};
-    bench::bystanders others;
-    others.begin(used());
-    bool measured = run_rounds(&with, *libraries, &found);
-    double share = others.share(used());
+    measuring with = {&server, &proxy, context, nullptr, &progress, 0, 0};
+    bool measured = compare(&with, port, wanted.seconds, &found, &found.loopback) &&
+                    compare(&with, proxy.port(), wanted.seconds, &found, &found.delayed);
     progress.clear();
     if (!measured) {
         fprintf(stderr, "%s\n", bench::interrupted != 0 ? "interrupted" : failure.c_str());
         return bench::interrupted != 0 ? 128 + bench::interrupted : 1;
     }
     bool good = report(wanted, with, found);
-    if (share > 0.1) {
+    if (with.bystanders > 0.1) {
         printf("OTHER PROGRAMS used %.0f %% of one processor meanwhile: run it again alone\n",
-               100 * share);
+               100 * with.bystanders);
     }
     return good ? 0 : 1;
 }
@@ -467,35 +628,9 @@ int main(int argc, char **argv)
         fprintf(stderr, "%s\n", server.error().c_str());
         return 1;
     }
-    const std::string port = server.url().substr(server.url().rfind(':') + 1);
-    team own({"build/release/bench/peers/ours", port});
-    team node({"node", "bench/peers/worker.js", port});
-    team python({"/usr/bin/python3", "bench/peers/worker.py", port});
-    team redis_plus_plus({"build/release/bench/peers/redis_plus_plus", port});
-    team *const teams[] = {&own, &node, &python, &redis_plus_plus};
-    for (team *each : teams) {
-        if (!each->start()) {
-            fprintf(stderr, "cannot start %d processes: %s\n", PROCESSES_MOST, strerror(errno));
-            return bench::interrupted != 0 ? 128 + bench::interrupted : 1;
-        }
-    }
-    std::vector<library> libraries = {
-        {"dlock", &own, ""},          {"redis-semaphore", &node, "set"},
-        {"redlock", &node, ""},       {"redlock-universal", &node, "set"},
-        {"redis-py", &python, "set"}, {"redis-plus-plus", &redis_plus_plus, "set"},
-    };
-    redisContext *context = server.connect();
+    connection context(server.connect(), redisFree);
     bench::settings facts;
     facts.tcp = true;
-    bench::show_facts(facts, context, "nothing is pinned");
-    auto used = [&] {
-        double all = server.processor_seconds();
-        for (const team *each : teams) {
-            all += each->processor_seconds();
-        }
-        return all;
-    };
-    status = run(wanted, context, used, &libraries);
-    redisFree(context);
-    return status;
+    bench::show_facts(facts, context.get(), "nothing is pinned");
+    return run(wanted, server, context.get());
 }

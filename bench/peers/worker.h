@@ -19,12 +19,13 @@ inline long long now_ns()
     return static_cast<long long>(now.tv_sec) * 1000000000 + now.tv_nsec;
 }
 
-/* Until then; the instants at which the lock was acquired and released. */
+/* Until then; the instants at which the lock was asked for, acquired and released. */
 template <typename taker> std::string take_turns(taker *with, long hold_ms, long long until)
 {
     std::string turns;
     long long acquired = 0;
     while (acquired < until) {
+        long long asked = now_ns();
         with->acquire();
         acquired = now_ns();
         if (hold_ms > 0 && acquired < until) {
@@ -33,7 +34,8 @@ template <typename taker> std::string take_turns(taker *with, long hold_ms, long
         }
         long long released = now_ns();
         with->release();
-        turns += std::to_string(acquired) + " " + std::to_string(released) + "\n";
+        turns += std::to_string(asked) + " " + std::to_string(acquired) + " " +
+                 std::to_string(released) + "\n";
     }
     return turns;
 }

@@ -37,6 +37,7 @@ async function takeTurns(taker, holdMs, until) {
     const turns = [];
     let acquired;
     do {
+        const asked = now();
         const held = await taker.acquire();
         acquired = now();
         if (holdMs > 0 && acquired < until) {
@@ -44,7 +45,7 @@ async function takeTurns(taker, holdMs, until) {
         }
         const released = now();
         await taker.release(held);
-        turns.push(`${acquired} ${released}\n`);
+        turns.push(`${asked} ${acquired} ${released}\n`);
     } while (acquired < until);
     return turns.join('');
 }

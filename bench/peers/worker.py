@@ -12,17 +12,18 @@ LEASE = 30
 
 
 def take_turns(lock, hold, until):
-    """Until then; the instants at which the lock was acquired and released."""
+    """Until then; the instants at which the lock was asked for, acquired and released."""
     turns = []
     acquired = 0
     while acquired < until:
+        asked = time.monotonic_ns()
         lock.acquire()
         acquired = time.monotonic_ns()
         if hold > 0 and acquired < until:
             time.sleep(hold)
         released = time.monotonic_ns()
         lock.release()
-        turns.append(f"{acquired} {released}\n")
+        turns.append(f"{asked} {acquired} {released}\n")
     return "".join(turns)
 
 
