@@ -337,7 +337,7 @@ NEEDS_deb := $(NEEDS_command) dpkg-deb=dpkg
 # The last two lines are for the samples in the docs.
 NEEDS_test-all := $(NEEDS_mutants) $(NEEDS_loops) $(NEEDS_neighbours) $(NEEDS_dist) $(NEEDS_deb) \
     $(NEEDS_linters) $(NEEDS_status) $(NEEDS_shells) cmark-gfm=cmark-gfm \
-    pkg-config=pkg-config cmake=cmake meson=meson $(NEEDS_clang_rt) ev.h=libev-dev \
+    pkg-config=pkg-config cmake=cmake meson=meson $(NEEDS_clang_rt) ev.h=libev-dev sqlite3=sqlite3 \
     asio.hpp=libasio-dev glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
 NEEDS_test-rest := $(NEEDS_test-all)
 NEEDS_lint := $(NEEDS_fuzz-replay) $(NEEDS_loops) $(NEEDS_compilers) clang-format=clang-format \

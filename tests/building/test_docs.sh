@@ -1,20 +1,11 @@
 #!/bin/sh
 # What the header, the pages (README.md, docs/), the Makefile and the licence say about each other
-# is true. What the pages show is compiled, and run where a server is all that it needs.
+# is true. The samples of the pages are compiled and run; test_guide.sh runs those of the guide.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/building/samples.sh
 pages="README.md $(echo docs/*.md)"
 reference=docs/reference.md
-
-# same WHAT ONE OTHER: two texts are the same, and not empty.
-same() {
-    [ -n "$2" ] && [ "$2" = "$3" ]
-    verdict $? "$1" "one:
-$2
-other:
-$3"
-}
 
 macro() { # its value
     sed -n "s/^#define $1 *(*\(-*[0-9]*\))*.*/\1/p" dlock.h
@@ -68,37 +59,24 @@ same 'the header ends with the text of LICENSE' \
 
 # --- the code that people copy ---
 
-compiler() { # of a file
-    case $1 in
-    *.cc) echo "${CXX:-g++} -std=gnu++17" ;;
-    *) echo "${CC:-cc}" ;;
+start_server
+for page in $pages; do
+    [ "$page" = docs/guide.md ] || extract "$page"
+done
+sed -n '/^USE IT/,/^[A-VX-Z]/s/^        //p' "$work/preamble" | here >"$work/preamble-1.c"
+
+# This script runs every sample in C and C++, and those in other languages that are named here.
+# test_any_usage.sh compares the samples of any-lock.md with the workers, and workflows.sh checks
+# the YAML. The README's first block names make's targets.
+untested=
+for file in "$work"/*-*.*; do
+    case ${file##*/} in
+    *.c | *.cc | command-*.sh | holders-*.sh | fuzzing-*.sh | building-1.cmake | building-1.ini) ;;
+    building-1.meson | *.yaml | any-lock-1.* | README-1.sh) ;;
+    *) untested="$untested ${file##*/}" ;;
     esac
-}
-
-# shellcheck disable=SC2086 # words
-${CC:-cc} $HIREDIS_CFLAGS -DDLOCK_IMPLEMENTATION -x c -c -o "$work/dlock.o" dlock.h
-
-# builds FILE COMPILER ARGUMENT...: runs the compiler. Making code of the implementation is slow. So
-# a C file that includes it is only checked together with it, and is then linked with dlock.o.
-builds() {
-    source=$1
-    driver=$2
-    shift 2
-    if [ "${source##*.}" = c ] && grep -q '^#define DLOCK_IMPLEMENTATION' "$source"; then
-        "$driver" -fsyntax-only -Wno-unused-command-line-argument "$@" &&
-            "$driver" -DDLOCKI_IMPLEMENTED "$work/dlock.o" "$@"
-    else
-        "$driver" "$@"
-    fi
-}
-
-# compiles WHAT FILE [FLAG]: as a beginner would compile it, but warnings count.
-compiles() {
-    # shellcheck disable=SC2046,SC2086 # words
-    said=$(builds "$2" $(compiler "$2") $3 -I. $HIREDIS_CFLAGS -Wall -Wextra -Wno-unused -Werror \
-        "$2" -o "$work/program" ${HIREDIS_LIBS:--lhiredis} -lpthread 2>&1)
-    same "$1 compiles and links" "$?$said" 0
-}
+done
+same 'each sample has a test' "none$untested" none
 
 # includes WHAT FILE: it has all the headers that it needs itself. Where it also gets the
 # implementation, that brings many, and what is missing would not be missed.
@@ -110,105 +88,103 @@ includes() {
     same "$1 includes what it needs" "$?$said" 0
 }
 
-sed -n '/^USE IT/,/^[A-VX-Z]/s/^        //p' "$work/preamble" >"$work/preamble.c"
-compiles "the program in the header's preamble" "$work/preamble.c"
-includes "the program in the header's preamble" "$work/preamble.c"
-
-# Each block of code of a page becomes a file PAGE-NUMBER.c or .cc. Those of the page on event loops
-# belong together, and get the anchors of their headings as names.
-for page in $pages; do
-    name=$(basename "$page" .md)
-    awk -v out="$work/$name" '
-        /^## / { heading = "-" tolower(substr($0, 4)); gsub(/ /, "-", heading) }
-        /^```(c|c\+\+|cpp)$/ {
-            file = out (out ~ /event-loops$/ ? heading : "-" ++n)
-            file = file ($0 == "```c" ? ".c" : ".cc")
-            next
-        }
-        /^```/ { file = ""; next }
-        file { print >file }' "$page"
-done
-
-# One that includes dlock.h is a whole file and is left as it is. Others are lines of a file: they
-# get every header, and are wrapped in a function if they have none of their own.
-cxx_context() {
-    printf '%s\n' '#include <iostream>' '#include <mutex>' 'using namespace std::chrono_literals;'
+# complete FILE: prints a program that runs these lines of a file. Statements get a function around
+# them. If the lines define functions, the last is called, with the variables of main() that have
+# the names of its parameters. The program holds two locks, for samples that list or watch them.
+complete() {
+    printf '%s\n' '#define DLOCK_CXX' '#include "dlock.h"'
+    printf '#include <%s.h>\n' errno poll pthread signal stdio stdlib string time unistd
+    case $1 in *.cc)
+        printf '%s\n' '#include <iostream>' '#include <mutex>' \
+            'using namespace std::chrono_literals;'
+        ;;
+    esac
+    if grep -q '^{' "$1"; then
+        cat "$1"
+        ! grep -q '^int main' "$1" || return 0
+        call=$(grep -B 1 '^{' "$1" | tail -n 2 |
+            sed -E '2d; s/\(void\)/()/; s/[^(,]*[ *&]([a-z_]+[(,)])/\1/g')
+    else
+        grep '^#' "$1"
+        echo 'static void sample(dlock_factory *factory, const char *url, const char *key)'
+        echo '{ dlock_lock lock = DLOCK_INIT; dlock_options options = {};'
+        case $1 in *.cc) echo 'dlock::factory locks(url);' ;; esac
+        echo '{'
+        grep -v '^#' "$1"
+        echo '} }'
+        call='sample(factory, url, key)'
+    fi
+    cat <<END
+static dlock_factory *to_stop;
+static void stop_sample(int number) { (void)number; dlock_stop(to_stop); }
+int main(void)
+{
+    const char *url = "unix://$socket", *key = "key";
+    int number = SIGTERM;
+    dlock_factory *factory = to_stop = dlock_open(url, NULL, NULL);
+    static dlock_lock held[2];
+    static dlock_options labelled;
+    labelled.label = "the test";
+    signal(SIGTERM, stop_sample);
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    if (!dlock_acquire(factory, &held[0], "leader", &labelled) ||
+        !dlock_acquire(factory, &held[1], "orders:7", &labelled)) {
+        return 1;
+    }
+    $call;
+    dlock_close(factory);
 }
+END
+}
+
+# runs WHAT FILE: its program ends well. A watch never ends, so it is stopped after its first line.
+runs() {
+    redis flushall >/dev/null
+    if grep -q 'while (dlock_watch' "$2"; then
+        start "$2.program"
+        until_true 20 [ -s "$out" ]
+        end TERM
+    else
+        run 20 "$2.program"
+    fi
+    check "$1 runs" is "$status" 0
+    ! grep -qE 'puts\(|\<printf\(|cout' "$2" || check "$1 prints" [ -s "$out" ]
+    ! grep -q 'acquired, fence' "$2" || check "$1 acquires" says 'acquired, fence 1'
+    case $1 in holders-*) check "$1 acquires" is "$(grep -c . "$out")" 1 ;; esac
+}
+
+# A sample that includes dlock.h is a whole program, and is left as it is.
 blocks=0
 for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
-    [ -f "$file" ] || continue
-    blocks=$((blocks + 1))
-    block=$(basename "$file")
+    block=${file##*/}
     case $block in fuzzing-*) continue ;; esac # a fuzz target: see below
+    blocks=$((blocks + 1))
     if grep -q '^#include "dlock.h"' "$file"; then
         compiles "$block, as it is," "$file"
         includes "$block" "$file"
-        continue
+    else
+        complete "$file" >"$work/whole"
+        mv "$work/whole" "$file"
+        compiles "$block" "$file" "$work/dlock.o"
     fi
-    mv "$file" "$work/block"
-    {
-        echo '#define DLOCK_CXX'
-        echo '#include "dlock.h"'
-        for name in errno poll pthread signal stdio stdlib string time unistd; do
-            echo "#include <$name.h>"
-        done
-        case $file in *.cc) cxx_context ;; esac
-        if grep -q '^{' "$work/block"; then
-            cat "$work/block"
-            grep -q 'main(' "$work/block" || echo 'int main() { return 0; }'
-        else
-            grep '^#' "$work/block"
-            echo 'void sample(dlock_factory *factory, const char *key);'
-            echo 'void sample(dlock_factory *factory, const char *key)'
-            echo '{ dlock_lock lock = DLOCK_INIT; dlock_options options = {};'
-            case $file in *.cc) echo 'dlock::factory locks("redis://127.0.0.1:6379");' ;; esac
-            echo '{'
-            grep -v '^#' "$work/block"
-            echo '} }'
-            echo 'int main(int argc, char **argv) {'
-            echo 'dlock_factory *factory = dlock_open(argv[argc - 1], NULL, NULL);'
-            echo 'sample(factory, "key"); dlock_close(factory); }'
-        fi
-    } >"$file"
-    compiles "$block" "$file" "$work/dlock.o"
-    mv "$work/program" "$file.program"
+    runs "$block" "$file"
 done
-same 'the pages have blocks of code' "$([ $blocks -gt 0 ] && echo yes)" yes
+check 'the pages have blocks of code' [ $blocks -gt 2 ]
 
-start_server
-here() { # a program that says where its server is, with this one in that place
-    cat "$@" | sed "s|redis://127.0.0.1:6379|unix://$socket|"
-}
-
-# The command that README.md gives for them, word by word.
+# The command that README.md gives, word by word, with the real header.
+mkdir "$work/first"
 sed -n 's/^    cc /cc /p' README.md >"$work/command"
-here "$work/README-1.c" >"$work/program.c" && cp dlock.h "$work"
-said=$(cd "$work" && sh -e ./command 2>&1)
+cp "$work/README-1.c" "$work/first/program.c" && cp dlock.h "$work/first"
+said=$(cd "$work/first" && sh -e ../command 2>&1)
 same "README.md's command compiles its first block" "$?$said$(wc -l <"$work/command")" 01
-run 20 "$work/a.out"
+run 20 "$work/first/a.out"
 check 'the first program of README.md acquires' says 'acquired, fence 1'
-for first in README-1 preamble; do
-    sed 's|127.0.0.1:6379|127.0.0.1:port|' "$work/$first.c" >"$work/program.c"
-    (cd "$work" && sh -e ./command)
-    run 20 "$work/a.out"
+for first in README-1 preamble-1; do
+    sed "s|unix://$socket|redis://127.0.0.1:port|" "$work/$first.c" >"$work/wrong.c"
+    compiles "$first, with a wrong URL," "$work/wrong.c"
+    run 20 "$work/wrong.c.program"
     check "$first: a wrong URL gives status 1" is "$status" 1
     check "$first: and the error of dlock_open" says port
-done
-
-for file in "$work"/README-*.cc "$work"/cxx-*.cc; do
-    here "$file" >"$work/program.cc"
-    compiles "$(basename "$file"), with a server," "$work/program.cc" "$(
-        grep -q '^#define DLOCK_IMPLEMENTATION' "$file" || echo "$work/dlock.o"
-    )"
-    run 20 "$work/program" "unix://$socket"
-    check "$(basename "$file") runs" is "$status" 0
-    ! grep -q fence "$file" || check "$(basename "$file") acquires" says 'acquired, fence 1'
-done
-
-# Each of these prints a line once it holds its lock.
-for program in "$work"/holders-*.program; do
-    run 20 "$program" "unix://$socket"
-    check "$(basename "$program" .program) acquires" is "$status $(grep -c . "$out")" '0 1'
 done
 
 # --- the connection strings
@@ -219,7 +195,7 @@ cat >"$work/opens.c" <<'END'
 int main(int argc, char **argv) { return argc != 2 || dlock_open(argv[1], NULL, NULL) == NULL; }
 END
 compiles 'a program that opens its argument' "$work/opens.c"
-cp "$work/program" "$work/opens"
+mv "$work/opens.c.program" "$work/opens"
 for kind in accepted:0 refused:1; do
     # shellcheck disable=SC2016 # backticks of Markdown
     sed -n "/^| ${kind%:*} |/,/^\$/s/^| \(\`[^|]*\) |.*/\1/p" $reference |
@@ -252,7 +228,7 @@ shown() { # LANGUAGE [PAGE]: the block of code in this language
 shown cmake >"$work/user/CMakeLists.txt"
 shown meson >"$work/user/meson.build"
 shown ini >"$work/user/subprojects/dlock.wrap"
-here "$work/README-1.c" >"$work/user/program.c"
+cp "$work/README-1.c" "$work/user/program.c"
 run 200 sh -ec "cd '$work/user'; cmake -S . -B by_cmake; cmake --build by_cmake; by_cmake/program"
 check "$building: CMake fetches dlock and builds a program" says 'acquired, fence 1'
 run 200 sh -ec "cd '$work/user'; meson setup by_meson; meson compile -C by_meson; by_meson/program"
@@ -263,8 +239,8 @@ check "$building: so does Meson" says 'acquired, fence 1'
 workflow() { # against this socket, from this step on
     shown yaml docs/stress.md | sed -n 's/^ *- run: //p' | tail -n "+$2" |
         sed "s|redis://[^ ']*|unix://$1|; s/--seconds 60/--seconds 3/" >"$work/steps"
-    run 300 env -C "$work/user" MAKEFLAGS= CFLAGS=-O0 GITHUB_STEP_SUMMARY="$work/summary.md" \
-        sh -e "$work/steps"
+    run 300 env -C "$work/user" MAKEFLAGS= CFLAGS='-O0 -g0' \
+        GITHUB_STEP_SUMMARY="$work/summary.md" sh -e "$work/steps"
 }
 workflow "$socket" 1
 check 'docs/stress.md: the workflow passes' eval "is $status 0 && says 'verdict: good'"
@@ -274,7 +250,9 @@ check 'docs/stress.md: without a server it fails' eval "is $status 2 && says 'mu
 # --- a fuzz target of the user's, in that clone
 
 cp "$work/fuzzing-1.c" "$work/user/dlock/fuzz/mine.c"
-run 300 env -C "$work/user/dlock" MAKEFLAGS= CFLAGS=-O0 sh -ec "$(shown sh docs/fuzzing.md)"
+# With DLOCK_STATIC, the compiler skips the functions of dlock that the target does not call.
+run 300 env -C "$work/user/dlock" MAKEFLAGS= CFLAGS='-O0 -DDLOCK_STATIC' \
+    sh -ec "$(shown sh docs/fuzzing.md)"
 check 'docs/fuzzing.md: the fuzzer finds the bug' says heap-buffer-overflow
 check 'docs/fuzzing.md: the input is kept' [ -s "$work"/user/dlock/fuzz/findings/mine-* ]
 check 'docs/fuzzing.md: make fails' is "$status" 2
@@ -294,12 +272,9 @@ loop() {
     first=$work/event-loops.c
     ! grep -q '^int main' "$1" || first=/dev/null # it is a whole program by itself
     whole=$work/loop.${1##*.}
-    here "$first" "$1" >"$whole"
-    # shellcheck disable=SC2046,SC2086 # words
-    said=$(builds "$whole" $(compiler "$1") $flags -I. $HIREDIS_CFLAGS -Wall -Wextra -Wno-unused \
-        -Werror "$whole" -o "$work/loop" ${HIREDIS_LIBS:--lhiredis} -lpthread $flags 2>&1)
-    same "$anchor: compiles and links" "$?$said" 0
-    run 20 "$work/loop"
+    cat "$first" "$1" >"$whole"
+    compiles "$anchor:" "$whole" "$flags"
+    run 20 "$whole.program"
     check "$anchor: ends" is "$status" 0
     check "$anchor: both have had the lock" is "$(grep -c '^[fs][a-z]* acquired$' "$out")" 2
     package=$(column 3)
@@ -311,6 +286,8 @@ for file in "$work"/event-loops-*; do
     */event-loops-qt.cc)
         # Qt's package brings a desktop's graphics, 80 MB. So this one is compiled with a stand-in
         # that has as much of Qt as it uses, and is not run. It was seen to run with Qt 6.4.2.
+        sed -n '/^## Qt/,/^```/p' $loops | tr '\n' ' ' >"$out"
+        check 'qt: the page says that no test runs it' says 'not run'
         mkdir "$work/qt"
         cat >"$work/qt/QCoreApplication" <<'END'
 struct QEventLoop { enum flags { WaitForMoreEvents }; };
@@ -373,13 +350,13 @@ done
 # shellcheck disable=SC2013,SC2086 # words
 for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     # Flags of other programs.
-    case $word in --cflags | --libs | --depth | --daemonize | --health-*) continue ;; esac
+    case $word in --cflags | --libs | --depth | --daemonize | --eval | --health-*) continue ;; esac
     check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
         tests/servers tests/support src/protocol/url_cli.h
 done
 
-# shellcheck disable=SC2086 # words
-sed -n 's/^    redis-cli //p' $pages >"$work/asked"
+# shellcheck disable=SC2016,SC2086 # backticks of Markdown; words
+sed -n '/^```/,/^```/d; s/^    redis-cli //p' $pages >"$work/asked"
 while read -r words; do
     # shellcheck disable=SC2086 # words
     said=$(redis -e $words 2>&1 </dev/null)
@@ -387,21 +364,16 @@ while read -r words; do
 done <"$work/asked"
 
 # The command dlock: its help, and the lines for a shell, which end well and say what they say.
-export PATH="$PWD/build/debug:$PATH"
-said=$(MAKEFLAGS='' make --no-print-directory build/debug/dlock 2>&1)
-verdict $? 'make build/debug/dlock' "$said"
+provide_command
 same 'docs/command.md has what dlock --help prints' "$(dlock --help)" \
     "$(sed -n '/^    usage: dlock/,$s/^    //p' docs/command.md)"
 looked_at() { sed -n 's/^ *\(ok\|warning\|problem\)  *\(.\{12\}\).*/\2/p' "$@"; }
 same 'docs/command.md has what dlock doctor looks at' \
     "$(dlock -u "unix://$socket" doctor | looked_at)" "$(looked_at docs/command.md)"
-# shellcheck disable=SC2016 # backticks of Markdown
-sed -n '/^```sh$/,/^```$/p' docs/command.md | sed '/^```/d' >"$work/shell"
-here "$work/shell" >"$work/shell.sh"
-run 60 sh -e "$work/shell.sh"
+run 60 sh -ec "$(cat "$work"/command-*.sh)"
 check 'docs/command.md: the lines for a shell end well' is "$status" 0
 check 'docs/command.md: both commands ran' is "$(grep -c . "$out")" 2
-run 60 sh -ec "$(shown sh docs/holders.md | here -)"
+run 60 sh -ec "$(cat "$work"/holders-*.sh)"
 check 'docs/holders.md: the command gets a seat' says 'training on GPU 0'
 
 # --- the pages about each other, and about the header ---

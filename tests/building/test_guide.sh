@@ -1,0 +1,258 @@
+#!/bin/sh
+# Runs every sample of docs/guide.md, against a real Redis and a real SQLite.
+
+cd "$(dirname "$0")/../.." || exit 1
+. tests/building/samples.sh
+provide_command
+start_server
+extract README.md
+extract docs/guide.md
+export work socket
+
+same 'the page has the samples that this script runs' \
+    "$(printf '%s\n' "$work"/guide-* | sed 's/.*guide-//' | LC_ALL=C sort | xargs)" \
+    '1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c'
+
+# The first sample sets DLOCK_URL. The redis-cli of the samples reaches the same server.
+unset DLOCK_URL REDIS_URL
+# shellcheck source=/dev/null
+. "$work/guide-1.sh"
+same 'the page sets DLOCK_URL' "$(printenv DLOCK_URL)" "unix://$socket"
+mkdir "$work/bin"
+printf '#!/bin/sh\nexec %s -s %s "$@"\n' "$(command -v redis-cli)" "$socket" >"$work/bin/redis-cli"
+chmod +x "$work/bin/redis-cli"
+PATH=$work/bin:$PATH
+
+# Each C sample replaces the middle of the README's program. Its work() runs the script $WORK.
+cat >"$work/work.h" <<'END'
+#include <stdio.h>
+#include <stdlib.h>
+static void work(unsigned long long fence)
+{
+    char command[64];
+    snprintf(command, sizeof command, "DLOCK_FENCE=%llu exec \"$WORK\"", fence);
+    if (system(command) != 0) {
+        exit(1);
+    }
+}
+END
+for sample in "$work"/guide-*.c; do
+    {
+        sed '/dlock_options/,$d' "$work/README-1.c"
+        cat "$sample"
+        sed -n '/dlock_close/,$p' "$work/README-1.c"
+    } >"$work/whole"
+    mv "$work/whole" "$sample"
+    compiles "${sample##*/}" "$sample" "-include $work/work.h"
+done
+
+script() { # NAME: saves standard input as a program
+    { echo '#!/bin/sh' && cat; } >"$work/$1"
+    chmod +x "$work/$1"
+}
+
+# One step of work. It logs who works, and lasts as long as the file NAME.busy exists.
+script step <<'END'
+echo "$NAME $DLOCK_FENCE" >>"$work/steps"
+sleep 0.1
+while [ -e "$work/$NAME.busy" ]; do sleep 0.1; done
+END
+export WORK="$work/step"
+
+# spawn NAME COMMAND...: starts a process in $work that writes to NAME.said, and sets pid.
+spawn() {
+    name=$1
+    shift
+    env -C "$work" NAME="$name" "$@" >"$work/$name.said" 2>&1 </dev/null &
+    pid=$!
+    children="$children $pid"
+}
+forget() { children=$(echo "$children " | sed "s/ $1 / /"); }
+ends_well() { until_true 60 has_exited "$1" && forget "$1" && wait "$1"; }
+crash() { kill -9 "$1" && forget "$1" && wait "$1"; } 2>/dev/null
+new_scene() { : >"$work/steps" && : >"$out"; }
+workers() { cut -d ' ' -f 1 "$work/steps" | uniq | xargs; }
+have_worked() { is "$(workers)" "$1"; }
+has_waiters() { dlock status --json "$1" | grep -q "\"waiters\": $2\\>"; }
+is_free() { is "$(redis exists "$1")" 0; }
+
+# --- a lock
+
+new_scene
+run 60 env NAME=one "$work/guide-1.c.program"
+same 'a lock: the work is done' "$status $(workers)" '0 one'
+check 'a lock: the work gets a fence' grep -qx 'one [1-9][0-9]*' "$work/steps"
+check 'a lock: it is released' is_free account:42
+run 60 dlock account:42 env NAME=two "$work/guide-1.c.program"
+check 'a lock: a second process finds it busy' says 'try again later'
+mv "$socket" "$socket.away"
+run 60 env NAME=three "$work/guide-1.c.program"
+mv "$socket.away" "$socket"
+check 'a lock: a missing server is another error' says "${socket##*/}"
+same 'a lock: neither of them works' "$(workers)" one
+
+# --- waiting
+
+new_scene
+touch "$work/holder.busy"
+cp "$work/step" "$work/deploy.sh"
+spawn holder dlock deploy ./step
+check 'waiting: the lock is held' until_true 60 have_worked holder
+holder=$pid
+spawn program ./guide-2.c.program
+check 'waiting: the program waits' until_true 60 has_waiters deploy 1
+program=$pid
+spawn command sh -e guide-2.sh
+check 'waiting: the command waits' until_true 60 has_waiters deploy 2
+rm "$work/holder.busy"
+check 'waiting: all end well' eval "ends_well $holder && ends_well $program && ends_well $pid"
+same 'waiting: they work in order of arrival' "$(workers)" 'holder program command'
+
+# --- long work
+
+is_renewed() { # KEY: it has more time left than at the last look
+    earlier=$left
+    left=$(redis pttl "$1")
+    [ "$earlier" -gt 0 ] && [ "$left" -gt "$earlier" ]
+}
+new_scene
+touch "$work/importer.busy"
+spawn importer ./guide-3.c.program
+check 'long work: it begins' until_true 60 have_worked importer
+left=0
+check 'long work: the lease is renewed during a step' until_true 30 is_renewed import
+run 60 dlock break import
+rm "$work/importer.busy"
+check 'long work: it ends when the lock is lost' ends_well "$pid"
+check 'long work: it skips the remaining steps' [ "$(wc -l <"$work/steps")" -lt 100 ]
+check 'long work: it reports the loss' [ -s "$work/importer.said" ]
+
+# --- a cron job
+
+script backup <<'END'
+echo "$NAME" >>"$work/steps"
+[ "$NAME" != failing ]
+END
+sed -n '/^\*\*In a crontab/,/^\*\*/s/^    //p' README.md | here >"$work/README-1.crontab"
+for page in guide README; do
+    # What cron does: it exports the variables, and runs the text after the five fields.
+    sed -E "/^PATH=/d; s/^[A-Z_]+=/export &/; s/^([0-9*][^ ]* +){5}//
+        s|/usr/local/bin/dlock|dlock|; s|/usr/local/bin/|$work/|" \
+        "$work/$page-1.crontab" >"$work/job"
+    new_scene
+    statuses=
+    for host in failing first late; do
+        run 60 env -u DLOCK_URL NAME=$host sh "$work/job"
+        statuses=$statuses$status
+    done
+    same "cron in $page: a failed job is retried, and a late host skips it" \
+        "$statuses $(workers)" '100 failing first'
+    run 60 dlock break backup
+done
+
+# --- a leader
+
+new_scene
+touch "$work/a.busy" "$work/b.busy"
+spawn a ./guide-4.c.program
+check 'a leader: the first process leads' until_true 60 have_worked a
+first=$pid
+spawn b ./guide-4.c.program
+check 'a leader: the second waits' until_true 60 has_waiters leader 1
+left=0
+check 'a leader: the lease is renewed' until_true 30 is_renewed leader
+run 60 dlock break leader
+check 'a leader: after a loss the second leads' until_true 60 have_worked 'a b'
+rm "$work/a.busy"
+check 'a leader: the first waits again' until_true 60 has_waiters leader 1
+new_scene
+crash "$pid"
+check 'a leader: after a crash the first takes over' until_true 60 have_worked a
+crash "$first"
+rm "$work/b.busy"
+
+# --- the fence
+
+# in_sql and in_redis ID FENCE [VALUE] read or write, and print the value or "rejected".
+script in_sql <<'END'
+sample=2
+[ $# -eq 2 ] || sample=3
+value=$(sqlite3 -bail -init /dev/null "$work/db" ".parameter set :id $1" \
+    ".parameter set :fence $2" ".parameter set :balance ${3:-0}" ".read $work/guide-$sample.sql") &&
+    echo "${value:-rejected}"
+END
+script in_redis <<'END'
+value=$(redis-cli --eval "$work/fenced.lua" "balance:$1" , "$2" $3)
+case $value in STALE*) echo rejected ;; *) echo "${value:-0}" ;; esac
+END
+cp "$work/guide-1.lua" "$work/fenced.lua"
+sql() { sqlite3 -bail -init /dev/null "$work/db" "$1"; }
+check 'SQL: the table is created' sql ".read $work/guide-1.sql"
+# SQLite stores 64 bits in any integer column, but other databases do not.
+same 'SQL: the fence has 64 bits' \
+    "$(sql "SELECT type FROM pragma_table_info('accounts') WHERE name = 'fence'")" BIGINT
+
+for storage in sql redis; do
+    while read -r fence value expected what; do
+        # shellcheck disable=SC2086 # a read has no value
+        same "$storage: $what" "$("$work/in_$storage" 7 "$fence" ${value#-} 2>&1 </dev/null)" \
+            "$expected"
+    done <<'END'
+999               -  0         the first holder reads a missing entry
+999               5  5         it writes
+999               6  6         it writes again with the same fence
+999               -  6         it reads again
+1000              -  6         the second holder reads: fences are compared as numbers
+999               7  rejected  that read alone stops the first holder's write
+999               -  rejected  and its read
+1000              -  6         neither has changed the value
+1000              8  8         the second holder writes
+9007199254740990  -  8         a fence of 53 bits reads
+9007199254740990  9  9         and writes
+9007199254740991  -  9         the largest fence reads
+9007199254740990  1  rejected  a fence that is smaller by one cannot write
+9007199254740990  -  rejected  and cannot read
+9007199254740991  2  2         the largest fence writes
+END
+done
+
+# The page's first program reads both balances, and is paused before it adds 1 to each.
+script paused <<'END'
+sql=$("$work/in_sql" 42 "$DLOCK_FENCE")
+redis=$("$work/in_redis" 42 "$DLOCK_FENCE")
+echo "read $sql $redis"
+echo $$ >"$work/paused.pid"
+kill -STOP $PPID $$
+echo "sql $("$work/in_sql" 42 "$DLOCK_FENCE" $((sql + 1)))"
+echo "redis $("$work/in_redis" 42 "$DLOCK_FENCE" $((redis + 1)))"
+END
+script add_ten <<'END'
+"$work/in_sql" 42 "$DLOCK_FENCE" $(($("$work/in_sql" 42 "$DLOCK_FENCE") + 10))
+END
+is_paused() { worker=$(cat "$work/paused.pid") && grep -q '^State:.T' "/proc/$worker/status"; }
+has_said() { grep -qx "$1" "$work/old.said"; }
+: >"$work/paused.pid"
+spawn old env WORK=./paused ./guide-1.c.program
+check 'a pause: the first holder is stopped' until_true 60 is_paused 2>/dev/null
+children="$children $worker"
+check 'a pause: it has read both balances' has_said 'read 0 0'
+run 60 dlock account:42 "$work/add_ten"
+same 'a pause: after the lease, another holder writes in SQL' "$status $(cat "$out")" '0 10'
+run 60 env -C "$work" sh -e guide-3.sh
+same "a pause: the page's command writes in Redis" "$status $(cat "$out")" '0 10'
+kill -CONT "$pid" "$worker"
+check 'a pause: the first holder resumes, and ends' ends_well "$pid"
+forget "$worker"
+check 'a pause: SQL rejects its write' has_said 'sql rejected'
+check 'a pause: Redis rejects its write' has_said 'redis rejected'
+same 'a pause: the later writes are intact' \
+    "$(sql 'SELECT balance FROM accounts WHERE id = 42') $(redis hget balance:42 value)" '10 10'
+
+run 60 env -C "$work" sh -e guide-3.sh
+same "the page's command adds to the old balance" "$status $(cat "$out")" '0 20'
+redis hset balance:42 fence 9007199254740991 >/dev/null
+run 60 env -C "$work" sh -e guide-3.sh
+same "the page's command fails if its fence is rejected" "$status $(grep -c STALE "$out")" '1 1'
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
