@@ -240,15 +240,16 @@ RUNNER := sh tools/run.sh
 BUILT_FOR = $(filter-out %/,$(filter build/%,$(subst ',,$(1))))
 # The fuzzers' seeds, and every input that once found a bug. The second argument is for options.
 REPLAY = $(foreach target,$(TARGETS),'build/$(1)/replay_$(target) $(2) fuzz/corpus/$(target)')
-# Scripts that test whole programs, and the programs that they use without naming them. The second
-# argument names scripts of the command to leave out.
-WHOLE = 'tests/examples/test_dinner.sh build/$(1)/dinner' \
+# Scripts that test whole programs: the examples and the stress test; and the command, without the
+# scripts in the second argument.
+PROGRAMS = 'tests/examples/test_dinner.sh build/$(1)/dinner' \
     'tests/examples/test_examples.sh build/$(1)/' \
-    $(patsubst %,'% build/$(1)/mutex',$(wildcard tests/stress/test_mutex*.sh)) \
-    $(patsubst %,'% build/$(1)/dlock',$(filter-out $(2),$(wildcard tests/cli/test_command*.sh)))
+    $(patsubst %,'% build/$(1)/mutex',$(wildcard tests/stress/test_mutex*.sh))
+CLI = $(patsubst %,'% build/$(1)/dlock',$(filter-out $(2),$(wildcard tests/cli/test_command*.sh)))
 # These compile their own programs without a sanitizer, so `make asan` would only repeat them.
 SELF_BUILT := tests/cli/test_command_layers.sh tests/cli/test_command_portable.sh
-UNNAMED = $(addprefix build/$(1)/,$(EXAMPLES) sentinels nodes)
+# The programs that scripts use without naming them. The second argument leaves out the examples.
+UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 # Tests of random schedules; DLOCK_SEEDS sets their number.
 SEEDED := $(filter-out test_model,$(call TESTS_WITH,DLOCK_SEEDS))
 
@@ -261,7 +262,7 @@ CORE := $(CORE_SCRIPTS) 'tests/stress/test_sim_short.sh build/debug/sim 60' $(ca
     $(CORE_TESTS:%=build/debug/%) $(call REPLAY,debug,--mutations 20)
 # make test-rest
 REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
-    'tests/stress/test_sim.sh build/release/sim' $(call WHOLE,debug) \
+    'tests/stress/test_sim.sh build/release/sim' $(call PROGRAMS,debug) $(call CLI,debug) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
     'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
     'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \
@@ -273,9 +274,10 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
 # make test-all: both, without the short runs of what REST runs at full length.
 ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS) \
     $(call CONTROLS,debug)
-SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' $(call WHOLE,asan,$(SELF_BUILT)) \
-    $(addprefix build/asan/,$(call TESTS_IN,stress live model engine unit)) \
-    $(call CONTROLS,asan) \
+# QUICK=1 sanitizes the library and the command, but not the examples and the stress programs.
+SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' \
+    $(if $(QUICK),,$(call PROGRAMS,asan) $(call CONTROLS,asan)) $(call CLI,asan,$(SELF_BUILT)) \
+    $(addprefix build/asan/,$(call TESTS_IN,$(if $(QUICK),,stress model) live engine unit)) \
     $(call REPLAY,asan,--mutations 50)
 # Tests in which a process has several threads.
 THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
@@ -388,7 +390,8 @@ test-rest: $(call BUILT_FOR,$(REST)) $(call UNNAMED,debug)  ## run what test-all
 test-cxx: $(CXX_SUITES)  ## test the C++ layer with gcc and clang, and sanitizers (CXX_VARIANTS)
 	@$(RUNNER) build/cxx/log $^
 
-asan: $(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan)  ## run the tests under ASan and UBSan
+asan: $(call UNNAMED,asan,$(QUICK))
+asan: $(call BUILT_FOR,$(SANITIZED))  ## run the tests under ASan and UBSan
 	@ASAN_OPTIONS=detect_stack_use_after_return=1 UBSAN_OPTIONS=print_stacktrace=1 \
 	    DLOCK_SEEDS=1000 $(RUNNER) build/asan/log $(SANITIZED)
 
@@ -561,10 +564,13 @@ $(SCRIPTS:%=lint/%): lint/%: | deps
 lint/tools/lint-exempt.txt:
 	@$(if $(GONE),echo 'tools/lint-exempt.txt lists files that do not exist: $(GONE)' >&2; exit 1)
 
-lint: $(LINT_FILES)
+.PHONY: is-formatted
+is-formatted: | deps
+	@sh tools/format.sh check $(SOURCES)
+
+lint: is-formatted $(LINT_FILES)
 lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run the linters
-	@sh tools/format.sh check $(SOURCES) || bad=1; \
-	luacheck --quiet --formatter plain src/scripts || bad=1; \
+	@luacheck --quiet --formatter plain src/scripts || bad=1; \
 	sh tools/mutants.sh --check || bad=1; \
 	! LC_ALL=C.UTF-8 grep -nE '.{101}' $(SOURCES) $(SCRIPTS) Makefile || bad=1; \
 	for file in $(SCRIPTS); do $$(sed -n "1s/^#!//p" $$file) -n $$file || bad=1; done; \

@@ -1,4 +1,4 @@
-"""Runs the scenarios with popular lock libraries, and prints the table of docs/any-lock.md.
+"""Runs the scenarios with popular lock libraries, and prints a table of the results.
 
 usage: peers.py ANY DLOCK_WORKER [OPTION OF ANY...]
 

@@ -1,10 +1,39 @@
 #!/bin/sh
 # Compiles the small programs in compile/ in every way that the header promises to support, with
-# warnings as errors, and runs most. What must not compile has to say why.
+# warnings as errors, and runs most. What must not compile has to say why. With QUICK set, each
+# compiler takes half of the variants that differ only in a macro or in the mix of C and C++.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/building/compile.sh
 mkdir "$work/gcc" "$work/clang"
+
+files() {
+    works "$c: two files, C and C" unit_with.c unit_without.c
+    works "$c: two files, C and C++" unit_with.c unit_without.cc
+    works "$c: two files, C++ and C" unit_with.cc unit_without.c
+    works "$c: two files, C++ and C++" unit_with.cc unit_without.cc
+    works "$c: two files, DLOCK_STATIC in both" static_one.c static_two.c
+    works "$c: two files, another DLOCK_KEY_MAX is noticed" unit_with.c key_max.c
+    works "$c: included again and again" twice.c
+    works "$c: DLOCK_MALLOC and DLOCK_FREE" memory.c
+    works "$c: DLOCK_DEF" linkage.c
+}
+
+macros() {
+    for flags in -DDLOCK_KEY_MAX=16 -DDLOCK_KEY_MAX=1024 -DDLOCK_DEBT_MAX=2 \
+        '-include assert.h -DDLOCK_ASSERT=assert'; do
+        works "$c: $flags" calls.c
+        parses "$cxx: $flags" calls.cc
+    done
+    flags=-DDLOCK_STATIC
+    works "$c: $flags" calls.c
+    works "$cxx: $flags" calls.cc
+    flags=-DDLOCK_TLS
+    threads="$TLS_LIBS -lpthread"
+    works "$c: $flags" calls.c
+    works "$cxx: $flags" calls.cc
+    threads=-lpthread
+}
 
 # suite C-COMPILER C++-COMPILER
 suite() {
@@ -27,29 +56,8 @@ suite() {
 
     c_std='c99'
     cxx_std='c++11'
-    works "$c: two files, C and C" unit_with.c unit_without.c
-    works "$c: two files, C and C++" unit_with.c unit_without.cc
-    works "$c: two files, C++ and C" unit_with.cc unit_without.c
-    works "$c: two files, C++ and C++" unit_with.cc unit_without.cc
-    works "$c: two files, DLOCK_STATIC in both" static_one.c static_two.c
-    works "$c: two files, another DLOCK_KEY_MAX is noticed" unit_with.c key_max.c
-    works "$c: included again and again" twice.c
-    works "$c: DLOCK_MALLOC and DLOCK_FREE" memory.c
-    works "$c: DLOCK_DEF" linkage.c
-
-    for flags in -DDLOCK_KEY_MAX=16 -DDLOCK_KEY_MAX=1024 -DDLOCK_DEBT_MAX=2 \
-        '-include assert.h -DDLOCK_ASSERT=assert'; do
-        works "$c: $flags" calls.c
-        parses "$cxx: $flags" calls.cc
-    done
-    flags=-DDLOCK_STATIC
-    works "$c: $flags" calls.c
-    works "$cxx: $flags" calls.cc
-    flags=-DDLOCK_TLS
-    threads="$TLS_LIBS -lpthread"
-    works "$c: $flags" calls.c
-    works "$cxx: $flags" calls.cc
-    threads=-lpthread
+    [ "$QUICK" ] && [ "$c" = clang ] || files
+    [ "$QUICK" ] && [ "$c" = gcc ] || macros
     flags='-O3 -fPIC -fvisibility=hidden'
     works "$c: $flags" calls.c
 

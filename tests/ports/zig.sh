@@ -4,7 +4,8 @@
 #     zig.sh macos|freebsd
 #
 # zig brings the system's headers and the list of its symbols; those of FreeBSD since 0.15. The
-# script uses $ZIG, or else the zig on PATH, or else fetches one from conda-forge.
+# script uses $ZIG, or else the zig on PATH, or else fetches one from conda-forge. With QUICK set,
+# macOS gets only one processor, and no examples.
 # shellcheck disable=SC2086 # flags are words
 
 cd "$(dirname "$0")/../.." || exit 1
@@ -15,6 +16,7 @@ case ${1:-} in
 macos)
     targets='aarch64-macos.11.0 x86_64-macos.11.0' prefix=_ unhide=-D_DARWIN_C_SOURCE
     examples='examples/*.c' examples_cxx='examples/*.cc'
+    [ -z "$QUICK" ] || targets=${targets% *} examples='' examples_cxx=''
     ;;
 freebsd) targets=x86_64-freebsd.14.0 prefix='' unhide=-D__BSD_VISIBLE examples='' examples_cxx='' ;;
 *) echo 'usage: zig.sh macos|freebsd' >&2 && exit 2 ;;

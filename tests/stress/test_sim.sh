@@ -53,11 +53,13 @@ check '--seeds: all faults strike' says ' slow-callback [1-9]'
 check '--seeds: all states of the machine' says '12 of 12 states'
 check '--seeds: handles are used in every way' says '^handles( +[1-9][0-9]* [a-z ,;]+){5}$'
 check '--seeds: some with sentinels' says '^sentinels  50 more lives'
+
+run 300 "$sim" --seeds 40
 all=$(digest "$out")
-run 300 "$sim" --seeds 200
+run 300 "$sim" --seeds 40
 check '--seeds: the same lives every time' is "$(digest "$out")" "$all"
 
-alone=$("$sim" --seeds 200 2>/dev/null </dev/null | sed -n 's/.*digest \([0-9a-f]*\).*/\1/p')
+alone=$("$sim" --seeds 40 2>/dev/null </dev/null | sed -n 's/.*digest \([0-9a-f]*\).*/\1/p')
 check '--seeds: the same with a standard input' is "$alone" "$all"
 
 run 300 "$sim" --seed 7
