@@ -237,6 +237,12 @@ static bool nemesis_can_go_on(void)
     return trouble == NULL;
 }
 
+static bool is_interrupted(void)
+{
+    crew_wait(&run.crew.interrupted);
+    return run.crew.interrupted != 0;
+}
+
 /* Near its end nothing is broken any more: whatever happened before, everybody is served again. */
 static bool run_processes(void)
 {
@@ -272,7 +278,7 @@ static bool run_processes(void)
     crew_end(&run.crew);
     clear_progress();
     for (int key = 0; good && key < run.work.keys; key++) {
-        if (!worker_sweep(&run.work, key)) {
+        if (!worker_sweep(&run.work, key, is_interrupted)) {
             crew_trouble(&run.crew, FINDING_LITTERED, -1, key);
         }
     }

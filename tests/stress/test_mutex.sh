@@ -213,6 +213,17 @@ run 60 "$mutex" --url "unix://$socket" --seconds 4 --json "$work/json"
 check "a server of the user's: status 0" is "$status" 0
 check "a server of the user's: processes were killed" json 'kill-holder' '[1-9][0-9]*'
 check "a server of the user's: our keys are gone, theirs is not" no_key_but_theirs
+
+# The check after a run waits for a dead holder's lease, which here is too long to wait for.
+plants_a_holder() {
+    key=$(redis keys '*:fence' | sed -n '1s/^{\(.*\)}:fence$/\1/p')
+    [ -n "$key" ] && is "$(redis set "$key" dead nx px 600000)" OK
+}
+start "$mutex" --url "unix://$socket" --processes 1 --keys 1 --faults none --expiry-ms 60000
+check 'a dead holder: it gets the lock' until_true 60 plants_a_holder
+end INT
+check 'a dead holder: SIGINT ends the run all the same' is "$status" 130
+check 'a dead holder: our keys are gone' no_key_but_theirs
 unharmed() { ! redis info commandstats | grep -E 'flushall|flushdb|pause|shutdown'; }
 check "a server of the user's: nothing was done to it" unharmed
 leaves_nothing "a server of the user's"

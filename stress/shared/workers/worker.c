@@ -24,6 +24,7 @@ enum {
     PROBE_RETRIES = 3,
     SWEEP_LEASES = 20,       /* of the dead, one after the other                        */
     SWEEP_MS = 5000,
+    SWEEP_CALL_MS = 1000,
     RENEWAL_MS = 2           /* a validity that seems to grow by so little was rounded  */
 };
 
@@ -549,20 +550,38 @@ bool worker_probe(const struct work *work, char *why, size_t room)
     return good;
 }
 
+/* Waits for the lock in short calls, so that the user can end the wait between them. */
+static bool sweep_acquire(dlock_factory *factory, const char *name, int64_t expiry_ms,
+                          bool (*is_interrupted)(void))
+{
+    const dlock_options options = {.expiry_ms = expiry_ms, .wait_ms = SWEEP_CALL_MS};
+    int64_t ends_us = now_us() + (SWEEP_LEASES * expiry_ms + SWEEP_MS) * 1000;
+    while (!dlock_acquire(factory, &lock, name, &options)) {
+        int code = dlock_why(&lock)->code;
+        bool may_change = code == DLOCK_TIMEOUT || code == DLOCK_UNREACHABLE;
+        if (!may_change || now_us() >= ends_us || is_interrupted()) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* What the dead have left in line is cleared by whoever comes after them, and what a connection
  * that does not know yet keeps alive lasts a lease. That no server answers is not the lock's, and
  * is waited for once, not again for each key. */
-static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms)
+static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms,
+                  bool (*is_interrupted)(void))
 {
-    dlock_options options = {.expiry_ms = expiry_ms,
-                             .wait_ms = SWEEP_LEASES * expiry_ms + SWEEP_MS};
     static bool unreachable;
     dlock_info info;
     dlock_error error;
     if (unreachable) {
         return true;
     }
-    if (!dlock_acquire(factory, &lock, name, &options) || !dlock_release(&lock)) {
+    if (!sweep_acquire(factory, name, expiry_ms, is_interrupted) || !dlock_release(&lock)) {
+        if (is_interrupted()) {
+            return true;
+        }
         complain("at the end, %s: %s", name, dlock_why(&lock)->text);
         unreachable = dlock_why(&lock)->code == DLOCK_UNREACHABLE;
         return unreachable;
@@ -578,12 +597,12 @@ static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms)
     return info.waiters == 0;
 }
 
-bool worker_sweep(const struct work *work, int key)
+bool worker_sweep(const struct work *work, int key, bool (*is_interrupted)(void))
 {
     char name[WORKER_KEY_MAX];
     dlock_factory *factory = dlock_open(work->url, NULL, NULL);
     worker_key(work, key, name);
-    bool good = factory != NULL && swept(factory, name, work->expiry_ms);
+    bool good = factory != NULL && swept(factory, name, work->expiry_ms, is_interrupted);
     dlock_close(factory);
     return good;
 }
