@@ -274,18 +274,17 @@ REST := $(filter-out $(CORE_SCRIPTS),$(wildcard tests/building/test_*.sh)) \
 # make test-all: both, without the short runs of what REST runs at full length.
 ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS) \
     $(call CONTROLS,debug)
-# QUICK=1 sanitizes the library and the command, but not the examples and the stress programs.
+# QUICK=1 sanitizes only the library and the command, and leaves the fuzzers' seeds to `make fuzz`.
 SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' \
     $(if $(QUICK),,$(call PROGRAMS,asan) $(call CONTROLS,asan)) $(call CLI,asan,$(SELF_BUILT)) \
     $(addprefix build/asan/,$(call TESTS_IN,$(if $(QUICK),,stress model) live engine unit)) \
-    $(call REPLAY,asan,--mutations 50)
+    $(if $(QUICK),,$(call REPLAY,asan,--mutations 50))
 # Tests in which a process has several threads.
 THREADED := $(sort test_live_renew $(call TESTS_WITH,pthread_create))
 # Those that show what another hiredis, or another server, does otherwise.
-# QUICK=1 leaves out slow suites whose replies the other suites parse too.
-SLOW_PARSING := test_url $(addprefix test_engine_,tls patience awake told random)
-PARSING := $(filter-out $(if $(QUICK),$(SLOW_PARSING)),$(call TESTS_IN,unit engine)) \
-    test_live_acquire test_live_queue
+# QUICK=1 keeps only the suites that are about replies.
+PARSING := $(if $(QUICK),test_wire test_transport test_engine_replies test_engine_bytes \
+    test_engine_calls,$(call TESTS_IN,unit engine)) test_live_acquire test_live_queue
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
 # Those that also run on servers with DELEX and DELIFEQ.
 NEWEST := test_live_scripts test_live_features

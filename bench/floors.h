@@ -1,5 +1,5 @@
-/* Locks that do less than dlock, as pairs of scripts. They show which part of dlock's time no tuning
- * can remove. None of them handles an error, a repeated request or a sharer.
+/* Locks that do less than dlock, as pairs of scripts. They show which part of dlock's time no
+ * tuning can remove. None of them handles an error, a repeated request or a sharer.
  *
  * KEYS: lock, queue, fence. ARGV: the owner, which is also the channel that notifies it. */
 #ifndef BENCH_FLOORS_H

@@ -49,7 +49,7 @@ start() {
     # shellcheck disable=SC2086 # the flags are words
     "$directory/$target" -max_total_time="$seconds" -timeout="$(stretched 20)" -rss_limit_mb=2048 \
         -max_len=4096 -len_control=20 -entropic=0 -print_final_stats=1 \
-        -artifact_prefix="$directory/work-$target/found-" $FUZZ_FLAGS "$@" \
+        -artifact_prefix="$directory/work-$target/found-" ${FUZZ_FLAGS:-} "$@" \
         >"$directory/$target.log" 2>&1 </dev/null &
     running="$running $target:$!"
 }
