@@ -55,10 +55,13 @@ builds() {
     "$driver" "$@"
 }
 
+# Samples are fragments, so they leave things unused. clang needs the second flag for that.
+warnings='-Wall -Wextra -Wno-unused -Wno-unused-parameter -Werror'
+
 # compiles WHAT FILE [FLAGS]: makes FILE.program as a beginner would, but warnings count.
 compiles() {
     # shellcheck disable=SC2046,SC2086 # words
-    said=$(builds "$2" $(compiler "$2") -I. $HIREDIS_CFLAGS -Wall -Wextra -Wno-unused -Werror \
+    said=$(builds "$2" $(compiler "$2") -I. $HIREDIS_CFLAGS $warnings \
         "$2" -o "$2.program" $3 ${HIREDIS_LIBS:--lhiredis} -lpthread 2>&1)
     same "$1 compiles and links" "$?$said" 0
 }

@@ -83,8 +83,8 @@ same 'each sample has a test' "none$untested" none
 includes() {
     public=$work/public.${2##*.}
     sed '/^#define DLOCK_IMPLEMENTATION$/d' "$2" >"$public"
-    # shellcheck disable=SC2046 # words
-    said=$($(compiler "$public") -I. -Wall -Wextra -Wno-unused -Werror -fsyntax-only "$public" 2>&1)
+    # shellcheck disable=SC2046,SC2086 # words
+    said=$($(compiler "$public") -I. $warnings -fsyntax-only "$public" 2>&1)
     same "$1 includes what it needs" "$?$said" 0
 }
 
@@ -313,6 +313,12 @@ END
         loop "$file"
         sed -i 's/ | EPOLLET//' "$file"
         loop "$file"
+        ;;
+    */event-loops-asio-with-co_await.cc) # Asio 1.22 has no coroutines with clang and libstdc++
+        chosen=${CXX:-}
+        CXX=g++
+        loop "$file"
+        CXX=$chosen
         ;;
     *) loop "$file" ;;
     esac
