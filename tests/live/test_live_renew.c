@@ -805,6 +805,22 @@ static void a_thousand_renewed_locks_survive_a_server_that_stalls_for_a_second(v
 
 /* --------------------------------------------------------------- released while being renewed */
 
+/* Runs the loop until one turn sends more commands than it completes renewals, and returns how many
+ * more. On a busy machine the leases begin late, so the time of that turn is not known. */
+static int renewals_sent(dlock_factory *factory, int64_t until_ms)
+{
+    for (;;) {
+        dlock_stats before = stats_of(factory);
+        loop_process(factory);
+        dlock_stats after = stats_of(factory);
+        int more = (int)(after.commands - before.commands) - (int)(after.renewed - before.renewed);
+        if (more > 0 || now_ms() >= until_ms) {
+            return more > 0 ? more : 0;
+        }
+        pause_ms(5);
+    }
+}
+
 /* All renewals are due, go out in one turn, and the releases right behind them: no reply can have
  * come in between. Ten thousand times. */
 static void a_release_behind_a_renewal_in_flight_ends_renewal(void **state)
@@ -828,11 +844,7 @@ static void a_release_behind_a_renewal_in_flight_ends_renewal(void **state)
         }
         (void)loop_until(live->factory, &acquired.count, COUNT);
         pause_ms(start + options.expiry_ms / 3 + 20 - now_ms());
-        uint64_t renewed_before = stats_of(live->factory).renewed;
-        uint64_t commands = stats_of(live->factory).commands;
-        loop_process(live->factory);
-        in_flight += (int)(stats_of(live->factory).commands - commands -
-                           (stats_of(live->factory).renewed - renewed_before));
+        in_flight += renewals_sent(live->factory, start + 2 * options.expiry_ms / 3);
         for (int i = 0; i < COUNT; i++) {
             assert_true(dlock_release_start(&thousand[i], tell, &released));
         }
