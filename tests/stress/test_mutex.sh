@@ -213,6 +213,9 @@ run 60 "$mutex" --url "unix://$socket" --seconds 4 --json "$work/json"
 check "a server of the user's: status 0" is "$status" 0
 check "a server of the user's: processes were killed" json 'kill-holder' '[1-9][0-9]*'
 check "a server of the user's: our keys are gone, theirs is not" no_key_but_theirs
+unharmed() { ! redis info commandstats | grep -E 'flushall|flushdb|pause|shutdown'; }
+check "a server of the user's: nothing was done to it" unharmed
+leaves_nothing "a server of the user's"
 
 # The check after a run waits for a dead holder's lease, which here is too long to wait for.
 plants_a_holder() {
@@ -224,9 +227,15 @@ check 'a dead holder: it gets the lock' until_true 60 plants_a_holder
 end INT
 check 'a dead holder: SIGINT ends the run all the same' is "$status" 130
 check 'a dead holder: our keys are gone' no_key_but_theirs
-unharmed() { ! redis info commandstats | grep -E 'flushall|flushdb|pause|shutdown'; }
-check "a server of the user's: nothing was done to it" unharmed
-leaves_nothing "a server of the user's"
+
+# Nor does it wait once for each key if the server is gone.
+has_begun() { [ -n "$(redis keys '*:fence')" ]; }
+start "$mutex" --url "unix://$socket" --processes 1 --keys 64 --faults none
+check 'a server that is gone: the run begins' until_true 60 has_begun
+mv "$socket" "$socket.away"
+end INT
+mv "$socket.away" "$socket"
+check 'a server that is gone: SIGINT ends the run soon' eval "is $status 130 && fast 10"
 
 # --------------------------------------------------------------------------- a lock that is none
 

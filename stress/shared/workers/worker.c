@@ -579,11 +579,11 @@ static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms,
         return true;
     }
     if (!sweep_acquire(factory, name, expiry_ms, is_interrupted) || !dlock_release(&lock)) {
+        unreachable = dlock_why(&lock)->code == DLOCK_UNREACHABLE;
         if (is_interrupted()) {
             return true;
         }
         complain("at the end, %s: %s", name, dlock_why(&lock)->text);
-        unreachable = dlock_why(&lock)->code == DLOCK_UNREACHABLE;
         return unreachable;
     }
     bool held = dlock_inspect(factory, name, 0, &info, &error);
