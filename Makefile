@@ -550,7 +550,7 @@ FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     $(if $(filter $@,$(LINT_SUITES)),-iquote $(DECLARED)) \
     -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
-    $(if $(filter src/net/tls_% src/base/files.h,$*),-DDLOCK_TLS) \
+    $(if $(filter src/tls/% src/base/files.h,$*),-DDLOCK_TLS) \
     $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
     $(if $(filter src/windows/% tests/windows/%.c tests/windows/strict.h,$*),$(FOR_WINDOWS)) \
     -Werror=implicit-function-declaration -Wno-pragma-once-outside-header

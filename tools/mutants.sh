@@ -51,7 +51,7 @@ files_of() {
     case $1 in
     configuration) echo 'dlock.h base/config.h' ;;
     platform) echo 'base/kernel.h base/threads.h base/numbers.h base/system.h' ;;
-    text) echo 'base/errors.h base/scan.h protocol/url* protocol/keys.h' ;;
+    text) echo 'base/errors.h base/scan.h url protocol/keys.h' ;;
     scripts) echo 'scripts protocol/scripts.h' ;;
     wire) echo 'protocol/commands.h protocol/replies.h protocol/verdicts.h protocol/messages.h' ;;
     machine) echo 'machine' ;;
@@ -60,7 +60,7 @@ files_of() {
         factory/records.h factory/events.h' ;;
     debts) echo 'factory/debts.h' ;;
     calls) echo 'factory/calls.h factory/binding.h' ;;
-    tls) echo 'net/tls*' ;;
+    tls) echo 'tls' ;;
     links) echo 'net/link.h net/flights.h net/failure.h net/connect.h' ;;
     talk) echo 'net/receive.h net/send.h' ;;
     sentinels) echo 'servers/sentinel*' ;;

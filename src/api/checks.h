@@ -3,7 +3,7 @@
 #include "base/config.h"
 #include "base/threads.h"
 #include "base/errors.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "protocol/keys.h"
 #include "protocol/scripts.h"
 #include "protocol/verdicts.h"

@@ -13,7 +13,7 @@
 #include "factory/lives.h"
 #include "factory/lists.h"
 #include "factory/records.h"
-#include "net/tls.h"
+#include "tls/tls.h"
 #include "net/link.h"
 #include "servers/sentinel.h"
 #include "servers/cluster.h"

@@ -4,10 +4,10 @@
 #include "base/numbers.h"
 #include "base/errors.h"
 #include "base/scan.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "factory/state.h"
 #include "factory/resources.h"
-#include "net/tls.h"
+#include "tls/tls.h"
 #include "servers/quorum.h"
 
 static bool dlocki_config_check(const dlock_config *config, dlock_error *error)

@@ -5,7 +5,7 @@
 #include "base/threads.h"
 #include "base/numbers.h"
 #include "base/errors.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "factory/state.h"
 
 /* Returns memory that is all zero, or NULL. */

@@ -10,7 +10,7 @@
 #include "factory/lists.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
-#include "net/tls.h"
+#include "tls/tls.h"
 #include "net/link.h"
 #include "net/hang_ups.h"
 #include "net/flights.h"

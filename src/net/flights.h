@@ -2,7 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "protocol/commands.h"
 #include "factory/state.h"
 #include "factory/debts.h"

@@ -11,7 +11,7 @@
 #include "factory/events.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
-#include "net/tls.h"
+#include "tls/tls.h"
 
 static void dlocki_note_link(dlocki_link *link, bool up, const dlock_error *why)
 {

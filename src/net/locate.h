@@ -5,7 +5,7 @@
 #include "base/config.h"
 #include "base/kernel.h"
 #include "base/numbers.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "factory/state.h"
 #include "net/names.h"
 #include "net/link.h"

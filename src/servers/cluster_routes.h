@@ -8,7 +8,7 @@
 #include "base/config.h"
 #include "base/numbers.h"
 #include "base/scan.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "protocol/keys.h"
 #include "protocol/commands.h"
 #include "protocol/replies.h"

@@ -4,7 +4,7 @@
 #include "base/numbers.h"
 #include "base/errors.h"
 #include "base/scan.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "protocol/commands.h"
 #include "machine/phases.h"
 #include "machine/rules.h"

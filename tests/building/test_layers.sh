@@ -35,7 +35,7 @@ none 'no function is declared ahead' "$(
 )"
 none 'the core does not look into a set-up' "$(
     grep -nE '(->|\.)(cluster|member|quorums|_quorum|sentinels)\b|"servers/' \
-        src/machine/*.h src/factory/*.h src/net/*.h src/run/*.h
+        src/machine/*.h src/factory/*.h src/tls/*.h src/net/*.h src/run/*.h
     grep -nE -e '->(_is_part|_whole|_lift|_detour)' src/machine/*.h
 )"
 none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/base/')"

@@ -2,10 +2,10 @@
 #pragma once
 #include "base/config.h"
 #include "base/errors.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "factory/state.h"
-#include "net/tls_base.h"
-#include "net/tls_files.h"
+#include "tls/base.h"
+#include "tls/files.h"
 
 /* Replaces the trusted authorities as a whole, so that one that left the file is no longer trusted.
  * If that fails, the old ones stay. */

@@ -1,7 +1,7 @@
 /* Starts OpenSSL, and connects it to the table of system calls. */
 #pragma once
 #include "base/config.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "factory/state.h"
 
 #define DLOCKI_FILE_MAX (16 * 1024 * 1024)

@@ -3,7 +3,7 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "base/scan.h"
-#include "protocol/url_fields.h"
+#include "url/fields.h"
 
 #define DLOCKI_SCHEME_SOCKET 1
 #define DLOCKI_SCHEME_TLS 2

@@ -3,10 +3,10 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "base/scan.h"
-#include "protocol/url_fields.h"
-#include "protocol/url_whole.h"
-#include "protocol/url_cli.h"
-#include "protocol/url_foreign.h"
+#include "url/fields.h"
+#include "url/whole.h"
+#include "url/cli.h"
+#include "url/foreign.h"
 
 /* Removes white space and pairs of quotes around a pasted URL. */
 static void dlocki_url_trim(dlocki_part *text)

@@ -3,9 +3,9 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "base/scan.h"
-#include "protocol/url_fields.h"
-#include "protocol/url_hosts.h"
-#include "protocol/url_settings.h"
+#include "url/fields.h"
+#include "url/hosts.h"
+#include "url/settings.h"
 
 /* Splits off the next "name=value". Returns false at the end. */
 static bool dlocki_option_cut(dlocki_part *rest, dlocki_part *name, dlocki_part *value)

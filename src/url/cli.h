@@ -3,10 +3,10 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "base/scan.h"
-#include "protocol/url_fields.h"
-#include "protocol/url_hosts.h"
-#include "protocol/url_options.h"
-#include "protocol/url_whole.h"
+#include "url/fields.h"
+#include "url/hosts.h"
+#include "url/options.h"
+#include "url/whole.h"
 
 enum dlocki_flag {
     DLOCKI_FLAG_URL,

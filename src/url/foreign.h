@@ -3,11 +3,11 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "base/scan.h"
-#include "protocol/url_fields.h"
-#include "protocol/url_hosts.h"
-#include "protocol/url_settings.h"
-#include "protocol/url_options.h"
-#include "protocol/url_whole.h"
+#include "url/fields.h"
+#include "url/hosts.h"
+#include "url/settings.h"
+#include "url/options.h"
+#include "url/whole.h"
 
 /* --- StackExchange.Redis and Azure: host:port,host:port,name=value,name=value */
 

@@ -3,9 +3,9 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "base/scan.h"
-#include "protocol/url_fields.h"
-#include "protocol/url_hosts.h"
-#include "protocol/url_options.h"
+#include "url/fields.h"
+#include "url/hosts.h"
+#include "url/options.h"
 
 #define DLOCKI_LIST_ADVICE \
     "For a cluster write " DLOCKI_CLUSTER_FORM ", and for a quorum whole URLs with spaces " \

@@ -3,8 +3,8 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "base/files.h"
-#include "net/tls_base.h"
-#include "net/tls_pem.h"
+#include "tls/base.h"
+#include "tls/pem.h"
 
 /* Reads to the end; returns 0 or an errno. */
 static int dlocki_read_all(int fd, BUF_MEM *bytes)

@@ -36,10 +36,10 @@ static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
 
 #else
 
-#include "net/tls_base.h"
-#include "net/tls_pem.h"
-#include "net/tls_files.h"
-#include "net/tls_context.h"
-#include "net/tls_link.h"
+#include "tls/base.h"
+#include "tls/pem.h"
+#include "tls/files.h"
+#include "tls/context.h"
+#include "tls/link.h"
 
 #endif

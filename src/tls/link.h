@@ -1,11 +1,11 @@
 /* TLS on one connection. */
 #pragma once
 #include "base/config.h"
-#include "protocol/url.h"
+#include "url/url.h"
 #include "factory/state.h"
 #include "factory/calls.h"
-#include "net/tls_base.h"
-#include "net/tls_context.h"
+#include "tls/base.h"
+#include "tls/context.h"
 
 /* Why the server's certificate is refused, or the server refuses ours; NULL = neither happened.
  * For a rare fault it sets `detail` to OpenSSL's words. */

@@ -2,7 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/errors.h"
-#include "net/tls_base.h"
+#include "tls/base.h"
 
 /* Gives no pass phrase. Without this callback OpenSSL would ask for one on the terminal. */
 static int dlocki_tls_phrase(char *phrase, int room, int writes, void *user)
