@@ -3,6 +3,7 @@
 # Each #include "file" is replaced by that file. After its first comment, a file has "#pragma once"
 # and the includes that it needs to compile alone, up to an empty line. These lines are left out.
 # They may name only files that are complete by then, so src/dlock.h fixes the order of the layers.
+# A banner names the file of the lines below it, so it is repeated after a nested file.
 
 function fail(text) {
     print "amalgamate: " text | "cat >&2"
@@ -18,13 +19,13 @@ function banner(path,    dashes) {
     while (length(dashes path) < 93) dashes = dashes "-"
     put("")
     put("/* " dashes " " path " */")
+    announced = path
 }
 
 function emit(name,    path, line, status, in_head, quoted) {
     path = "src/" name
     if (name in begun) fail(path " is included twice")
     begun[name] = 1
-    if (name ~ /\//) banner(path)
     while ((status = (getline line < path)) > 0) {
         if (line == "#pragma once") {
             in_head = 1
@@ -34,6 +35,7 @@ function emit(name,    path, line, status, in_head, quoted) {
             else if (!(quoted[2] in done)) fail(path " uses " quoted[2] ", which is not before it")
         } else if (!in_head || line == "") {
             in_head = 0
+            if (line != "" && path != announced) banner(path)
             put(line)
         } else if (line !~ /^#include </) {
             fail(path " needs an empty line after its includes")
@@ -44,4 +46,7 @@ function emit(name,    path, line, status, in_head, quoted) {
     done[name] = 1
 }
 
-BEGIN { emit("dlock.h") }
+BEGIN {
+    announced = "src/manual.h"   # no banner: the first line of dlock.h must give the version
+    emit("dlock.h")
+}

@@ -59,6 +59,19 @@ notices() {
 notices src/scripts/shared/fits.lua 's/count/holders/g'
 notices src/base/config.h 's/define DLOCKI_SERVE_MAX /&1/'
 
+# Prints the lines of dlock.h that do not come next in the file that their banner names. The manual
+# has no banner, because the first line of dlock.h must give the version.
+misplaced_lines() {
+    awk 'BEGIN { file = "src/manual.h" }
+        /^\/\* -+ src\/[^ ]+ \*\/$/ { file = $3; next }
+        $0 != "" {
+            while ((found = (getline line <file) > 0) && line != $0) continue
+            if (!found) print file ": " $0
+        }' dlock.h
+}
+misplaced_lines | head >"$out"
+check 'each line of dlock.h is under the banner of its file' test ! -s "$out"
+
 for awk in gawk mawk original-awk; do
     program=$(command -v "$awk") || continue
     mkdir "$work/$awk" && ln -s "$program" "$work/$awk/awk"
