@@ -1,0 +1,48 @@
+/* The expiry that is passed to dlock_extend. */
+
+static const int64_t bad_expiries[] = {
+    1, 2, -1, -30000, INT64_MIN, INT64_MAX, DLOCK_EXPIRY_MAX_MS + 1, INT64_C(1) << 62,
+};
+
+static void a_bad_expiry_of_extend_is_an_argument_and_the_lock_stays(void **state)
+{
+    dlock_factory *factory = open_in_world(URL, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    int before;
+    size_t i;
+    (void)state;
+    assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
+    before = earth.network;
+    for (i = 0; i < COUNT(bad_expiries); i++) {
+        assert_no(dlock_extend(&lock, bad_expiries[i]), &lock, DLOCK_ARGUMENT);
+        assert_int_equal(dlock_remaining_ms(&lock), 29698);
+    }
+    assert_int_equal(earth.network, before);
+    assert_yes(dlock_extend(&lock, 3), &lock);
+    assert_int_equal(earth.px, 3);
+    assert_int_equal(dlock_remaining_ms(&lock), 29698);   /* never shorter */
+    assert_yes(dlock_extend(&lock, DLOCK_EXPIRY_MAX_MS), &lock);
+    assert_int_equal(dlock_remaining_ms(&lock), 2566079998);
+    assert_yes(dlock_release(&lock), &lock);
+    close_world(factory);
+}
+
+static void an_extend_by_zero_is_by_the_expiry_as_acquired(void **state)
+{
+    dlock_factory *factory = open_in_world(URL, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    dlock_options options = {.expiry_ms = 5000};
+    (void)state;
+    assert_yes(dlock_acquire(factory, &lock, "key", &options), &lock);
+    assert_int_equal(dlock_remaining_ms(&lock), 4948);
+    earth.now += 1000;
+    assert_yes(dlock_extend(&lock, 7000), &lock);
+    assert_int_equal(earth.px, 7000);
+    assert_int_equal(dlock_remaining_ms(&lock), 6928);
+    earth.now += 6000;
+    assert_yes(dlock_extend(&lock, 0), &lock);
+    assert_int_equal(earth.px, 5000);
+    assert_int_equal(dlock_remaining_ms(&lock), 4948);
+    assert_yes(dlock_release(&lock), &lock);
+    close_world(factory);
+}
