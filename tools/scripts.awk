@@ -1,9 +1,10 @@
-# Prints the Lua scripts as C macros, with their SHA-1s. tools/header.sh runs it:
+# Prints the Lua scripts as C arrays, with their SHA-1s. tools/header.sh runs it:
 #
 #     awk -v work=DIRECTORY -v sha1=COMMAND -f tools/scripts.awk HEADER... src/scripts/*.lua
 #
 # The headers and constants.lua give the values of the constants. Each script, and each file that it
-# includes, becomes one macro. DIRECTORY receives the scripts as the server sees them.
+# includes, becomes one array, in which two bytes stand for each included file. So a program stores
+# each file once. DIRECTORY receives the scripts as the server sees them.
 # src/scripts/README.md describes the Lua that this program accepts.
 
 function fail(text) {
@@ -19,6 +20,14 @@ function name_of(file) {
 
 function macro_of(file) {
     return "DLOCKI_LUA_" toupper(name_of(file))
+}
+
+function array_of(file) {
+    return "dlocki_lua_" name_of(file)
+}
+
+function include_of(file) {
+    return "DLOCKI_INCLUDE_" toupper(name_of(file))
 }
 
 # A constant may be defined as another one. Adds the name to line["constants"].
@@ -70,17 +79,17 @@ function parse(text, line,    code, token) {
     sub(/ +$/, "", line["code"])
 }
 
-# Returns a further line of a macro.
+# Returns a further line of an array.
 function continued(text, line) {
     if (length(line["indent"] text) > WIDTH) fail(line["where"] ": the line is too long for C")
-    return " \\\n" line["indent"] text
+    return "\n" line["indent"] text
 }
 
-# Returns the lines of a macro for one line of Lua, whose code is `c` in C. Readers of dlock.h get
+# Returns the lines of an array for one line of Lua, whose code is `c` in C. Readers of dlock.h get
 # the comment and the names of the constants, but the server does not.
 function annotated(c, line,    above, note) {
     if (line["comment"] != "") note = "/*" line["comment"] "*/"
-    if (c == "") return note == "" ? " \\\n   " : continued(note, line)
+    if (c == "") return note == "" ? "\n" : continued(note, line)
     if (line["constants"] != "") {
         if (note != "") above = continued(note, line)
         note = "/* " line["constants"] " */"
@@ -100,15 +109,26 @@ function included_by(line,    words, quoted) {
     return quoted[2]
 }
 
-# Prints the macro of a file, after those of the files that it includes, and sets sent[file].
-function translate(file,    path, text, line, number, other, c, macro, lua) {
+# Translates a file that another one includes. Returns the macro for the two bytes that stand for
+# it: DLOCKI_INCLUDE_MARK, and its number in dlocki_lua_included.
+function inclusion(file) {
+    translate(file)
+    if (!(file in number_of)) {
+        if (includes == 255) fail("more than 255 files are included")
+        included[number_of[file] = ++includes] = file
+        printf "#define %s DLOCKI_INCLUDE_MARK \"\\%03o\"\n", include_of(file), includes
+    }
+    return include_of(file)
+}
+
+# Prints the array of a file, after those of the files that it includes, and sets sent[file].
+function translate(file,    path, text, line, number, other, c, array, lua) {
     if (file in sent) return
     path = folder file ".lua"
     if (macro_of(file) in taken) fail(path " includes itself, or its name is used twice")
     taken[macro_of(file)] = 1
     if (file !~ /\//) {
-        translate(PRELUDE)
-        macro = " \\\n    " macro_of(PRELUDE)
+        array = "\n    " inclusion(PRELUDE)
         lua = sent[PRELUDE]
     }
     while ((getline text <path) > 0) {
@@ -118,20 +138,19 @@ function translate(file,    path, text, line, number, other, c, macro, lua) {
         parse(text, line)
         c = line["code"]
         if ((other = included_by(line)) != "") {
-            translate(other)
+            c = inclusion(other)
             lua = lua sent[other]
-            c = macro_of(other)
         } else if (c != "") {
             lua = lua c "\n"
             gsub(/\\/, "&&", c)
             c = "\"" c "\\n\""
         }
-        macro = macro annotated(c, line)
+        array = array annotated(c, line)
     }
     if (!number) fail("cannot read " path)
     close(path)
-    sub(/[ \\\n]+$/, "", macro)
-    print "\n/* " path " */\n#define " macro_of(file) macro
+    sub(/\n+$/, "", array)
+    print "\n/* " path " */\nstatic const char " array_of(file) "[] =" array ";"
     sent[file] = lua
 }
 
@@ -148,12 +167,13 @@ function sha1_of(script,    path, command, sum) {
 
 BEGIN {
     PRELUDE = "shared/prelude"
-    WIDTH = 98   # and a blank and a backslash
+    WIDTH = 99   # and a semicolon
     print "/* Generated from src/scripts/ by `make header`. Do not edit. */"
     print "#pragma once\n"
-    print "/* The Lua scripts, with one macro for each source file. A comment in capitals names the"
+    print "/* The Lua scripts, with one array for each source file. A comment in capitals names the"
     print " * constants whose values a line contains. */"
     print "/* clang-format off */"
+    print "#define DLOCKI_INCLUDE_MARK \"\\001\"   /* the next byte numbers an included file */"
 }
 
 FILENAME ~ /[.]h$/ {
@@ -186,9 +206,12 @@ FNR == 1 {
 END {
     if (failed) exit 1
     for (i = 1; i <= count; i++) translate(scripts[i])
-    print ""
+    print "\nstatic const char *const dlocki_lua_included[] = {\n    \"\","
+    for (i = 1; i <= includes; i++) print "    " array_of(included[i]) ","
+    print "};\n"
     for (i = 1; i <= count; i++) {
         print "#define " macro_of(scripts[i]) "_SHA1 \"" sha1_of(scripts[i]) "\""
+        print "#define " macro_of(scripts[i]) "_LENGTH " length(sent[scripts[i]])
         if (length(sent[scripts[i]]) > longest) longest = length(sent[scripts[i]])
     }
     print "#define DLOCKI_SCRIPT_MAX ((size_t)" longest ")   /* bytes of the longest script */"

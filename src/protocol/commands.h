@@ -218,10 +218,11 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
     const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
     dlocki_put_frame(out, '*', 3 + (size_t)key_count + argument_count);
     if (command->whole) {
-        size_t length = strlen(script->text);
         dlocki_put_text(out, "EVAL");
-        dlocki_put_frame(out, '$', length);
-        dlocki_put(out, script->text, length);
+        dlocki_put_frame(out, '$', script->length);
+        DLOCK_ASSERT(script->length <= DLOCKI_OUT_MAX - out->to);
+        (void)dlocki_lua_expand((char *)out->bytes + out->to, script->source);
+        out->to += script->length;
     } else {
         dlocki_put_words(out, "$7\r\nEVALSHA\r\n$40\r\n");
         dlocki_put(out, script->sha1, 40);

@@ -19,27 +19,35 @@ enum dlocki_script_name {
     DLOCKI_SCRIPTS
 };
 
-/* C promises only 4095 bytes in one literal, but our compilers allow more. */
-#ifndef DLOCKI_MSVC
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Woverlength-strings"
-#endif
 static const struct dlocki_script {
     const char *sha1;
-    const char *text;
+    const char *source;   /* without the files that it includes: see dlocki_lua_expand */
+    size_t length;        /* with them                                                 */
 } dlocki_scripts[DLOCKI_SCRIPTS] = {
-    {"", ""},
-    {DLOCKI_LUA_ACQUIRE_SHA1, DLOCKI_LUA_ACQUIRE},
-    {DLOCKI_LUA_JOIN_SHA1, DLOCKI_LUA_JOIN},
-    {DLOCKI_LUA_ADOPT_SHA1, DLOCKI_LUA_ADOPT},
-    {DLOCKI_LUA_EXTEND_SHA1, DLOCKI_LUA_EXTEND},
-    {DLOCKI_LUA_PROLONG_SHA1, DLOCKI_LUA_PROLONG},
-    {DLOCKI_LUA_RELEASE_SHA1, DLOCKI_LUA_RELEASE},
-    {DLOCKI_LUA_INSPECT_SHA1, DLOCKI_LUA_INSPECT},
-    {DLOCKI_LUA_BREAK_SHA1, DLOCKI_LUA_BREAK},
-    {DLOCKI_LUA_SCAN_SHA1, DLOCKI_LUA_SCAN},
-    {DLOCKI_LUA_CLIENTS_SHA1, DLOCKI_LUA_CLIENTS},
+    {"", "", 0},
+    {DLOCKI_LUA_ACQUIRE_SHA1, dlocki_lua_acquire, DLOCKI_LUA_ACQUIRE_LENGTH},
+    {DLOCKI_LUA_JOIN_SHA1, dlocki_lua_join, DLOCKI_LUA_JOIN_LENGTH},
+    {DLOCKI_LUA_ADOPT_SHA1, dlocki_lua_adopt, DLOCKI_LUA_ADOPT_LENGTH},
+    {DLOCKI_LUA_EXTEND_SHA1, dlocki_lua_extend, DLOCKI_LUA_EXTEND_LENGTH},
+    {DLOCKI_LUA_PROLONG_SHA1, dlocki_lua_prolong, DLOCKI_LUA_PROLONG_LENGTH},
+    {DLOCKI_LUA_RELEASE_SHA1, dlocki_lua_release, DLOCKI_LUA_RELEASE_LENGTH},
+    {DLOCKI_LUA_INSPECT_SHA1, dlocki_lua_inspect, DLOCKI_LUA_INSPECT_LENGTH},
+    {DLOCKI_LUA_BREAK_SHA1, dlocki_lua_break, DLOCKI_LUA_BREAK_LENGTH},
+    {DLOCKI_LUA_SCAN_SHA1, dlocki_lua_scan, DLOCKI_LUA_SCAN_LENGTH},
+    {DLOCKI_LUA_CLIENTS_SHA1, dlocki_lua_clients, DLOCKI_LUA_CLIENTS_LENGTH},
 };
-#ifndef DLOCKI_MSVC
-#pragma GCC diagnostic pop
-#endif
+
+/* Writes a source with the files that it includes, and returns the end. It writes no NUL. The
+ * generator rejects a file that includes itself, so the recursion ends. */
+static char *dlocki_lua_expand(char *to, const char *source)
+{
+    for (;;) {
+        size_t length = strcspn(source, DLOCKI_INCLUDE_MARK);
+        memcpy(to, source, length);
+        if (source[length] == 0) {
+            return to + length;
+        }
+        to = dlocki_lua_expand(to + length, dlocki_lua_included[(unsigned char)source[length + 1]]);
+        source += length + 2;
+    }
+}

@@ -57,6 +57,12 @@ for language in C C++ 'C with TLS' 'C++ with TLS'; do
     none "$language: the only global variable is the private list of lives" "$(
         grep '^[BbCDdGgSs] ' "$work/symbols" | grep -vx 'b dlocki_lives'
     )"
+    none "$language: each shared Lua function is stored once" "$(
+        for file in src/scripts/shared/*.lua; do
+            line=$(grep -m 1 '^local ' "$file" | sed 's/ *--.*//')
+            [ "$(grep -acF "$line" "$work/all.o")" -eq 1 ] || echo "$file"
+        done
+    )"
     no_call 'ends the program' '_?exit|_Exit|abort|quick_exit|raise|kill|__assert_fail'
     no_call 'prints' '(__)?(v|vf|f|d)?printf(_chk)?|f?puts|f?putc|putchar|fwrite|perror'
     no_call 'makes weak random numbers' 's?rand(_r)?|s?random|[delmnj]rand48'

@@ -54,7 +54,7 @@ static inline void reply_late(int kind, int64_t delay_ms)
 
 static inline void break_lock(void)
 {
-    ghost_run(&the_world, DLOCKI_LUA_BREAK, "k", "", "");
+    ghost_run(&the_world, SCRIPT_TEXT(BREAK), "k", "", "");
 }
 
 static inline struct call *start(const dlock_options *options)

@@ -59,7 +59,7 @@ static void make_replica(struct fake_address *address)
 {
     address->model = model_open(the_world.lua, server_deliver, &the_world);
     model_switches(address->model)->read_only = true;
-    model_load_script(address->model, DLOCKI_LUA_INSPECT, strlen(DLOCKI_LUA_INSPECT));
+    model_load_script(address->model, SCRIPT_TEXT(INSPECT), strlen(SCRIPT_TEXT(INSPECT)));
 }
 
 static void replicas_are_recognised_again_after_a_connection_ended_on_info(void **state)

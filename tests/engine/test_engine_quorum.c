@@ -605,7 +605,7 @@ static void the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_l
     strike("..k");
     assert_yes(dlock_extend(&call->lock, 3 * LEASE), &call->lock);
     dismiss_judge();
-    ghost_run(on(0), DLOCKI_LUA_BREAK, "k", "", "");
+    ghost_run(on(0), SCRIPT_TEXT(BREAK), "k", "", "");
     run(SETTLE);
     judge_holder(call);
     strike("..+");

@@ -341,7 +341,7 @@ static void a_partial_grant_that_was_broken_is_acquired_again(void **state)
     struct call *call = waiting_in(0, PATIENT);
     strike("f..");
     run(TRIP);
-    ghost_run(on(0), DLOCKI_LUA_BREAK, "k", "", "");
+    ghost_run(on(0), SCRIPT_TEXT(BREAK), "k", "", "");
     run(TRIP);
     strike(".f.");
     assert_succeeds(SETTLE, call);

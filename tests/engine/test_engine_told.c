@@ -326,7 +326,7 @@ static void what_was_taken_away_meanwhile_is_not_ours(void **state)
         works_again(crowd->factories[0], "other"); /* the inbox is subscribed */
         assert_true(dlock_is_acquired(&call->lock));
         crowd->meddled = true;
-        ghost_run(crowd->world, DLOCKI_LUA_BREAK, "k", "", "");
+        ghost_run(crowd->world, SCRIPT_TEXT(BREAK), "k", "", "");
         take_time(LATENCY);
         crowd_finish(crowd, call);
         assert_false(call->answer);
@@ -678,7 +678,7 @@ static void a_loss_is_told_before_all_else(void **state)
         call->on_lost = count_before;
         told_before = -1;
         if (renews) { /* an operator takes it */
-            ghost_run(crowd->world, DLOCKI_LUA_BREAK, "k", "", "");
+            ghost_run(crowd->world, SCRIPT_TEXT(BREAK), "k", "", "");
             take_time(LATENCY);
         } else {
             take_time(EXPIRY);

@@ -2,6 +2,8 @@
  * hand-off of later ones, whose programs may share its keys. */
 #include "tests/support/library.h"
 
+#include "tests/support/scripts.h"
+
 #include <inttypes.h>
 
 static const dlock_options once = {.expiry_ms = 30000};
@@ -613,9 +615,9 @@ static const struct {
     const char *body;
     const char *sha1;
 } scripts[] = {
-    {"acquire", DLOCKI_LUA_ACQUIRE, DLOCKI_LUA_ACQUIRE_SHA1},
-    {"release", DLOCKI_LUA_RELEASE, DLOCKI_LUA_RELEASE_SHA1},
-    {"extend", DLOCKI_LUA_EXTEND, DLOCKI_LUA_EXTEND_SHA1},
+    {"acquire", SCRIPT_TEXT(ACQUIRE), DLOCKI_LUA_ACQUIRE_SHA1},
+    {"release", SCRIPT_TEXT(RELEASE), DLOCKI_LUA_RELEASE_SHA1},
+    {"extend", SCRIPT_TEXT(EXTEND), DLOCKI_LUA_EXTEND_SHA1},
 };
 
 static void a_script_is_known_by_the_sha1_in_the_header(void **state)
@@ -639,7 +641,7 @@ static void ask(struct live *live, const char *owner, const char *kind, const ch
     redisReply *reply = server_command(&live->server,
                                        "EVAL %s 3 k {k}:queue {k}:fence %s 7000 %s "
                                        "%s %s",
-                                       DLOCKI_LUA_ACQUIRE, owner, kind, score, fenced);
+                                       SCRIPT_TEXT(ACQUIRE), owner, kind, score, fenced);
     size_t length = 0;
     text[0] = '\0';
     if (reply->type == REDIS_REPLY_ERROR) {
@@ -772,7 +774,7 @@ static void a_leave_takes_its_ticket_off(void **state)
     ticket(live, 2, OTHER " 7000 g");
     for (int i = 0; i < 2; i++) {
         assert_int_equal(server_integer(&live->server, "EVAL %s 3 k {k}:queue {k}:fence %s %s",
-                                        DLOCKI_LUA_RELEASE, WAITER, WAITER " 7000 g"),
+                                        SCRIPT_TEXT(RELEASE), WAITER, WAITER " 7000 g"),
                          i == 0 ? 2 : 0);
         assert_int_equal(tickets(live), 1);
     }
@@ -786,7 +788,7 @@ static void a_leave_fails_if_it_cannot_remove_its_ticket(void **state)
     char text[256];
     server_do(&live->server, "MSET k theirs {k}:queue x");
     server_text(&live->server, text, sizeof text, "EVAL %s 3 k {k}:queue {k}:fence %s %s",
-                DLOCKI_LUA_RELEASE, WAITER, WAITER " 7000 g");
+                SCRIPT_TEXT(RELEASE), WAITER, WAITER " 7000 g");
     assert_non_null(strstr(text, "WRONGTYPE"));
     live_end(live);
 }
@@ -816,7 +818,7 @@ static void a_release_says_what_it_did(void **state)
             ticket(live, 1, WAITER " 7000 g");
         }
         redisReply *reply = (redisReply *)redisCommand(bob, "EVAL %s 3 k {k}:queue {k}:fence %s %s",
-                                                       DLOCKI_LUA_RELEASE, OTHER, "");
+                                                       SCRIPT_TEXT(RELEASE), OTHER, "");
         assert_non_null(reply);
         assert_int_equal(reply->type, REDIS_REPLY_INTEGER);
         assert_int_equal(reply->integer, cases[i].flags);

@@ -5,6 +5,7 @@
 #include "dlock.h"
 
 #include "stress/shared/servers/link.h"
+#include "tests/support/scripts.h"
 
 #include <arpa/inet.h>
 #include <sys/wait.h>
@@ -321,7 +322,7 @@ void link_stand_in(const char *text, const char *socket, char *to, size_t room)
 /* The script is sent as its SHA-1, or as its text. */
 static bool link_runs(const char *bytes, size_t length, enum dlocki_script_name name)
 {
-    const char *const forms[] = {dlocki_scripts[name].sha1, dlocki_scripts[name].text};
+    const char *const forms[] = {dlocki_scripts[name].sha1, script_texts[name]};
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
         if (memmem(bytes, length, forms[i], strnlen(forms[i], length + 1)) != NULL) {
             return true;

@@ -120,10 +120,10 @@ static void a_script_call_costs_little(void **state)
     int64_t began = now_ms();
     char sums[2][41];
     (void)state;
-    model_sha1(DLOCKI_LUA_ACQUIRE, strlen(DLOCKI_LUA_ACQUIRE), sums[0]);
-    model_sha1(DLOCKI_LUA_RELEASE, strlen(DLOCKI_LUA_RELEASE), sums[1]);
-    model_load_script(model, DLOCKI_LUA_ACQUIRE, strlen(DLOCKI_LUA_ACQUIRE));
-    model_load_script(model, DLOCKI_LUA_RELEASE, strlen(DLOCKI_LUA_RELEASE));
+    model_sha1(SCRIPT_TEXT(ACQUIRE), strlen(SCRIPT_TEXT(ACQUIRE)), sums[0]);
+    model_sha1(SCRIPT_TEXT(RELEASE), strlen(SCRIPT_TEXT(RELEASE)), sums[1]);
+    model_load_script(model, SCRIPT_TEXT(ACQUIRE), strlen(SCRIPT_TEXT(ACQUIRE)));
+    model_load_script(model, SCRIPT_TEXT(RELEASE), strlen(SCRIPT_TEXT(RELEASE)));
     for (int i = 0; i < CALLS; i++) {
         struct line line = {0};
         line_words(&line, "EVALSHA");
