@@ -8,12 +8,13 @@
  * fuzz/record.sh does the rest. */
 #include "examples/own_server.h"
 #include "fuzz/session.c"
+#include "tests/servers/closed.h"
 
 #include <sys/stat.h>
 
 enum { QUIET_MS = 30, REAL_MAX = 64 };
 
-/* What an operator does meanwhile; many lines are many commands. */
+/* What an operator does meanwhile; many lines are many commands. A %d is a closed port. */
 static const char *const orders[] = {
     "",
     "DEL k\r\n",
@@ -25,7 +26,7 @@ static const char *const orders[] = {
     "CONFIG SET maxmemory 0\r\n",
     "LPUSH k x\r\n",
     "SET {k}:queue x\r\n",
-    "REPLICAOF 127.0.0.1 1\r\n",
+    "REPLICAOF 127.0.0.1 %d\r\n",
     "REPLICAOF NO ONE\r\n",
     "CLIENT KILL TYPE normal SKIPME yes\r\n",
     "CLIENT KILL TYPE pubsub\r\n",
@@ -296,7 +297,7 @@ static void real_order(const char *order)
     char answer[4096];
     int fd = order[0] != 0 ? real_open() : -1;
     if (fd >= 0) {
-        if (write(fd, order, strlen(order)) < 0) {
+        if (dprintf(fd, order, closed_port()) < 0) {
             perror("record: cannot write");
         }
         (void)real_read(fd, answer, sizeof answer);

@@ -57,7 +57,7 @@ function version(library) {
 
 async function main(port) {
     const Redis = require('ioredis');
-    const client = new Redis(port);
+    const client = new Redis(port, '127.0.0.1');
     const ready = {};
     for await (const line of readline.createInterface({ input: process.stdin })) {
         const [library, holdMs, until] = line.split(' ');

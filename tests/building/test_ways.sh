@@ -19,7 +19,8 @@ users=0
 goes() {
     users=$((users + 1))
     user="$work/user $users"
-    mkdir "$user"
+    mkdir -p "$user/tests/servers"
+    cp tests/servers/closed.h "$user/tests/servers"
     cp tests/building/compile/calls.* tests/building/compile/guard.h "$work/secured.c" "$user"
     does "$1" "cd '$user'; $2"
 }

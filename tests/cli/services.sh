@@ -29,7 +29,15 @@ run_haproxy() {
     exec haproxy -db -dR -f "$work/haproxy.cfg"
 }
 
-service_replies() { is "$(timeout 5 redis-cli -p "$port" exists none 2>/dev/null)" 0; }
+# Another program may have the port, so nothing is sent there until the service itself listens.
+service_listens() {
+    awk -v address="$(printf ':%04X$' "$port")" \
+        '$2 ~ address && $4 == "0A" { print "socket:[" $10 "]" }' /proc/net/tcp >"$work/listeners"
+    readlink "/proc/$pid"/fd/* | grep -qxFf "$work/listeners"
+}
+service_replies() {
+    service_listens && is "$(timeout 5 redis-cli -p "$port" exists none 2>/dev/null)" 0
+}
 start_service() {
     for _ in 1 2 3 4 5 6 7 8; do
         port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 18000))
@@ -43,6 +51,7 @@ start_service() {
 
 [ "$service" != kvrocks ] || kvrocks=$(sh tools/conda.sh kvrocks 2.14.0) || exit 1
 check 'starts' start_service
+[ "$failed" -eq 0 ] || exit 1
 export DLOCK_URL="redis://127.0.0.1:$port"
 key=job
 
@@ -102,7 +111,7 @@ if [ "$service" = haproxy ]; then
     launch_server other --port 0 --save ''
     children="$children $server_pid"
     second="  server two unix@$work/other.sock"
-    start_service
+    start_service || exit 1
     run 120 "$dlock" doctor -u "redis://127.0.0.1:$port"
     check 'doctor: finds a second master' eval 'finds problem lock && says "exclusion: no"'
 fi

@@ -12,6 +12,7 @@ set -u
 dlock=$(realpath "${1:?usage: sh tests/cli/test_command.sh PROGRAM}")
 cd "$(dirname "$0")/../.." || exit 1
 . tests/cli/command.sh
+. tests/support/closed.sh
 
 # --------------------------------------------------------------- what people know from flock(1)
 
@@ -94,19 +95,21 @@ run 20 env DLOCK_URL= REDIS_URL="$DLOCK_URL" "$dlock" "$key" true
 check 'an empty $DLOCK_URL: status 64, not the next server' is "$status" 64
 run 20 env -u DLOCK_URL REDIS_URL="$DLOCK_URL" "$dlock" "$key" true
 check '$REDIS_URL is taken' is "$status" 0
-run 20 env REDIS_URL=unix:///nowhere "$dlock" "$key" true
+run 20 env REDIS_URL="unix://$missing_socket" "$dlock" "$key" true
 check '$DLOCK_URL goes before it' is "$status" 0
-run 20 env DLOCK_URL=unix:///nowhere "$dlock" -u "$DLOCK_URL" "$key" true
+run 20 env DLOCK_URL="unix://$missing_socket" "$dlock" -u "$DLOCK_URL" "$key" true
 check '-u goes before both' is "$status" 0
-run 20 "$dlock" -u unix:///nowhere "$key" true
+run 20 "$dlock" -u "unix://$missing_socket" "$key" true
 check 'no server there: status 69' is "$status" 69
-check 'no server there: says so' says_only 'dlock: The server at /nowhere cannot be found.'
-run 20 "$dlock" -u rediss://127.0.0.1:1 "$key" true
+check 'no server there: says so' \
+    says_only "dlock: The server at $missing_socket cannot be found."
+run 20 "$dlock" -u "rediss://127.0.0.1:$closed_port" "$key" true
 check 'no server there, with TLS: the same status' is "$status" 69
 
 # Errors, arguments of all processes: a password is nowhere.
 hides() { not says hunter2; }
-for arguments in '-u unix://:hunter2@/nowhere k true' '--url=redis://:hunter2@localhost:x k true' \
+for arguments in "-u unix://:hunter2@$missing_socket k true" \
+    '--url=redis://:hunter2@localhost:x k true' \
     '--ulr=redis://:hunter2@localhost k true' 'redis://:hunter2@localhost k true' \
     '-w redis://:hunter2@localhost k true'; do
     # shellcheck disable=SC2086 # words
@@ -342,7 +345,7 @@ check 'doctor: keys that the user may not use: status 77' is "$status" 77
 run 20 "$dlock" doctor -u "unix://guest:hunter2@$socket" orders:
 check 'doctor: rights that the user lacks: warnings' \
     eval 'finds warning rights && finds warning info'
-run 20 "$dlock" doctor -u unix:///nowhere
+run 20 "$dlock" doctor -u "unix://$missing_socket"
 check 'doctor: no server: status 69' is "$status" 69
 
 echo "$passed passed, $failed failed"

@@ -112,7 +112,7 @@ check 'a password with line breaks is hidden' \
 
 for _ in 1 2 3 4 5 6 7 8; do
     port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 18000))
-    is "$(redis config set bind 127.0.0.1 port "$port")" OK && break
+    is "$(redis config set bind '127.0.0.1 -::1' port "$port")" OK && break
 done
 run 20 "$dlock" -u "redis+cluster://127.0.0.1:$port,localhost:$port" "$key" true
 check 'an error that dlock has expected is not offered' eval 'says "in no cluster" && ! says "-v"'

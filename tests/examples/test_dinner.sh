@@ -8,6 +8,7 @@ set -u
 
 dinner=${1:?usage: sh tests/examples/test_dinner.sh PATH-OF-DINNER}
 . tests/support/checks.sh
+. tests/support/closed.sh
 
 narrow() { ! LC_ALL=C.UTF-8 grep -q '.\{81\}' "$out"; }
 both() { [ "$1" = "$3" ] && [ "$2" = "$3" ]; }
@@ -145,7 +146,7 @@ for arguments in --people '--people 0' '--people 21' '--people x' '--people=' '-
     check "$arguments: says why" says 'dinner: '
 done
 
-for url in unix:///nowhere/at/all.sock redis://127.0.0.1:1; do
+for url in "unix://$missing_socket" "redis://127.0.0.1:$closed_port"; do
     run 20 "$dinner" --url "$url"
     check "nobody at $url: status 2" is "$status" 2
     check "nobody at $url: within 5 s" fast 5

@@ -12,6 +12,7 @@ set -u
 build=${1:?usage: sh tests/examples/test_examples.sh DIRECTORY-OF-THE-PROGRAMS}
 programs='loop_poll loop_libuv loop_libevent'
 . tests/support/checks.sh
+. tests/support/closed.sh
 
 says_only() { [ "$(cat "$out")" = "$1" ]; }
 between() { [ "$1" -le "$2" ] && [ "$2" -le "$3" ]; }
@@ -138,7 +139,7 @@ for name in $programs; do
     run 10 "$program" --url "$url" --key ''
     check "$name, an empty key: status 64" is "$status" 64
 
-    for dead in unix:///nowhere/at/all.sock redis://127.0.0.1:1; do
+    for dead in "unix://$missing_socket" "redis://127.0.0.1:$closed_port"; do
         run 20 "$program" --url "$dead"
         check "$name, nobody at $dead: status 2" is "$status" 2
         check "$name, nobody at $dead: within 10 s" fast 10
@@ -261,7 +262,7 @@ finish
 check 'job, the lock is lost: status 75' is "$status" 75
 check 'job, the lock is lost: says so' says 'job: The lock was no longer held'
 check 'job, the lock is lost: the command ends, and what it started' until_true 20 no_process
-run 20 "$build/job" unix:///nowhere/at/all.sock backup 3 true
+run 20 "$build/job" "unix://$missing_socket" backup 3 true
 check 'job, no server: status 69' is "$status" 69
 for arguments in '' "$url backup 3" "$url backup 0 true" 'what://is/this backup 3 true'; do
     # shellcheck disable=SC2086 # words

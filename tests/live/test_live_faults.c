@@ -696,18 +696,20 @@ static void a_port_or_socket_without_a_server_is_unreachable_at_once(void **stat
 {
     struct live *live = live_of(state);
     char url[128];
+    int ipv6_port = 0;
+    int bound = closed_port_bind(has_ipv6() ? AF_INET6 : AF_INET, &ipv6_port);
     for (int i = 0; i < 4; i++) {
         dlock_lock lock = DLOCK_INIT;
         dlock_options options = {.no_fence = i == 3};
         switch (i) {
         case 0:
-            (void)snprintf(url, sizeof url, "redis://127.0.0.1:%d", free_port());
+            (void)snprintf(url, sizeof url, "%s", closed_port_url());
             break;
         case 1:
-            (void)snprintf(url, sizeof url, "redis://[::1]:%d", free_port());
+            (void)snprintf(url, sizeof url, "redis://[::1]:%d", ipv6_port);
             break;
         default:
-            (void)snprintf(url, sizeof url, "unix:///nowhere/at/all.sock");
+            (void)snprintf(url, sizeof url, MISSING_SOCKET_URL);
             break;
         }
         live_reopen(live, url, NULL);
@@ -718,6 +720,7 @@ static void a_port_or_socket_without_a_server_is_unreachable_at_once(void **stat
             assert_int_equal(dlock_why(&lock)->os_errno, i < 2 ? ECONNREFUSED : ENOENT);
         }
     }
+    (void)close(bound);
     live_end(live);
 }
 

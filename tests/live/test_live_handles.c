@@ -231,8 +231,8 @@ static void a_child_closes_and_opens_whatever_other_threads_were_doing(void **st
 static void *open_many(void *factories)
 {
     for (int i = 0; i < ROUNDS; i++) {
-        dlock_close(dlock_open("unix:///nowhere", NULL, NULL));
-        ((dlock_factory **)factories)[i] = dlock_open("unix:///nowhere", NULL, NULL);
+        dlock_close(dlock_open(MISSING_SOCKET_URL, NULL, NULL));
+        ((dlock_factory **)factories)[i] = dlock_open(MISSING_SOCKET_URL, NULL, NULL);
     }
     return NULL;
 }

@@ -729,7 +729,7 @@ static void one_sentinel_that_helps_is_enough(void **state)
     struct member *first = &scene->fleet.members[FLEET_SERVERS];
     for (int what = CASES - 1; what >= 0; what--) {
         FRESH(dlock_lock, lock);
-        int port = what == NAMES_NOBODY ? free_port() : scene->fleet.members[1].port;
+        int port = what == NAMES_NOBODY ? closed_port() : scene->fleet.members[1].port;
         if (what >= NAMES_REPLICA) {
             order(scene, 0, "SENTINEL REMOVE " FLEET_NAME);
             order(scene, 0, "SENTINEL MONITOR " FLEET_NAME " 127.0.0.1 %d 3", port);

@@ -91,8 +91,12 @@ static void the_next_address_of_a_name_is_tried_when_the_first_refuses(void **st
     char url[128];
     server_stop(&live->server);
     server_start(&live->server, true, bind_one);
+    int bound = has_ipv6() ? closed_port_bind(AF_INET6, &live->server.port) : -1;
     (void)snprintf(url, sizeof url, "redis://localhost:%d", live->server.port);
     cycle(live, url, NULL);
+    if (bound >= 0) {
+        (void)close(bound);
+    }
     live_end(live);
 }
 
@@ -436,7 +440,7 @@ static void the_documented_rights_are_enough(void **state)
 
 struct trouble {
     const char *name;
-    const char *set, *unset;
+    const char *set, *unset;    /* a %d in `set` is a closed port */
     bool release_works, extend_works;
     int64_t reconnects;         /* up to so long before each new attempt */
 };
@@ -445,7 +449,7 @@ static const struct trouble troubles[] = {
     {"out of memory", "CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0", true, true, 0},
     {"no replicas", "CONFIG SET min-replicas-to-write 1", "CONFIG SET min-replicas-to-write 0",
      false, false, 0},
-    {"a replica", "REPLICAOF 127.0.0.1 1", "REPLICAOF NO ONE", false, false, 1000},
+    {"a replica", "REPLICAOF 127.0.0.1 %d", "REPLICAOF NO ONE", false, false, 1000},
 };
 
 /* Every way to ask: one attempt, several, plain; none is BUSY, none gets through, none stays. */
@@ -466,7 +470,7 @@ static void a_server_that_says_later_is_unreachable_within_the_bounds(void **sta
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
         for (size_t k = 0; k < sizeof ways / sizeof *ways; k++) {
             dlock_lock lock = DLOCK_INIT;
-            server_do(&live->server, troubles[i].set);
+            server_do(&live->server, troubles[i].set, closed_port());
             int64_t start = now_ms();
             bool answer = dlock_acquire(live->factory, &lock, "k", &ways[k].options);
             assert_took(start, ways[k].low,
@@ -487,7 +491,7 @@ static void a_waiter_is_in_when_the_server_stops_saying_later(void **state)
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
         dlock_lock lock = DLOCK_INIT;
         struct later later;
-        server_do(&live->server, troubles[i].set);
+        server_do(&live->server, troubles[i].set, closed_port());
         int64_t start = now_ms();
         later_start(&later, &live->server, 300, troubles[i].unset);
         bool answer = dlock_acquire(live->factory, &lock, "k", &waits);
@@ -507,7 +511,7 @@ static void a_held_lock_under_a_server_that_says_later(void **state)
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
         dlock_lock lock = DLOCK_INIT;
         assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
-        server_do(&live->server, troubles[i].set);
+        server_do(&live->server, troubles[i].set, closed_port());
         if (troubles[i].extend_works) {
             assert_yes(dlock_extend(&lock, 60000), &lock);
             assert_in_range(server_integer(&live->server, "PTTL k"), 30001, 60000);
@@ -600,7 +604,7 @@ static void a_replica_that_lost_its_master_is_unreachable_or_refused_never_busy(
     struct later later;
     assert_yes(dlock_acquire(live->factory, &held, "held", &once), &held);
     server_do(&live->server, "CONFIG SET replica-serve-stale-data no");
-    server_do(&live->server, "REPLICAOF 127.0.0.1 1");
+    server_do(&live->server, "REPLICAOF 127.0.0.1 %d", closed_port());
     assert_no(dlock_acquire(live->factory, &lock, "held", &once), &lock, DLOCK_UNREACHABLE);
     assert_no(dlock_extend(&held, 60000), &held, DLOCK_UNREACHABLE);
     later_start(&later, &live->server, 200, "REPLICAOF NO ONE");

@@ -197,7 +197,9 @@ FILE *member_configure(const struct site *site, const struct member *member, con
     if (file == NULL) {
         return NULL;
     }
-    fprintf(file, "bind 127.0.0.1\nunixsocket %s\ndir %s\n", member->socket, member->directory);
+    /* A client of "localhost" may try ::1 first, and must not reach another program there. */
+    fprintf(file, "bind 127.0.0.1 -::1\nunixsocket %s\ndir %s\n", member->socket,
+            member->directory);
     if (site->tls) {
         fprintf(file,
                 "port 0\ntls-port %d\ntls-cert-file %s/crt\ntls-key-file %s/key\n"

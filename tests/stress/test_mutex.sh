@@ -10,6 +10,7 @@ set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex.sh PATH-OF-MUTEX}
 . tests/support/checks.sh
+. tests/support/closed.sh
 
 # json_parses FILE: strings, then numbers and words become one letter, then what holds only such
 # becomes one, again and again.
@@ -81,8 +82,8 @@ check '--list-faults: names them' says 'proxy-swallow'
 for arguments in --processes '--processes 0' '--processes 65' '--processes x' '--keys 3x' \
     '--seconds -1' '--expiry-ms 2' '--seed -1' --url --what now '--faults what' \
     '--faults stop-holder,,' '--demo --faults all' '--url what://is/this' \
-    '--url redis://127.0.0.1:1' '--url unix:///nowhere/at/all.sock' \
-    '--url redis://127.0.0.1:1 --faults restart-server' '--json /nowhere/at/all' \
+    "--url redis://127.0.0.1:$closed_port" "--url unix://$missing_socket" \
+    "--url redis://127.0.0.1:$closed_port --faults restart-server" '--json /nowhere/at/all' \
     '--junit /nowhere/at/all' '--markdown /nowhere/at/all' \
     '--svg /nowhere/at/all' '--holders 0' '--holders 65' '--holders 2,' '--holders share' \
     '--holders 2,2,2,2,2,2,2,2,2'; do

@@ -32,7 +32,7 @@ passes() {
 
 # ---------------------------------------------------------------------------------- bad options
 
-for arguments in '--cluster --sentinel' '--quorum 3 --url redis://127.0.0.1:1' '--quorum 1' \
+for arguments in '--cluster --sentinel' "--quorum 3 --url unix://$work/no.sock" '--quorum 1' \
     '--quorum 10' '--quorum 3 --holders 2' '--faults move-slot' '--cluster --faults stop-server' \
     '--quorum 3 --faults failover' '--cluster --faults proxy-cut'; do
     # shellcheck disable=SC2086 # several words are meant

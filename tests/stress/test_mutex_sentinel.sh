@@ -9,15 +9,17 @@ set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex_sentinel.sh PATH-OF-MUTEX}
 . tests/support/checks.sh
+. tests/support/closed.sh
 
 # json NAME VALUE, of the last --json
 json() { grep -qE "\"$1\": *$2(,|\$)" "$work/json"; }
 
 # ------------------------------------------------------------------------------- what is wrong
 
-for arguments in '--sentinel --url redis://127.0.0.1:1' '--sentinel --faults stop-server' \
+closed=127.0.0.1:$closed_port
+for arguments in "--sentinel --url redis://$closed" '--sentinel --faults stop-server' \
     '--sentinel --faults proxy-cut' '--faults kill-master' '--replicas 1' \
-    '--url redis+sentinel://127.0.0.1:1/name' '--url redis+sentinel://127.0.0.1:1'; do
+    "--url redis+sentinel://$closed/name" "--url redis+sentinel://$closed"; do
     # shellcheck disable=SC2086 # several words are meant
     run 20 "$mutex" $arguments
     check "$arguments: status 2" is "$status" 2

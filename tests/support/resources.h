@@ -8,7 +8,7 @@
 int descriptors(void);
 int threads(void);
 
-/* A loopback port nobody listens on. */
+/* A loopback port for a server to listen on. For a connection that must fail, see closed_port. */
 int free_port(void);
 
 /* Has this machine an IPv6 loopback? */

@@ -10,6 +10,7 @@
 #ifndef SUPPORT_H
 #define SUPPORT_H
 
+#include "tests/servers/closed.h"
 #include "tests/support/children.h"
 #include "tests/support/commands.h"
 #include "tests/support/proxy.h"

@@ -1005,16 +1005,18 @@ static void a_refusal_repeats_no_part_of_the_url(void **state)
     assert_null(strstr(error.text, MARKER));
 }
 
-/* A failure later on names the server, never who wanted in. Nothing listens on port 1. */
+/* A failure later on names the server, never who wanted in. */
 static void a_failure_names_the_host_and_not_the_user(void **state)
 {
-    static const char *const urls[] = {
-        "redis://" MARKER "1:" MARKER "2@127.0.0.1:1/7",
-        "unix://" MARKER "1:" MARKER "2@/nowhere/redis.sock?db=7",
-    };
-    static const char *const names[] = {"127.0.0.1, port 1,", "/nowhere/redis.sock"};
+    char tcp_url[64];
+    char tcp_name[32];
+    const char *const urls[] = {tcp_url, "unix://" MARKER "1:" MARKER "2@" MISSING_SOCKET "?db=7"};
+    const char *const names[] = {tcp_name, MISSING_SOCKET};
     size_t i;
     (void)state;
+    (void)snprintf(tcp_url, sizeof tcp_url, "redis://" MARKER "1:" MARKER "2@127.0.0.1:%d/7",
+                   closed_port());
+    (void)snprintf(tcp_name, sizeof tcp_name, "127.0.0.1, port %d,", closed_port());
     for (i = 0; i < COUNT(urls); i++) {
         dlock_lock lock = DLOCK_INIT;
         dlock_factory *factory = open_factory(urls[i], NULL);

@@ -5,6 +5,7 @@
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
+. tests/support/closed.sh
 exes=$PWD/build/windows
 dlock=build/debug/dlock
 export WINEPREFIX="$work/wine" WINEDEBUG=-all LC_ALL=C.UTF-8
@@ -59,7 +60,7 @@ passes 'one server' live "$url" once threads loop renew cancel leave
 passes 'clang, DLOCK_NO_THREADS' alone "$url" once loop
 passes 'the code for MSVC' msvc "$url" threads loop cancel
 passes 'a host name' live "$(echo "$url" | sed 's/127.0.0.1/localhost/')" once
-passes 'no server' live redis://127.0.0.1:1 refused
+passes 'no server' live "redis://127.0.0.1:$closed_port" refused
 check 'the C++ layer' under_wine layer "$url"
 
 (while redis client kill type normal && redis client kill type pubsub; do sleep 0.3; done) \

@@ -1,5 +1,7 @@
 /* One call of each kind that needs no server, for C and C++. A program that only includes the
  * header would also compile with a misspelt macro and no implementation at all. */
+#include "tests/servers/closed.h"
+
 #include <string.h>
 
 static int calls(void)
@@ -14,8 +16,8 @@ static int calls(void)
     wrong += dlock_open("http://nonsense", NULL, &error) != NULL;
     wrong += error.code != DLOCK_ARGUMENT || error.text[0] == '\0';
 
-    /* Nothing listens on port 1. To open connects to nothing; to acquire does. */
-    factory = dlock_open("redis://127.0.0.1:1", NULL, &error);
+    /* To open connects to nothing; to acquire does. */
+    factory = dlock_open(closed_port_url(), NULL, &error);
     wrong += factory == NULL || error.code != DLOCK_OK;
     wrong += dlock_acquire(factory, &lock, "key", NULL);
     wrong += dlock_why(&lock)->code != DLOCK_UNREACHABLE;

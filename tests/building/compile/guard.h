@@ -1,5 +1,7 @@
 /* The guard, as std::unique_lock and people use it, where no server can be reached, and where one
  * says yes. */
+#include "tests/servers/closed.h"
+
 #include <csignal>
 #include <cstdio>
 #include <cstring>
@@ -78,7 +80,7 @@ static int guard_keeps_the_key()
     int wrong = 0;
     config.on_event = note_key;
     config.user = &told;
-    dlock_factory *factory = dlock_open("redis://127.0.0.1:1", &config, nullptr);
+    dlock_factory *factory = dlock_open(closed_port_url(), &config, nullptr);
     options.fail_open = true;
     {
         dlock::guard guard(factory, text, options, dlock::defer);
@@ -169,7 +171,7 @@ static int guard_locks()
 
 static int guards()
 {
-    dlock_factory *factory = dlock_open("redis://127.0.0.1:1", nullptr, nullptr);
+    dlock_factory *factory = dlock_open(closed_port_url(), nullptr, nullptr);
     dlock_options options = dlock_options();
     int wrong = guard_waits(factory, &dlock::guard::lock);
     wrong += guard_waits(factory, &dlock::guard::lock_shared);

@@ -4,12 +4,14 @@
 #define DLOCK_CXX
 #include "dlock.h"   // NOLINT(readability-duplicate-include): this one adds the layer
 
+#include "tests/servers/closed.h"
+
 #include <mutex>
 
 int main()
 {
     std::error_code code;
-    const dlock::factory locks(std::string("redis://127.0.0.1:1"), code);
+    const dlock::factory locks(std::string(closed_port_url()), code);
     const auto how = dlock::options().expiry(std::chrono::seconds(1)).on_lost([] {});
     dlock::mutex mutex(locks, "k", dlock::options().on_lost([](const dlock_error &) {}));
     int wrong = code ? 1 : 0;

@@ -12,7 +12,7 @@
 int main()
 {
     int wrong = calls();
-    dlock_factory *factory = dlock_open("redis://127.0.0.1:1", nullptr, nullptr);
+    dlock_factory *factory = dlock_open(closed_port_url(), nullptr, nullptr);
     {
         dlock::guard guard(factory, "key");
         wrong += static_cast<bool>(guard);

@@ -283,7 +283,7 @@ static void what_done_starts_is_told_in_the_next_turn(void **state)
     struct live *live = live_of(state);
     struct stubborn stubborn = {0};
     dlock_lock lock = DLOCK_INIT;
-    live_reopen(live, "unix:///nowhere/at/all.sock", NULL);
+    live_reopen(live, MISSING_SOCKET_URL, NULL);
     stubborn.factory = live->factory;
     assert_true(dlock_acquire_start(live->factory, &lock, "k", NULL, try_again, &stubborn));
     for (int turn = 1; turn <= 100; turn++) {

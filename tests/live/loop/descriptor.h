@@ -107,7 +107,7 @@ static void the_descriptor_wakes_for_an_answer_that_is_known_at_once(void **stat
     struct live *live = live_of(state);
     dlock_options opened = {.fail_open = true};
     dlock_lock lock = DLOCK_INIT;
-    live_reopen(live, "unix:///nowhere/at/all.sock", NULL);
+    live_reopen(live, MISSING_SOCKET_URL, NULL);
     for (int i = 0; i < CASES; i++) {
         struct told told = {0};
         int64_t start = now_ms();

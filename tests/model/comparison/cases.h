@@ -166,7 +166,7 @@ static void info_says_who_is_the_master(void **state)
         assert_true(begins_with(strchr(out.bytes, '\n') + 1, roles[i]));
         freeReplyObject(real);
         free(out.bytes);
-        flip(&model_switches(both.model)->read_only, "REPLICAOF NO ONE", "REPLICAOF 127.0.0.1 1");
+        flip_role();
     }
     sequence_end();
 }

@@ -9,7 +9,8 @@ static redisContext *sentinel_start(const char *directory, pid_t *pid)
     (void)snprintf(address, sizeof address, "%s/sentinel.sock", directory);
     FILE *file = fopen(path, "w");
     assert_non_null(file);
-    fprintf(file, "port 0\nunixsocket %s\nsentinel monitor led 127.0.0.1 1 1\n", address);
+    fprintf(file, "port 0\nunixsocket %s\nsentinel monitor led 127.0.0.1 %d 1\n", address,
+            closed_port());
     assert_int_equal(fclose(file), 0);
     *pid = redis_start(directory, NULL, (const char *[]){path, "--sentinel", NULL});
     assert_true(redis_wait(pid, address, NULL));
@@ -43,7 +44,7 @@ static void a_sentinel_answers_as_a_real_one_does(void **state)
                                         "SUBSCRIBE a",
                                         "UNSUBSCRIBE a +switch-master +promoted-slave",
                                         "SENTINEL GET-MASTER-ADDR-BY-NAME led"};
-    static const struct model_master master = {"led", "127.0.0.1", 1, 0};
+    const struct model_master master = {"led", "127.0.0.1", closed_port(), 0};
     struct model *model = model_open(both.lua, NULL, NULL);
     struct model_client client = {0};
     pid_t pid = 0;

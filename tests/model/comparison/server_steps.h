@@ -40,12 +40,19 @@ static void flip(bool *model_switch, const char *off, const char *on)
     }
 }
 
+static void flip_role(void)
+{
+    char follow[48];
+    (void)snprintf(follow, sizeof follow, "REPLICAOF 127.0.0.1 %d", closed_port());
+    flip(&model_switches(both.model)->read_only, "REPLICAOF NO ONE", follow);
+}
+
 static void step_switch(void)
 {
     struct model_switches *switches = model_switches(both.model);
     switch (pick(8)) {
     case 7:
-        flip(&switches->read_only, "REPLICAOF NO ONE", "REPLICAOF 127.0.0.1 1");
+        flip_role();
         break;
     case 0:
         flip(&switches->no_publish, "ACL SETUSER default +publish", "ACL SETUSER default -publish");
