@@ -22,10 +22,11 @@ run_twemproxy() {
         '  servers:' "   - $socket:1" >"$work/twemproxy.yml"
     exec nutcracker -c "$work/twemproxy.yml" -a 127.0.0.1 -s $((port + 1)) -o "$work/twemproxy.log"
 }
+# Without a section "resolvers default", haproxy connects to the name servers of the machine.
 run_haproxy() {
     printf '%s\n' 'global' '  maxconn 100' 'listen redis' '  mode tcp' "  bind 127.0.0.1:$port" \
         '  timeout client 1h' '  timeout server 1h' '  timeout connect 1s' '  retries 0' \
-        "  server one unix@$socket" ${second:+"$second"} >"$work/haproxy.cfg"
+        "  server one unix@$socket" ${second:+"$second"} 'resolvers default' >"$work/haproxy.cfg"
     exec haproxy -db -dR -f "$work/haproxy.cfg"
 }
 
