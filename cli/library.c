@@ -79,8 +79,8 @@ bool library_is_denied(dlock_factory *factory, const char *command, const char *
     dlocki_query query = {.command = command, .reply = {.bytes = &unwanted, .size = 1}};
     dlock_error error;
     char text[STRANGE_ERROR_MAX];
-    bool refused = !dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, &error) &&
-                   error.code == DLOCK_REFUSED;
+    bool refused =
+        !dlocki_query_run(factory, argument, 0, &query, &error) && error.code == DLOCK_REFUSED;
     return !library_take_strange_error(factory, text) && refused;
 }
 

@@ -63,6 +63,7 @@ static void verdict_check(const struct mode *mode, const dlocki_verdict *verdict
     FUZZ_CHECK((may_be >> verdict->kind & 1u) != 0);
     FUZZ_CHECK(verdict->fence < (uint64_t)DLOCKI_NUMBER_MAX);
     FUZZ_CHECK(verdict->score >= 0 && verdict->score < DLOCKI_NUMBER_MAX && verdict->place >= 0);
+    FUZZ_CHECK(verdict->waiters >= 0);
     bool has_mark = verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->score != 0;
     int64_t least_ms = verdict->kind == DLOCKI_VERDICT_SEEN ? -2 : -1;
     FUZZ_CHECK(verdict->lease_ms >= (has_mark ? -DLOCKI_MARK_MS : least_ms));
@@ -153,7 +154,7 @@ static void verdict_compare(const struct mode *mode, const char *bytes, size_t c
                    reply.is_text[3] && reply.is_text[4]);
         FUZZ_CHECK(verdict->lease_ms == reply.numbers[0] &&
                    verdict->fence == (uint64_t)reply.numbers[1] &&
-                   verdict->place == reply.numbers[2]);
+                   verdict->waiters == reply.numbers[2]);
         FUZZ_CHECK(verdict->owner_length == reply.lengths[3] &&
                    memcmp(verdict->owner, reply.texts[3], reply.lengths[3]) == 0);
         FUZZ_CHECK(verdict->label_length == reply.lengths[4] && verdict->label_length <= 64);

@@ -30,8 +30,8 @@ static int dlocki_key_compare(const char *one, const char *other, size_t length)
 static dlock_lock *dlocki_batch_prepare(dlock_factory *factory, dlocki_batch *batch,
                                         const char *const *keys)
 {
-    dlocki_request request = {DLOCKI_EVENT_ACQUIRE, 0, false, NULL, NULL, factory, NULL,
-                              batch->options};
+    dlocki_request request =
+        dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, NULL, batch->options);
     dlock_lock *faulty = NULL;
     size_t length;
     size_t i;
@@ -313,8 +313,8 @@ static void dlocki_batch_perform(dlock_factory *factory, dlocki_batch *batch,
         dlocki_factory_lock(factory);
         dlocki_enter(factory);
         for (i = 0; i < batch->count; i++) {
-            dlocki_request request = {DLOCKI_EVENT_ACQUIRE, 0, false, NULL, NULL, factory, keys[i],
-                                      batch->options};
+            dlocki_request request =
+                dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, keys[i], batch->options);
             size_t length = dlocki_key_length(keys[i], batch->options);
             if (dlocki_record_start(&batch->locks[i], &request, length) == NULL) {
                 failed = &batch->locks[i];

@@ -28,12 +28,18 @@ static void dlocki_done_unclaimed(dlock_lock *handle, bool answer, void *user)
     (void)user;
 }
 
+static bool dlocki_start_parked(dlock_lock *handle, dlocki_request *request)
+{
+    request->parks = true;
+    return dlocki_start(handle, request, dlocki_done_unclaimed, NULL);
+}
+
 DLOCK_DEF void dlocki_async_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
                                     const dlock_options *options)
 {
     if (dlocki_factory_fault(factory) == NULL && dlocki_loop_provide(factory, options)) {
-        (void)dlock_acquire_start(factory, lock, key, options, dlocki_done_unclaimed,
-                                  &factory->callbacks.parked);
+        dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options);
+        (void)dlocki_start_parked(lock, &request);
     } else {
         (void)dlock_acquire(factory, lock, key, options);
     }
@@ -43,19 +49,17 @@ DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
 {
     int names;
     const dlocki_record *record = dlocki_record_lock(lock, &names);
-    void *parked = NULL;
+    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
+    bool has_loop = false;
     if (record != NULL) {
         dlock_factory *factory = record->_factory;
         dlocki_enter(factory);   /* so that dlock_close waits */
         dlocki_factory_unlock(factory);
-        if (dlocki_loop_provide(factory, &dlocki_no_options)) {
-            parked = &factory->callbacks.parked;
-        }
+        has_loop = dlocki_loop_provide(factory, &dlocki_no_options);
         dlocki_factory_lock(factory);
         (void)dlocki_call_end(factory);
     }
-    (void)(parked != NULL ? dlock_release_start(lock, dlocki_done_unclaimed, parked)
-                          : dlock_release(lock));
+    (void)(has_loop ? dlocki_start_parked(lock, &request) : dlock_release(lock));
 }
 
 /* Returns the record of a started call whose `done` has yet to run, with the mutex locked; or NULL.
@@ -86,6 +90,7 @@ DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user,
     callbacks = &record->_factory->callbacks;
     record->_done = done;
     record->_done_user = user;
+    record->_parks = false;
     if (record->_in_done.list == &callbacks->parked) {
         dlocki_list_append(&callbacks->done, &record->_in_done);
     }

@@ -98,7 +98,7 @@ static bool dlocki_key_precedes(const dlocki_record *one, const dlocki_record *o
  * first handle enters the factory for all. False: the release has failed. */
 static bool dlocki_release_add(dlocki_batch *batch, size_t index)
 {
-    const dlocki_request request = {DLOCKI_EVENT_RELEASE, 0, false, NULL, NULL, NULL, NULL, NULL};
+    const dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
     dlock_lock *handle = &batch->locks[index];
     const dlocki_record *lock;
     if (!dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {

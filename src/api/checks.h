@@ -22,12 +22,34 @@ typedef struct dlocki_request {
     int call;                        /* the event that begins it                    */
     int64_t lease_ms;                /* EXTEND, LEAVE                               */
     bool starts;                     /* it returns at once, and `done` is called    */
+    bool parks;                      /* `done` is only a placeholder; see async.h   */
     dlock_done *done;
-    void *user;                      /* QUERY: the result; ADOPT: &owner            */
-    dlock_factory *factory;          /* these three: only for calls that name a key */
+    void *user;                      /* for `done`                                  */
+    dlock_factory *factory;          /* these four: only for calls that name a key  */
     const char *key;
     const dlock_options *options;
+    dlocki_subject subject;
 } dlocki_request;
+
+static inline dlocki_request dlocki_key_request(int call, dlock_factory *factory, const char *key,
+                                                const dlock_options *options)
+{
+    dlocki_request request = DLOCK_INIT;
+    request.call = call;
+    request.factory = factory;
+    request.key = key;
+    request.options = options;
+    return request;
+}
+
+/* A request about the lock that the handle holds. */
+static inline dlocki_request dlocki_held_request(int call, int64_t lease_ms)
+{
+    dlocki_request request = DLOCK_INIT;
+    request.call = call;
+    request.lease_ms = lease_ms;
+    return request;
+}
 
 static const char *dlocki_margin_fault(int64_t margin_ms, int64_t lease_ms, bool renews)
 {
@@ -101,12 +123,12 @@ static size_t dlocki_key_length(const char *key, const dlock_options *options)
 static const char *dlocki_subject_fault(const dlocki_request *request)
 {
     if (request->call == DLOCKI_EVENT_ADOPT) {
-        const char *owner = *(const char **)request->user;   /* it may end with a line break */
+        const char *owner = request->subject.owner;   /* it may end with a line break */
         if (owner == NULL || !dlocki_is_owner(owner, dlocki_secret_length(owner))) {
             return "The owner is not a string that dlock_owner() has returned.";
         }
     }
-    return request->call == DLOCKI_EVENT_INSPECT && request->options->user == NULL
+    return request->call == DLOCKI_EVENT_INSPECT && request->subject.info == NULL
                ? "`info` is NULL."
                : NULL;
 }
@@ -152,16 +174,17 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
 /* Notes what a call other than an acquire is about. */
 static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request)
 {
-    const dlock_info *info = (const dlock_info *)lock->_options.user;
-    if (request->call == DLOCKI_EVENT_INSPECT && lock->_options.wait_ms != 0) {
-        lock->_watched = dlocki_holder_sum(info);
+    const dlocki_subject *subject = &request->subject;
+    lock->_subject = *subject;
+    if (subject->watches) {
+        lock->_watched = dlocki_holder_sum(subject->info);
         dlocki_store(&lock->_caller->_claim, DLOCKI_CLAIM_CANCELLABLE);
     } else if (request->call == DLOCKI_EVENT_INSPECT) {
-        lock->_seat = info->seat;
+        lock->_seat = subject->seat;
     } else if (request->call == DLOCKI_EVENT_ADOPT) {
-        memcpy(lock->_owner, *(const char **)request->user, DLOCKI_OWNER_LENGTH);
+        memcpy(lock->_owner, subject->owner, DLOCKI_OWNER_LENGTH);
     } else if (request->call == DLOCKI_EVENT_QUERY && request->factory->quorums != NULL) {
-        int server = ((const dlocki_query *)request->user)->server;
+        int server = subject->query->server;
         lock->_home = request->factory->nodes[server > 0 ? server - 1 : 0];
     }
 }

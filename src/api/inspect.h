@@ -13,14 +13,14 @@
 
 /* Runs an inspect, a break or a query on a temporary handle. */
 static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_length, int call,
-                            void *result, dlock_error *error)
+                            const dlocki_subject *subject, dlock_error *error)
 {
     dlock_lock lock = DLOCK_INIT;
     dlock_options options = DLOCK_INIT;
-    dlocki_request request = {call, 0, false, NULL, result, factory, key, &options};
+    dlocki_request request = dlocki_key_request(call, factory, key, &options);
     bool answer;
     options.key_length = key_length;
-    options.user = result;
+    request.subject = *subject;
     answer = dlocki_perform(&lock, &request);
     if (error != NULL) {
         *error = lock._result;
@@ -28,16 +28,26 @@ static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_
     return answer;
 }
 
+static bool dlocki_query_run(dlock_factory *factory, const char *key, size_t key_length,
+                             dlocki_query *query, dlock_error *error)
+{
+    dlocki_subject subject = DLOCK_INIT;
+    subject.query = query;
+    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_QUERY, &subject, error);
+}
+
 /* `seat` -1: the whole lock. */
 static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_length, int32_t seat,
                            dlock_info *info, dlock_error *error)
 {
+    dlocki_subject subject = DLOCK_INIT;
     dlock_info seen;
     dlock_error unwanted;
     dlock_error *why = error != NULL ? error : &unwanted;
     bool held;
-    seen.seat = seat;
-    held = dlocki_question(factory, key, key_length, DLOCKI_EVENT_INSPECT, &seen, why);
+    subject.info = &seen;
+    subject.seat = seat;
+    held = dlocki_question(factory, key, key_length, DLOCKI_EVENT_INSPECT, &subject, why);
     if (info != NULL && why->code == DLOCK_OK) {
         *info = seen;
     }
@@ -60,14 +70,16 @@ DLOCK_DEF bool dlock_inspect_seat(dlock_factory *factory, const char *key, size_
 DLOCK_DEF bool dlock_break(dlock_factory *factory, const char *key, size_t key_length,
                            dlock_error *error)
 {
-    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, NULL, error);
+    const dlocki_subject subject = DLOCK_INIT;
+    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, &subject, error);
 }
 
 DLOCK_DEF bool dlock_break_force(dlock_factory *factory, const char *key, size_t key_length,
                                  dlock_error *error)
 {
-    bool forces = true;
-    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, &forces, error);
+    dlocki_subject subject = DLOCK_INIT;
+    subject.forces = true;
+    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, &subject, error);
 }
 
 DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
@@ -94,7 +106,7 @@ DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
             error,
             "The command is not INFO, CONFIG GET, TIME, DEL, CLUSTER INFO or CLUSTER NODES.");
     }
-    if (!dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, error)) {
+    if (!dlocki_query_run(factory, argument, 0, &query, error)) {
         dlocki_wipe(query.reply.bytes, query.reply.length);   /* an error may quote a password */
         return false;
     }

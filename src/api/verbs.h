@@ -62,6 +62,7 @@ static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlock
     }
     lock->_done = request->done;
     lock->_done_user = request->user;
+    lock->_parks = request->parks;
     if (request->starts && request->done == NULL) {
         answer = dlocki_release_later(factory, lock);
     } else {
@@ -150,54 +151,64 @@ static bool dlocki_perform(dlock_lock *handle, const dlocki_request *request)
     return answer;
 }
 
+/* Begins a call, and returns before its result. */
+static bool dlocki_start(dlock_lock *handle, dlocki_request *request, dlock_done *done, void *user)
+{
+    request->starts = true;
+    request->done = done;
+    request->user = user;
+    return dlocki_perform(handle, request);
+}
+
 DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
                              const dlock_options *options)
 {
-    dlocki_request request = {DLOCKI_EVENT_ACQUIRE, 0, false, NULL, NULL, factory, key, options};
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options);
     return dlocki_perform(lock, &request);
 }
 
 DLOCK_DEF bool dlock_acquire_start(dlock_factory *factory, dlock_lock *lock, const char *key,
                                    const dlock_options *options, dlock_done *done, void *user)
 {
-    dlocki_request request = {DLOCKI_EVENT_ACQUIRE, 0, true, done, user, factory, key, options};
-    return dlocki_perform(lock, &request);
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options);
+    return dlocki_start(lock, &request, done, user);
 }
 
 DLOCK_DEF bool dlock_adopt(dlock_factory *factory, dlock_lock *lock, const char *key,
                            const char *owner, const dlock_options *options)
 {
-    dlocki_request request = {DLOCKI_EVENT_ADOPT, 0, false, NULL, &owner, factory, key, options};
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ADOPT, factory, key, options);
+    request.subject.owner = owner;
     return dlocki_perform(lock, &request);
 }
 
 DLOCK_DEF bool dlock_extend(dlock_lock *lock, int64_t expiry_ms)
 {
-    dlocki_request request = {DLOCKI_EVENT_EXTEND, expiry_ms, false, NULL, NULL, NULL, NULL, NULL};
+    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_EXTEND, expiry_ms);
     return dlocki_perform(lock, &request);
 }
 
 DLOCK_DEF bool dlock_extend_start(dlock_lock *lock, int64_t expiry_ms, dlock_done *done, void *user)
 {
-    dlocki_request request = {DLOCKI_EVENT_EXTEND, expiry_ms, true, done, user, NULL, NULL, NULL};
-    return dlocki_perform(lock, &request);
+    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_EXTEND, expiry_ms);
+    return dlocki_start(lock, &request, done, user);
 }
 
 DLOCK_DEF bool dlock_release(dlock_lock *lock)
 {
-    dlocki_request request = {DLOCKI_EVENT_RELEASE, 0, false, NULL, NULL, NULL, NULL, NULL};
+    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
     return dlocki_perform(lock, &request);
 }
 
 DLOCK_DEF bool dlock_release_start(dlock_lock *lock, dlock_done *done, void *user)
 {
-    dlocki_request request = {DLOCKI_EVENT_RELEASE, 0, true, done, user, NULL, NULL, NULL};
-    return dlocki_perform(lock, &request);
+    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
+    return dlocki_start(lock, &request, done, user);
 }
 
 DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms)
 {
-    dlocki_request request = {DLOCKI_EVENT_LEAVE, delay_ms, false, NULL, NULL, NULL, NULL, NULL};
+    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_LEAVE, delay_ms);
     return dlocki_perform(lock, &request);
 }
 

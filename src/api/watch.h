@@ -10,7 +10,8 @@ static bool dlocki_watch(dlock_lock *watch, dlocki_request request, dlock_info *
     options.wait_ms = given->wait_ms != 0 ? given->wait_ms : DLOCK_FOREVER;
     options.key_length = given->key_length;
     options.cancel_token = given->cancel_token;
-    options.user = info;
+    request.subject.info = info;
+    request.subject.watches = true;
     request.options = &options;
     return dlocki_perform(watch, &request);
 }
@@ -18,7 +19,7 @@ static bool dlocki_watch(dlock_lock *watch, dlocki_request request, dlock_info *
 DLOCK_DEF bool dlock_watch(dlock_factory *factory, dlock_lock *watch, const char *key,
                            dlock_info *info, const dlock_options *options)
 {
-    dlocki_request request = {DLOCKI_EVENT_INSPECT, 0, false, NULL, NULL, factory, key, options};
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, options);
     return dlocki_watch(watch, request, info);
 }
 
@@ -26,6 +27,9 @@ DLOCK_DEF bool dlock_watch_start(dlock_factory *factory, dlock_lock *watch, cons
                                  dlock_info *info, const dlock_options *options, dlock_done *done,
                                  void *user)
 {
-    dlocki_request request = {DLOCKI_EVENT_INSPECT, 0, true, done, user, factory, key, options};
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, options);
+    request.starts = true;
+    request.done = done;
+    request.user = user;
     return dlocki_watch(watch, request, info);
 }

@@ -17,6 +17,16 @@ struct dlocki_item {
     struct dlocki_list *list;   /* NULL = in none */
 };
 
+/* What a call is about, besides its key. */
+typedef struct dlocki_subject {
+    const char *owner;     /* ADOPT; valid only until the call has begun         */
+    dlock_info *info;      /* INSPECT: receives the result                       */
+    dlocki_query *query;   /* QUERY                                              */
+    int32_t seat;          /* INSPECT: -1 = the whole lock                       */
+    bool watches;          /* INSPECT: repeat it until it differs from *info     */
+    bool forces;           /* BREAK: even if the key holds data                  */
+} dlocki_subject;
+
 /* The state of one lock. It belongs to the factory; the program's dlock_lock only names it. */
 typedef struct dlocki_record dlocki_record;
 struct dlocki_record {
@@ -32,7 +42,7 @@ struct dlocki_record {
     int64_t _reclaim_at;              /* 0 = unsorted; never = not in the heap `expiring`         */
     dlock_factory *_factory;
     struct dlocki_node *_home;        /* the server that keeps this lock                          */
-    dlock_options _options;           /* `user` is INSPECT's dlock_info, and set if BREAK forces  */
+    dlock_options _options;
     /* Where the factory keeps it. Each acquire clears everything from here to _label. */
     struct dlocki_item _in_phase;     /* pending, held or lost                                    */
     struct dlocki_item _in_unsent;    /* its command waits to be sent                             */
@@ -54,9 +64,11 @@ struct dlocki_record {
     bool _answer;
     bool _unsure;                     /* a command may have had an effect that we cannot use      */
     bool _resent;                     /* a command was sent again after a connection ended        */
+    bool _parks;                      /* its `done` must not run yet; see api/async.h             */
     int _call;                        /* the event that began it, until the caller has the answer */
     dlock_done *_done;
-    void *_done_user;                 /* QUERY: where the result goes                             */
+    void *_done_user;
+    dlocki_subject _subject;
     uint64_t _watched;                /* dlock_watch: a checksum of the holder that is known      */
     struct dlocki_sleeper *_sleeper;  /* the caller, while another thread drives                  */
     int64_t _deadline;

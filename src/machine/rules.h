@@ -48,7 +48,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.labelled = lock->_label[0] != 0;
         command.crowded = lock->_place > 0;
     } else if (lock->_phase == DLOCKI_PHASE_QUERY) {
-        command.query = (dlocki_query *)lock->_done_user;
+        command.query = lock->_subject.query;
     } else if (lock->_phase == DLOCKI_PHASE_ASK && dlocki_queues(lock)) {
         command.letter = dlocki_letter(lock, subscribed);
         command.score = lock->_score;
@@ -62,7 +62,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.seated = lock->_seat >= 0;
         command.seat = lock->_seat;
         command.mark = lock->_mark;
-        command.forces = lock->_options.user != NULL;
+        command.forces = lock->_subject.forces;
     }
     command.holders = lock->_options.holders;
     command.plain = lock->_plain;

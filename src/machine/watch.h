@@ -8,7 +8,7 @@
 
 static bool dlocki_watches(const dlocki_record *lock)
 {
-    return lock->_call == DLOCKI_EVENT_INSPECT && lock->_options.wait_ms != 0;
+    return lock->_call == DLOCKI_EVENT_INSPECT && lock->_subject.watches;
 }
 
 static uint64_t dlocki_text_sum(uint64_t sum, const char *text, size_t most)
@@ -49,7 +49,7 @@ static unsigned dlocki_watch_pause(dlocki_record *lock, const dlocki_event *in)
 
 static unsigned dlocki_watch_replied(dlocki_record *lock, const dlocki_event *in)
 {
-    if (dlocki_holder_sum((const dlock_info *)lock->_options.user) == lock->_watched) {
+    if (dlocki_holder_sum(lock->_subject.info) == lock->_watched) {
         return dlocki_watch_pause(lock, in);
     }
     return DLOCKI_GO(UNUSED) | dlocki_finish(lock, true);

@@ -28,12 +28,13 @@ typedef struct dlocki_verdict {
     int64_t lease_ms;    /* -1 = no expiry; SEEN: -2 = free                                */
     int64_t now_us;      /* the server's clock; 0 = not in the reply                       */
     int64_t score;       /* HELD: of our ticket; 0 = none                                  */
-    int64_t place;       /* HELD: in the queue, from 1; 0 = none. SEEN: the queue's length */
+    int64_t place;       /* HELD: in the queue, from 1; 0 = none                           */
     bool foreign;        /* HELD, SEEN: the holder uses another library                    */
     bool unheard;        /* HELD: our inbox is not subscribed on this server               */
     bool requeued;       /* HELD: our ticket was missing, and was added again              */
     int32_t seat;        /* GRANTED, SEEN: -1 = none                                       */
     int64_t holders;     /* SEEN                                                           */
+    int64_t waiters;     /* SEEN                                                           */
     int64_t flags;
     int64_t replicas;    /* WAIT: the number that confirmed                                */
     const char *owner;   /* SEEN; lives as long as the reply                               */
@@ -334,7 +335,7 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
     verdict->kind = DLOCKI_VERDICT_SEEN;
     verdict->lease_ms = v[0];
     verdict->fence = (uint64_t)v[1];
-    verdict->place = v[2];
+    verdict->waiters = v[2];
     verdict->owner = reply->parts[3];
     verdict->owner_length = reply->lengths[3];
     verdict->label = reply->parts[4];

@@ -225,8 +225,7 @@ static dlocki_node *dlocki_route(dlocki_node *from, dlocki_member *member)
 
 static dlocki_node *dlocki_lock_route(const dlocki_record *lock)
 {
-    const dlocki_query *query =
-        lock->_call == DLOCKI_EVENT_QUERY ? (const dlocki_query *)lock->_done_user : NULL;
+    const dlocki_query *query = lock->_subject.query;
     dlocki_node *home = lock->_home;
     if (lock->_detour.named && home->member->doubt == 0) {
         return home;

@@ -221,9 +221,8 @@ static void dlocki_inquiry_send(dlock_factory *factory, dlocki_quorum *quorum)
         part->_seat = quorum->parent->_seat;
         part->_mark = mark;
         part->_lease_ms = dlocki_break_ms(factory) + dlocki_drift_ms(dlocki_break_ms(factory));
-        part->_options.user = quorum->parent->_call == DLOCKI_EVENT_INSPECT
-                                  ? &quorum->seen[i]
-                                  : quorum->parent->_options.user;
+        part->_subject.info = &quorum->seen[i];
+        part->_subject.forces = quorum->parent->_subject.forces;
         dlocki_part_call(part, quorum->parent->_call, 0);
     }
 }
@@ -283,7 +282,7 @@ static void dlocki_inquiry_conclude(dlock_factory *factory, dlocki_quorum *quoru
     } else if (parent->_phase == DLOCKI_PHASE_BREAK) {
         dlocki_parent_flags(parent, tally.yes > 0);
     } else {
-        dlock_info *info = (dlock_info *)parent->_options.user;
+        dlock_info *info = parent->_subject.info;
         dlocki_verdict verdict = DLOCK_INIT;
         dlocki_infos_merge(factory, quorum, info);
         verdict.kind = DLOCKI_VERDICT_SEEN;

@@ -40,6 +40,10 @@ none 'the core does not look into a set-up' "$(
 )"
 none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/base/')"
 none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' src/*/*.h)"
+none "the program's pointers are only passed back to it" "$(
+    grep -nE '_options\.user|options(\.|->)user|_done_user|request(\.|->)user' src/*/*.h |
+        grep -v '^src/cxx/' | grep -vE 'user = ([a-z]+->[a-z_]*)?user;|on_lost\(|\*_done_user;'
+)"
 
 # uses FILE MEMBER: this member of a factory is used from that file on.
 uses() {

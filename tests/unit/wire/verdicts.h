@@ -244,7 +244,7 @@ static void an_inspection_takes_what_its_script_says_and_nothing_else(void **sta
         }
         assert_true(verdict.lease_ms == inspections[i].lease_ms);
         assert_true(verdict.fence == inspections[i].fence);
-        assert_true(verdict.place == inspections[i].waiters);
+        assert_true(verdict.waiters == inspections[i].waiters);
         assert_int_equal(verdict.owner_length, inspections[i].owner_length);
         assert_int_equal(verdict.foreign, inspections[i].foreign);
     }
