@@ -123,7 +123,7 @@ static bool dlocki_batch_wait_for(dlock_factory *factory, dlocki_batch *batch, s
     }
     batch->heard = dlocki_batch_at(batch, at)->_phase != DLOCKI_PHASE_DEGRADED;
     /* Without time to reply, the healthy masters would count as unreachable too. */
-    if (!batch->heard && factory->cluster != NULL) {
+    if (!batch->heard && dlocki_outage_is_by_key(factory)) {
         batch->began_at = factory->now;
     }
     return true;
@@ -207,7 +207,7 @@ static dlocki_record *dlocki_batch_gather(dlock_factory *factory, dlocki_batch *
         } else {
             return dlocki_batch_at(batch, at);
         }
-        degraded = degraded || (!batch->heard && factory->quorums == NULL);
+        degraded = degraded || (!batch->heard && dlocki_notes_outages(factory));
     }
     return NULL;
 }

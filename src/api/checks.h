@@ -13,7 +13,6 @@
 #include "factory/tokens.h"
 #include "factory/calls.h"
 #include "factory/binding.h"
-#include "servers/quorum.h"
 #include "api/handles.h"
 #include "api/threads.h"
 
@@ -110,6 +109,15 @@ static const char *dlocki_factory_fault(const dlock_factory *factory)
                : dlocki_fork_fault;
 }
 
+/* The layout is read without the mutex, and appears when a server turns out to be in a cluster. */
+static inline const char *dlocki_layout_fault(const dlock_factory *factory, int call,
+                                              int32_t holders, int64_t lease_ms)
+{
+    const dlocki_layout *layout = DLOCKI_LOAD(const dlocki_layout *, &factory->layout);
+    return layout != NULL && layout->fault != NULL ? layout->fault(factory, call, holders, lease_ms)
+                                                   : NULL;
+}
+
 static const dlock_options dlocki_no_options = DLOCK_INIT;
 
 static size_t dlocki_key_length(const char *key, const dlock_options *options)
@@ -148,8 +156,8 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
         dlocki_reset(handle);   /* first: the caller may free the handle after any failure */
     }
     fault = fault != NULL ? fault : dlocki_options_fault(options);
-    if (fault == NULL && factory->quorums != NULL) {
-        fault = dlocki_quorum_fault(factory->quorums, request->call, options->holders,
+    if (fault == NULL) {
+        fault = dlocki_layout_fault(factory, request->call, options->holders,
                                     dlocki_expiry_of(options));
     }
     if (fault == NULL && request->call != DLOCKI_EVENT_ACQUIRE) {
@@ -183,9 +191,6 @@ static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request
         lock->_seat = subject->seat;
     } else if (request->call == DLOCKI_EVENT_ADOPT) {
         memcpy(lock->_owner, subject->owner, DLOCKI_OWNER_LENGTH);
-    } else if (request->call == DLOCKI_EVENT_QUERY && request->factory->quorums != NULL) {
-        int server = subject->query->server;
-        lock->_home = request->factory->nodes[server > 0 ? server - 1 : 0];
     }
 }
 
@@ -238,8 +243,8 @@ static inline bool dlocki_held_check(dlock_lock *handle, const dlocki_record *lo
                     ? dlocki_margin_fault(lock->_options.margin_ms, lease_ms, false)
                     : "The expiry must be 0, or 3 ms to 30 days.";
     }
-    if (fault == NULL && lease_ms != 0 && lock->_factory->quorums != NULL) {
-        fault = dlocki_quorum_fault(lock->_factory->quorums, request->call, 0, lease_ms);
+    if (fault == NULL && lease_ms != 0) {
+        fault = dlocki_layout_fault(lock->_factory, request->call, 0, lease_ms);
     }
     return fault == NULL || dlocki_say_argument(why, fault);
 }

@@ -22,16 +22,16 @@ static void dlocki_names_read(dlocki_lister *lister, const dlocki_found_key *key
     dlocki_search *search = &lister->search;
     size_t length = 0;
     int i;
-    for (i = 0; i < search->server_count && length + 1 < sizeof lister->names; i++) {
+    for (i = 0; i < search->stores.count && length + 1 < sizeof lister->names; i++) {
         dlocki_query query = DLOCK_INIT;
         query.command = "CLIENT LIST";
-        query.server = search->servers[i];
+        query.server = search->stores.numbers[i];
         query.reply.bytes = lister->names + length;
         query.reply.size = sizeof lister->names - length;
         query.reply.only_names = true;
         (void)dlocki_search_ask(search, &query, key);
         length += query.reply.length;
-        if (length > 0 && search->factory->quorums != NULL) {
+        if (length > 0 && search->stores.enough > 0) {
             break;   /* its clients are connected to all servers */
         }
     }
@@ -98,7 +98,7 @@ static bool dlocki_clients_add(dlocki_lister *lister, const dlocki_found_key *ke
         dlocki_query query = DLOCK_INIT;
         query.command = "EVAL";
         query.script = DLOCKI_SCRIPT_CLIENTS;
-        query.server = search->factory->quorums != NULL ? search->servers[0] : 0;
+        query.server = search->stores.enough > 0 ? search->stores.numbers[0] : 0;
         is_read = dlocki_search_ask(search, &query, key);
         if (!is_read && !dlocki_server_drop(search, 0)) {
             return false;

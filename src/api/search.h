@@ -8,7 +8,6 @@
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "servers/cluster.h"
-#include "servers/quorum.h"
 #include "api/inspect.h"
 
 /* Who receives a listing. */
@@ -27,8 +26,7 @@ typedef struct dlocki_search {
     dlock_factory *factory;
     const dlocki_audience *audience;
     dlock_error why;
-    int server_count;
-    int servers[DLOCKI_MEMBERS_MAX];   /* as in dlocki_query; those that fail are removed */
+    dlocki_stores stores;   /* those that fail are removed */
     dlocki_found_key *keys;
     size_t key_count;
     size_t key_room;
@@ -64,63 +62,45 @@ static bool dlocki_search_say(dlocki_search *search, const char *command)
     return dlocki_search_ask(search, &query, NULL);
 }
 
-/* Reads a cluster's map again, because a former master would show no locks. A plain URL may lead
- * into a cluster too, and no redirection would reveal that. */
-static bool dlocki_map_refresh(dlocki_search *search, bool *is_cluster)
+/* Reads a cluster's map again, because a former master would show no locks. No redirection would
+ * reveal that a plain URL leads into a cluster, so the server is asked. */
+static bool dlocki_masters_learn(dlocki_search *search, bool *is_cluster)
 {
     dlock_factory *factory = search->factory;
-    bool is_direct = factory->url.is_sentinel || factory->url.places->is_unix;
-    bool is_known;
-    int i;
-    *is_cluster = !is_direct && dlocki_search_say(search, "CLUSTER INFO");
-    if (!is_direct && !*is_cluster && search->why.code != DLOCK_REFUSED) {
-        return false;
+    bool has_map;
+    if (dlocki_may_be_cluster(factory)) {
+        *is_cluster = dlocki_search_say(search, "CLUSTER INFO");
+        if (!*is_cluster && search->why.code != DLOCK_REFUSED) {
+            return false;
+        }
     }
     dlocki_factory_lock(factory);
     factory->strange_error[0] = 0;   /* it only says that there is no cluster */
-    is_known = factory->cluster != NULL || (*is_cluster && dlocki_cluster_adopt(&factory->node));
-    for (i = 0; is_known && i < factory->node_count; i++) {
-        dlocki_link *link = &factory->nodes[i]->link;
-        if (link->state == DLOCKI_LINK_UP && !link->barrier && dlocki_link_has_room(link)) {
-            dlocki_node_activate(link->node);
-            dlocki_cluster_greet(link);
-        }
-    }
+    has_map = dlocki_map_refresh(factory, *is_cluster);
     dlocki_factory_unlock(factory);
-    return !is_known || dlocki_search_say(search, "PING") || search->why.code == DLOCK_REFUSED;
+    return !has_map || dlocki_search_say(search, "PING") || search->why.code == DLOCK_REFUSED;
 }
 
 /* Lists the servers of a quorum, the masters of a cluster, or the only server. */
-static bool dlocki_servers_find(dlocki_search *search, bool needs_masters)
+static bool dlocki_servers_find(dlocki_search *search, bool of_all_keys)
 {
     dlock_factory *factory = search->factory;
-    bool is_master[DLOCKI_MEMBERS_MAX + 1] = {false};
+    dlocki_stores *stores = &search->stores;
     bool is_cluster = false;
-    int i;
-    for (i = 0; factory->quorums != NULL && i < factory->quorums->count; i++) {
-        search->servers[search->server_count++] = i + 1;
+    if (of_all_keys && !dlocki_masters_learn(search, &is_cluster)) {
+        return false;
     }
-    if (factory->quorums == NULL && needs_masters) {
-        if (!dlocki_map_refresh(search, &is_cluster)) {
-            return false;
-        }
-        dlocki_factory_lock(factory);
-        is_cluster = is_cluster || (factory->cluster != NULL && factory->cluster->count > 1);
-        for (i = 0; factory->cluster != NULL && factory->cluster->mapped && i < DLOCKI_SLOTS; i++) {
-            int number = factory->cluster->slots[i];
-            if (number > 0 && !is_master[number]) {
-                is_master[number] = true;
-                search->servers[search->server_count++] = number;
-            }
-        }
-        dlocki_factory_unlock(factory);
+    dlocki_factory_lock(factory);
+    if (factory->layout != NULL) {
+        factory->layout->stores(factory, of_all_keys, stores);
     }
-    if (search->server_count == 0 && is_cluster) {
+    dlocki_factory_unlock(factory);
+    if (stores->count == 0 && (is_cluster || stores->are_unknown)) {
         return dlocki_say(&search->why, DLOCK_REFUSED, 0,
                           "The cluster does not name its masters. To list locks, this user needs "
                           "the right to CLUSTER SLOTS: +cluster|slots.");
     }
-    search->server_count += search->server_count == 0;
+    stores->count += stores->count == 0;
     return true;
 }
 
@@ -196,17 +176,16 @@ static bool dlocki_server_scan(dlocki_search *search, int server, const dlocki_f
     return true;
 }
 
-/* Forgets a server that has failed. False: no other server can replace it. A held lock is on a
- * majority of a quorum, so any majority knows it. */
+/* Forgets a server that has failed. False: no other server can replace it. */
 static bool dlocki_server_drop(dlocki_search *search, int place)
 {
-    const dlocki_quorums *quorums = search->factory->quorums;
+    dlocki_stores *stores = &search->stores;
     int code = search->why.code;
-    if (quorums == NULL || search->server_count == quorums->need || code == DLOCK_CANCELLED ||
+    if (stores->enough == 0 || stores->count == stores->enough || code == DLOCK_CANCELLED ||
         code == DLOCK_MEMORY) {
         return false;
     }
-    search->servers[place] = search->servers[--search->server_count];
+    stores->numbers[place] = stores->numbers[--stores->count];
     return true;
 }
 
@@ -222,8 +201,8 @@ static int dlocki_found_compare(const void *one, const void *other)
 static bool dlocki_keys_find(dlocki_search *search, const dlocki_found_key *pattern)
 {
     int place = 0;
-    while (place < search->server_count) {
-        if (dlocki_server_scan(search, search->servers[place], pattern)) {
+    while (place < search->stores.count) {
+        if (dlocki_server_scan(search, search->stores.numbers[place], pattern)) {
             place++;
         } else if (!dlocki_server_drop(search, place)) {
             return false;

@@ -1,5 +1,6 @@
 /* The tables through which the lower layers reach a set-up of servers, without knowing which. */
 #pragma once
+#include "base/config.h"
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
 
@@ -39,7 +40,15 @@ typedef struct dlocki_topology {
     void (*undo)(dlocki_record *);
 } dlocki_topology;
 
-/* Hooks of a factory that has several nodes. The last two may be NULL. */
+/* The servers that a search for locks must ask. */
+typedef struct dlocki_stores {
+    int count;                         /* 0 = any server will do                              */
+    int numbers[DLOCKI_MEMBERS_MAX];   /* as in dlocki_query                                  */
+    int enough;                        /* any this many know every lock; 0 = the keys differ  */
+    bool are_unknown;                  /* there are several, but they have not been named     */
+} dlocki_stores;
+
+/* Hooks of a factory that has several nodes. The last three may be NULL. */
 typedef struct dlocki_layout {
     /* Runs before the nodes are pumped. Unlike other hooks, it may feed any handle. */
     void (*step)(dlock_factory *);
@@ -47,8 +56,12 @@ typedef struct dlocki_layout {
     int64_t (*wake)(const dlock_factory *);
     /* After this event, a handle is about to enter this phase. */
     void (*enter)(dlocki_record *, const dlocki_event *, int phase);
+    /* Which servers store locks? `of_all_keys` is false if only one key is of interest. */
+    void (*stores)(const dlock_factory *, bool of_all_keys, dlocki_stores *);
     /* A handle has been put into the lists of this phase, with or without an event. */
     void (*notice)(dlock_factory *, dlocki_record *, int phase);
     /* Replaces the factory's outage_until, if an outage concerns only some keys. */
     int64_t *(*outage)(const dlocki_record *);
+    /* Is this call possible? Returns why not, or NULL. It may run without the mutex. */
+    const char *(*fault)(const dlock_factory *, int call, int32_t holders, int64_t lease_ms);
 } dlocki_layout;

@@ -15,6 +15,18 @@
 #include "run/waits.h"
 #include "run/callbacks.h"
 
+/* Does an outage concern only the keys of one master? */
+static bool dlocki_outage_is_by_key(const dlock_factory *factory)
+{
+    return factory->layout != NULL && factory->layout->outage != NULL;
+}
+
+/* Can later acquires skip a silent server? A layout without the hook notes no outage. */
+static bool dlocki_notes_outages(const dlock_factory *factory)
+{
+    return factory->layout == NULL || factory->layout->outage != NULL;
+}
+
 /* Has fail_open applied to another key of this batch that has the same master? */
 static bool dlocki_batch_has_outage(const dlocki_record *lock)
 {
@@ -35,7 +47,7 @@ static bool dlocki_batch_has_outage(const dlocki_record *lock)
  * just found the server silent or is trying it now. Replies that have arrived are read first. */
 static bool dlocki_is_outage(dlock_factory *factory, const dlocki_record *lock)
 {
-    bool by_key = factory->layout != NULL && factory->layout->outage != NULL;
+    bool by_key = dlocki_outage_is_by_key(factory);
     int64_t *until = by_key ? factory->layout->outage(lock) : &factory->outage_until;
     if (dlocki_load(&factory->waits.stopped) != 0 ||
         dlock_token_is_cancelled(lock->_options.cancel_token)) {

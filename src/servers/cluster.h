@@ -206,11 +206,33 @@ static int64_t dlocki_cluster_wake(const dlock_factory *factory)
     return cluster->survey_until != 0 ? dlocki_least(at, cluster->survey_until) : at;
 }
 
+/* Names the masters. A query about one key needs none of them, because it is routed by its key. */
+static void dlocki_cluster_stores(const dlock_factory *factory, bool of_all_keys,
+                                  dlocki_stores *stores)
+{
+    const dlocki_cluster *cluster = factory->cluster;
+    bool is_master[DLOCKI_MEMBERS_MAX + 1] = {false};
+    int i;
+    for (i = 0; of_all_keys && cluster->mapped && i < DLOCKI_SLOTS; i++) {
+        int number = cluster->slots[i];
+        if (number > 0 && !is_master[number]) {
+            is_master[number] = true;
+            stores->numbers[stores->count++] = number;
+        }
+    }
+    stores->are_unknown = of_all_keys && stores->count == 0 && cluster->count > 1;
+}
+
 /* Makes the factory a client of the cluster that its URL leads into. False: out of memory. */
 static bool dlocki_cluster_start(dlock_factory *factory)
 {
-    static const dlocki_layout layout = {dlocki_cluster_step, dlocki_cluster_wake,
-                                         dlocki_cluster_enter, NULL, dlocki_outage_of};
+    static const dlocki_layout layout = {dlocki_cluster_step,
+                                         dlocki_cluster_wake,
+                                         dlocki_cluster_enter,
+                                         dlocki_cluster_stores,
+                                         NULL,
+                                         dlocki_outage_of,
+                                         NULL};
     /* A cluster sends each message to all nodes, and only nodes with work are polled. */
     static const dlocki_topology topology = {DLOCKI_TRAIT_MANY_CLOCKS | DLOCKI_TRAIT_LAZY_INBOX,
                                              dlocki_cluster_watch,
@@ -237,7 +259,7 @@ static bool dlocki_cluster_start(dlock_factory *factory)
     first->member = cluster->members;
     first->topology = &topology;
     factory->cluster = cluster;
-    factory->layout = &layout;
+    DLOCKI_STORE(&factory->layout, &layout);   /* other threads may be checking a call */
     return true;
 }
 
@@ -254,6 +276,30 @@ static bool dlocki_cluster_adopt(dlocki_node *node)
     }
     node->factory->cluster->discovering = true;   /* other nodes are checked against its map */
     node->member->has_passed = true;
+    return true;
+}
+
+/* A plain URL may lead into a cluster too. */
+static bool dlocki_may_be_cluster(const dlock_factory *factory)
+{
+    return factory->quorums == NULL && !factory->url.is_sentinel && !factory->url.places->is_unix;
+}
+
+/* Asks for a cluster's map again, ahead of the next command. `is_cluster`: the server has just said
+ * that it belongs to one. False: there is no map to ask for. */
+static bool dlocki_map_refresh(dlock_factory *factory, bool is_cluster)
+{
+    int i;
+    if (factory->cluster == NULL && !(is_cluster && dlocki_cluster_adopt(&factory->node))) {
+        return false;
+    }
+    for (i = 0; i < factory->node_count; i++) {
+        dlocki_link *link = &factory->nodes[i]->link;
+        if (link->state == DLOCKI_LINK_UP && !link->barrier && dlocki_link_has_room(link)) {
+            dlocki_node_activate(link->node);
+            dlocki_cluster_greet(link);
+        }
+    }
     return true;
 }
 

@@ -174,14 +174,16 @@ static int64_t dlocki_quorums_wake(const dlock_factory *factory)
     return factory->quorums->timed.first != NULL ? factory->quorums->wake_at : DLOCKI_NEVER;
 }
 
-/* A parent's call goes to the hub. A part's successful extend has raised its server's fence, and
- * has read its mark. */
+/* A parent's call goes to the hub, and a query to its own server. A part's successful extend has
+ * raised its server's fence, and has read its mark. */
 static void dlocki_quorums_enter(dlocki_record *lock, const dlocki_event *in, int phase)
 {
     bool extended = phase == DLOCKI_PHASE_HELD && in->verdict != NULL &&
                     in->verdict->kind == DLOCKI_VERDICT_FLAGS;
     if (in->kind < DLOCKI_EVENT_QUERY && !lock->_is_part) {
         lock->_home = &lock->_factory->quorums->hub;
+    } else if (in->kind == DLOCKI_EVENT_QUERY && lock->_subject.query->server > 0) {
+        lock->_home = lock->_factory->nodes[lock->_subject.query->server - 1];
     } else if (extended && lock->_is_part) {
         lock->_fence = lock->_lift > lock->_fence ? lock->_lift : lock->_fence;
         dlocki_mark_note(lock, in);
@@ -255,11 +257,44 @@ static void dlocki_quorum_watch(dlocki_node *node)
     }
 }
 
+/* Can a quorum carry out this call? Seats do not survive majorities: 5 clients can each hold 3 of 5
+ * servers, while no server has more than 3 of them. Readers are not implemented. The delay of LEAVE
+ * has no limit, because it never lengthens a validity. */
+static const char *dlocki_quorum_fault(const dlock_factory *factory, int call, int32_t holders,
+                                       int64_t lease_ms)
+{
+    const dlocki_quorums *quorums = factory->quorums;
+    if (call == DLOCKI_EVENT_ADOPT) {
+        return "A lock of a quorum cannot be adopted, because each server may have its own owner.";
+    }
+    if (holders != 0 && holders != 1) {
+        return "A quorum of servers cannot count several holders: use one server or a cluster.";
+    }
+    if (call <= DLOCKI_EVENT_EXTEND && quorums->abstain_ms > 0 && lease_ms > quorums->abstain_ms) {
+        return "The lease is longer than abstain_ms, so a restarted server could grant the lock "
+               "again. Shorten the lease, or raise abstain_ms in all programs.";
+    }
+    return NULL;
+}
+
+/* A held lock is on a majority of the servers, so any majority knows it. */
+static void dlocki_quorum_stores(const dlock_factory *factory, bool of_all_keys,
+                                 dlocki_stores *stores)
+{
+    (void)of_all_keys;
+    for (; stores->count < factory->quorums->count; stores->count++) {
+        stores->numbers[stores->count] = stores->count + 1;
+    }
+    stores->enough = factory->quorums->need;
+}
+
 /* Adds a node for each URL. False: out of memory. */
 static bool dlocki_quorums_start(dlock_factory *factory)
 {
-    static const dlocki_layout layout = {dlocki_quorums_step, dlocki_quorums_wake,
-                                         dlocki_quorums_enter, dlocki_quorum_notice, NULL};
+    static const dlocki_layout layout = {dlocki_quorums_step,  dlocki_quorums_wake,
+                                         dlocki_quorums_enter, dlocki_quorum_stores,
+                                         dlocki_quorum_notice, NULL,
+                                         dlocki_quorum_fault};
     /* All parts queue with one score. A part that has left is still needed if other parts fail. */
     static const dlocki_topology topology = {DLOCKI_TRAIT_NEEDS_SCORE | DLOCKI_TRAIT_LEAVE_HOLDS,
                                              dlocki_quorum_watch,
@@ -339,24 +374,5 @@ static const char *dlocki_url_join(dlock_factory *factory, dlocki_url *url)
     }
     common->is_tls = common->is_tls || url->is_tls;
     dlocki_settings_join(common, url);
-    return NULL;
-}
-
-/* Can a quorum carry out this call? Seats do not survive majorities: 5 clients can each hold 3 of 5
- * servers, while no server has more than 3 of them. Readers are not implemented. The delay of LEAVE
- * has no limit, because it never lengthens a validity. */
-static const char *dlocki_quorum_fault(const dlocki_quorums *quorums, int call, int32_t holders,
-                                       int64_t lease_ms)
-{
-    if (call == DLOCKI_EVENT_ADOPT) {
-        return "A lock of a quorum cannot be adopted, because each server may have its own owner.";
-    }
-    if (holders != 0 && holders != 1) {
-        return "A quorum of servers cannot count several holders: use one server or a cluster.";
-    }
-    if (call <= DLOCKI_EVENT_EXTEND && quorums->abstain_ms > 0 && lease_ms > quorums->abstain_ms) {
-        return "The lease is longer than abstain_ms, so a restarted server could grant the lock "
-               "again. Shorten the lease, or raise abstain_ms in all programs.";
-    }
     return NULL;
 }

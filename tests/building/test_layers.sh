@@ -38,6 +38,11 @@ none 'the core does not look into a set-up' "$(
         src/machine/*.h src/factory/*.h src/tls/*.h src/net/*.h src/run/*.h
     grep -nE -e '->(_is_part|_whole|_lift|_detour)' src/machine/*.h
 )"
+none 'api/ looks into a set-up only to open and close a factory' "$(
+    grep -nE -e '(->|\.)(cluster|member|quorums|_quorum|sentinels|is_cluster|is_sentinel)\b' \
+        -e 'dlocki_(cluster|quorum|sentinel)' src/api/*.h |
+        grep -vE '^src/api/(settings|open|close)\.h'
+)"
 none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/base/')"
 none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' src/*/*.h)"
 none "the program's pointers are only passed back to it" "$(
