@@ -53,8 +53,8 @@ static bool lock_plainly(const struct report *report, const char *key, dlock_err
 bool accepts_key(struct report *report, const char *key)
 {
     dlock_error *why = &report->server.error;
-    dlock_inspect(report->server.factory, key, 0, NULL, why);
-    report->is_plain = report->lacks_scripts = library_lacks_scripts(why);
+    struct cause cause = library_try_inspect(report->server.factory, key, why);
+    report->is_plain = report->lacks_scripts = library_lacks_scripts(why, cause);
     return report->lacks_scripts ? lock_plainly(report, key, why) : why->code == DLOCK_OK;
 }
 

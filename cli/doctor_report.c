@@ -72,11 +72,11 @@ static const char *answer(const struct report *report, unsigned feature)
 /* An earlier line has given the reason for each answer, so this one never raises the status. */
 void say_works(struct report *report)
 {
-    const char *exclusion = answer(report, WORKS_EXCLUSION);
+    bool excludes = (report->works & ~report->fails & WORKS_EXCLUSION) != 0 && !report->at_risk;
     report->name = (struct value){""};
     (void)words_take(report->server.factory);
-    say(report, strcmp(exclusion, "yes") == 0 ? LEVEL_OK : report->worst, "works here",
-        "exclusion: %s, fence: %s, queue: %s, several holders: %s", exclusion,
+    say(report, excludes ? LEVEL_OK : report->worst, "works here",
+        "exclusion: %s, fence: %s, queue: %s, several holders: %s", answer(report, WORKS_EXCLUSION),
         answer(report, WORKS_FENCE), answer(report, WORKS_QUEUE), answer(report, WORKS_SHARING));
 }
 

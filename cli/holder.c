@@ -109,8 +109,8 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signa
                              .label = no_scripts ? NULL : label,
                              .holders = holders_of(holder->settings)};
     holder->asked_at = clock_ms();
-    if (!dlock_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options, done,
-                             NULL)) {
+    if (!library_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options,
+                               done, &holder->cause)) {
         return true;
     }
     while (dlock_is_pending(&holder->lock)) {
@@ -121,16 +121,6 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signa
         dlock_process(holder->factory);
     }
     return true;
-}
-
-/* Cuts off the library's advice, which names the options of C programs. */
-static dlock_error without_advice(dlock_error error)
-{
-    char *advice = strstr(error.text, " Only one attempt was made");
-    if (advice != NULL) {
-        *advice = '\0';
-    }
-    return error;
 }
 
 /* For -v. Prints nothing if the server does not tell, or if the lock has become free. */
@@ -153,7 +143,7 @@ static void tell_holders(const struct holder *holder)
 static void tell_waiting(const struct holder *holder, const dlock_error *error)
 {
     const struct settings *settings = holder->settings;
-    complain("waiting for %s: %s", settings->key, without_advice(*error).text);
+    complain("waiting for %s: %s", settings->key, error->text);
     words_tell(settings, holder->factory);
     if (error->code == DLOCK_BUSY) {
         tell_holders(holder);
@@ -164,7 +154,8 @@ static void tell_waiting(const struct holder *holder, const dlock_error *error)
 }
 
 /* The first attempt shows whether the server is reachable, so that dlock does not wait forever for
- * a mistyped host name. With -w, dlock waits for the server too. `error` receives the result. */
+ * a mistyped host name. With -w, dlock waits for the server too. `error` receives the result, and
+ * holder->cause its cause. */
 static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_error *error)
 {
     const struct settings *settings = holder->settings;
@@ -175,6 +166,7 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
         return false;
     }
     *error = *why;
+    struct cause first_cause = holder->cause;
     if (wait_ms == 0 ||
         (why->code != DLOCK_BUSY && (why->code != DLOCK_UNREACHABLE || wait_ms == DLOCK_FOREVER))) {
         return true;
@@ -195,6 +187,8 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
     if (why->code != DLOCK_UNREACHABLE || why->node >= 0 || wait_ms == DLOCK_FOREVER ||
         wait_ms >= DLOCK_DEFAULT_COMMAND_TIMEOUT_MS) {
         *error = *why;
+    } else {
+        holder->cause = first_cause;
     }
     return true;
 }
@@ -227,14 +221,14 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
     const struct settings *settings = holder->settings;
     bool is_held = error->code == DLOCK_BUSY || error->code == DLOCK_TIMEOUT;
     if (settings->verbose || !is_held) {
-        complain("%s", without_advice(*error).text);
+        complain("%s", error->text);
         words_tell(settings, holder->factory);
     }
     if (settings->verbose && is_held) {
         tell_gave_up(holder);
     }
-    if ((library_lacks_scripts(error) || library_lacks_time(error)) && !settings->no_scripts &&
-        !wants_sharing(settings)) {
+    if ((library_lacks_scripts(error, holder->cause) || library_lacks_time(holder->cause)) &&
+        !settings->no_scripts && !wants_sharing(settings)) {
         complain("if you need neither a fence nor a queue, try --no-scripts");
     }
 }
@@ -255,6 +249,7 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         return false;
     }
     library_rename(holder->factory, program_of(settings));   /* readers and waiters have no label */
+    library_omit_advice(holder->factory);
     if (dlock_fd(holder->factory) < 0 || !signals_open()) {
         complain("cannot wait for events: %s", strerror(errno));
         dlock_close(holder->factory);

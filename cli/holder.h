@@ -3,6 +3,7 @@
 #define HOLDER_H
 
 #include "command.h"
+#include "library.h"
 #include "signals.h"
 
 struct holder {
@@ -10,6 +11,7 @@ struct holder {
     dlock_factory *factory;
     dlock_lock lock;
     int64_t asked_at;    /* on clock_ms(): when the acquire was started */
+    struct cause cause;  /* of its failure */
     bool lost;
     bool told;           /* the loss has been printed */
     char trouble[256];   /* why the last connection ended; "": none did */

@@ -63,14 +63,35 @@ bool library_key_has_tag(const char *key)
     return dlocki_key_has_tag(key, strlen(key));
 }
 
-bool library_lacks_scripts(const dlock_error *error)
+bool library_acquire_start(dlock_factory *factory, dlock_lock *lock, const char *key,
+                           const dlock_options *options, dlock_done *done, struct cause *cause)
 {
-    return error->code == DLOCK_REFUSED && strstr(error->text, dlocki_says_scriptless) != NULL;
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options);
+    cause->number = DLOCKI_CAUSE_NONE;
+    request.cause = &cause->number;
+    return dlocki_start(lock, &request, done, NULL);
 }
 
-bool library_lacks_time(const dlock_error *error)
+struct cause library_try_inspect(dlock_factory *factory, const char *key, dlock_error *error)
 {
-    return strstr(error->text, dlocki_cause_says(DLOCKI_CAUSE_NO_TIME)) != NULL;
+    struct cause cause = {DLOCKI_CAUSE_NONE};
+    (void)dlocki_inspect(factory, key, 0, -1, NULL, error, &cause.number);
+    return cause;
+}
+
+bool library_lacks_scripts(const dlock_error *error, struct cause cause)
+{
+    return error->code == DLOCK_REFUSED && cause.number == DLOCKI_CAUSE_SCRIPTLESS;
+}
+
+bool library_lacks_time(struct cause cause)
+{
+    return cause.number == DLOCKI_CAUSE_NO_TIME;
+}
+
+void library_omit_advice(dlock_factory *factory)
+{
+    factory->omits_advice = true;
 }
 
 bool library_is_denied(dlock_factory *factory, const char *command, const char *argument)
@@ -79,8 +100,8 @@ bool library_is_denied(dlock_factory *factory, const char *command, const char *
     dlocki_query query = {.command = command, .reply = {.bytes = &unwanted, .size = 1}};
     dlock_error error;
     char text[STRANGE_ERROR_MAX];
-    bool refused =
-        !dlocki_query_run(factory, argument, 0, &query, &error) && error.code == DLOCK_REFUSED;
+    bool refused = !dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, &error) &&
+                   error.code == DLOCK_REFUSED;
     return !library_take_strange_error(factory, text) && refused;
 }
 

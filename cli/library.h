@@ -33,9 +33,24 @@ const char *library_next_stranger(const dlock_factory *factory, int *i);
 int library_key_slot(const char *key);
 bool library_key_has_tag(const char *key);
 
-/* Is this the error of a server that forbids scripts, or TIME in scripts? */
-bool library_lacks_scripts(const dlock_error *error);
-bool library_lacks_time(const dlock_error *error);
+/* Why a server has failed a call, in more detail than the error's code. */
+struct cause {
+    int number;
+};
+
+/* As dlock_acquire_start. `cause` is filled in before `done` runs. */
+bool library_acquire_start(dlock_factory *factory, dlock_lock *lock, const char *key,
+                           const dlock_options *options, dlock_done *done, struct cause *cause);
+
+/* Inspects a key, only to learn whether that works. */
+struct cause library_try_inspect(dlock_factory *factory, const char *key, dlock_error *error);
+
+/* Did the call fail because the server forbids scripts, or TIME in scripts? */
+bool library_lacks_scripts(const dlock_error *error, struct cause cause);
+bool library_lacks_time(struct cause cause);
+
+/* Keeps the advice that names the options of C programs out of the factory's errors. */
+void library_omit_advice(dlock_factory *factory);
 
 /* Sends a command that dlock_server_command() does not offer. Does the server have it, and deny it
  * to this user? */

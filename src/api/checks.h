@@ -24,6 +24,7 @@ typedef struct dlocki_request {
     bool parks;                      /* `done` is only a placeholder; see async.h   */
     dlock_done *done;
     void *user;                      /* for `done`                                  */
+    int *cause;                      /* receives an enum dlocki_cause; may be NULL  */
     dlock_factory *factory;          /* these four: only for calls that name a key  */
     const char *key;
     const dlock_options *options;

@@ -12,15 +12,13 @@
 #include "api/verbs.h"
 
 /* Runs an inspect, a break or a query on a temporary handle. */
-static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_length, int call,
-                            const dlocki_subject *subject, dlock_error *error)
+static bool dlocki_perform_alone(dlocki_request request, size_t key_length, dlock_error *error)
 {
     dlock_lock lock = DLOCK_INIT;
     dlock_options options = DLOCK_INIT;
-    dlocki_request request = dlocki_key_request(call, factory, key, &options);
     bool answer;
     options.key_length = key_length;
-    request.subject = *subject;
+    request.options = &options;
     answer = dlocki_perform(&lock, &request);
     if (error != NULL) {
         *error = lock._result;
@@ -28,26 +26,28 @@ static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_
     return answer;
 }
 
-static bool dlocki_query_run(dlock_factory *factory, const char *key, size_t key_length,
-                             dlocki_query *query, dlock_error *error)
+/* Runs a query, or a break if `query` is NULL. The command dlock of version 0.4 calls it too. */
+static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_length, int call,
+                            dlocki_query *query, dlock_error *error)
 {
-    dlocki_subject subject = DLOCK_INIT;
-    subject.query = query;
-    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_QUERY, &subject, error);
+    dlocki_request request = dlocki_key_request(call, factory, key, NULL);
+    request.subject.query = query;
+    return dlocki_perform_alone(request, key_length, error);
 }
 
-/* `seat` -1: the whole lock. */
+/* `seat` -1: the whole lock. `cause` is as in a request. */
 static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_length, int32_t seat,
-                           dlock_info *info, dlock_error *error)
+                           dlock_info *info, dlock_error *error, int *cause)
 {
-    dlocki_subject subject = DLOCK_INIT;
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, NULL);
     dlock_info seen;
     dlock_error unwanted;
     dlock_error *why = error != NULL ? error : &unwanted;
     bool held;
-    subject.info = &seen;
-    subject.seat = seat;
-    held = dlocki_question(factory, key, key_length, DLOCKI_EVENT_INSPECT, &subject, why);
+    request.subject.info = &seen;
+    request.subject.seat = seat;
+    request.cause = cause;
+    held = dlocki_perform_alone(request, key_length, why);
     if (info != NULL && why->code == DLOCK_OK) {
         *info = seen;
     }
@@ -57,29 +57,28 @@ static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_l
 DLOCK_DEF bool dlock_inspect(dlock_factory *factory, const char *key, size_t key_length,
                              dlock_info *info, dlock_error *error)
 {
-    return dlocki_inspect(factory, key, key_length, -1, info, error);
+    return dlocki_inspect(factory, key, key_length, -1, info, error, NULL);
 }
 
 DLOCK_DEF bool dlock_inspect_seat(dlock_factory *factory, const char *key, size_t key_length,
                                   int32_t seat, dlock_info *info, dlock_error *error)
 {
-    return seat >= 0 ? dlocki_inspect(factory, key, key_length, seat, info, error)
+    return seat >= 0 ? dlocki_inspect(factory, key, key_length, seat, info, error, NULL)
                      : dlocki_say_argument(error, "The seat is negative.");
 }
 
 DLOCK_DEF bool dlock_break(dlock_factory *factory, const char *key, size_t key_length,
                            dlock_error *error)
 {
-    const dlocki_subject subject = DLOCK_INIT;
-    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, &subject, error);
+    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, NULL, error);
 }
 
 DLOCK_DEF bool dlock_break_force(dlock_factory *factory, const char *key, size_t key_length,
                                  dlock_error *error)
 {
-    dlocki_subject subject = DLOCK_INIT;
-    subject.forces = true;
-    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, &subject, error);
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_BREAK, factory, key, NULL);
+    request.subject.forces = true;
+    return dlocki_perform_alone(request, key_length, error);
 }
 
 DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
@@ -106,7 +105,7 @@ DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
             error,
             "The command is not INFO, CONFIG GET, TIME, DEL, CLUSTER INFO or CLUSTER NODES.");
     }
-    if (!dlocki_query_run(factory, argument, 0, &query, error)) {
+    if (!dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, error)) {
         dlocki_wipe(query.reply.bytes, query.reply.length);   /* an error may quote a password */
         return false;
     }

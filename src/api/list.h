@@ -120,12 +120,6 @@ static bool dlocki_clients_add(dlocki_lister *lister, const dlocki_found_key *ke
     return true;
 }
 
-static bool dlocki_is_other_type(const dlock_error *why)
-{
-    return why->code == DLOCK_REFUSED &&
-           strstr(why->text, dlocki_cause_says(DLOCKI_CAUSE_OTHER_TYPE)) != NULL;
-}
-
 /* Since the search, a lock may have been released, and its key may even hold data. */
 static bool dlocki_keys_describe(dlocki_lister *lister)
 {
@@ -136,13 +130,16 @@ static bool dlocki_keys_describe(dlocki_lister *lister)
         dlock_listing listing = {key->bytes,      key->length, DLOCK_INIT,      -1,
                                  lister->holders, 0,           lister->waiters, 0};
         const dlock_info *info = &listing.info;
+        int cause = DLOCKI_CAUSE_NONE;
         if (i > 0 && dlocki_found_compare(key - 1, key) == 0) {
             continue;
         }
-        (void)dlock_inspect(search->factory, key->bytes, key->length, &listing.info, &search->why);
+        (void)dlocki_inspect(search->factory, key->bytes, key->length, -1, &listing.info,
+                             &search->why, &cause);
         if (lister->is_whole &&
-            (search->why.code == DLOCK_OK ? !info->held || (info->foreign && info->waiters == 0)
-                                          : dlocki_is_other_type(&search->why))) {
+            (search->why.code == DLOCK_OK
+                 ? !info->held || (info->foreign && info->waiters == 0)
+                 : search->why.code == DLOCK_REFUSED && cause == DLOCKI_CAUSE_OTHER_TYPE)) {
             continue;
         }
         if (search->why.code != DLOCK_OK || !dlocki_clients_add(lister, key, &listing)) {

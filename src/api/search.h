@@ -51,8 +51,8 @@ static bool dlocki_search_ask(dlocki_search *search, dlocki_query *query,
     }
     query->by_key = key != NULL;
     return dlocki_search_goes_on(search) &&
-           dlocki_query_run(search->factory, key != NULL ? key->bytes : NULL,
-                            key != NULL ? key->length : 0, query, &search->why);
+           dlocki_question(search->factory, key != NULL ? key->bytes : NULL,
+                           key != NULL ? key->length : 0, DLOCKI_EVENT_QUERY, query, &search->why);
 }
 
 static bool dlocki_search_say(dlocki_search *search, const char *command)

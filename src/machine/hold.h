@@ -60,7 +60,7 @@ static unsigned dlocki_lose(dlocki_record *lock, const dlocki_event *in)
  * not touch _why, which the program may be reading. A release becomes a debt, unless refused. */
 static unsigned dlocki_command_fail(dlocki_record *lock, const dlocki_event *in, int code)
 {
-    dlocki_keep_why(lock->_phase == DLOCKI_PHASE_RENEW ? &lock->_lost_why : &lock->_why, code, in);
+    dlocki_keep_why(lock, code, in);
     switch (lock->_phase) {
     case DLOCKI_PHASE_RENEW:
         lock->_wake_at = dlocki_plus(

@@ -10,6 +10,12 @@ typedef struct dlocki_stranger {
     dlock_error why;
 } dlocki_stranger;
 
+/* What the error of a server says, so that no code has to search its text. */
+typedef struct dlocki_origin {
+    int cause;              /* enum dlocki_cause                                 */
+    bool quotes_stranger;   /* the text includes the error of that wrong server  */
+} dlocki_origin;
+
 /* The links of a doubly linked list. */
 struct dlocki_item {
     struct dlocki_item *next;
@@ -69,6 +75,8 @@ struct dlocki_record {
     dlock_done *_done;
     void *_done_user;
     dlocki_subject _subject;
+    int *_cause_to;                   /* receives the cause when the call ends; may be NULL       */
+    dlocki_origin _origin;            /* of _why; valid only while that names a server            */
     uint64_t _watched;                /* dlock_watch: a checksum of the holder that is known      */
     struct dlocki_sleeper *_sleeper;  /* the caller, while another thread drives                  */
     int64_t _deadline;

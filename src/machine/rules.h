@@ -213,11 +213,15 @@ static unsigned dlocki_finish(dlocki_record *lock, bool answer)
     return DLOCKI_DO_FINISH;
 }
 
-/* Keeps the reason for the end of the call. A later attempt may still succeed. */
-static void dlocki_keep_why(dlock_error *why, int code, const dlocki_event *in)
+/* Keeps the reason for the end of the call. A later attempt may still succeed. A renewal is no
+ * call, so its reason is kept for a loss. */
+static void dlocki_keep_why(dlocki_record *lock, int code, const dlocki_event *in)
 {
+    bool renews = lock->_phase == DLOCKI_PHASE_RENEW;
+    dlock_error *why = renews ? &lock->_lost_why : &lock->_why;
     if (in->why != NULL) {
         *why = *in->why;
+        lock->_origin = renews ? lock->_origin : in->origin;
         if (code != DLOCK_UNREACHABLE ||
             (why->code != DLOCK_MEMORY && why->code != DLOCK_REFUSED)) {
             why->code = code;   /* MEMORY and REFUSED are more specific than UNREACHABLE */
@@ -227,12 +231,18 @@ static void dlocki_keep_why(dlock_error *why, int code, const dlocki_event *in)
     }
 }
 
+/* An error that was written without a server's reply names no server, and has no origin. */
+static dlocki_origin dlocki_origin_of(const dlocki_record *lock)
+{
+    const dlocki_origin none = {DLOCKI_CAUSE_NONE, false};
+    return lock->_why.node >= 0 ? lock->_origin : none;
+}
+
 /* The command is sent again. A reason is kept in case the time runs out. */
 static unsigned dlocki_bounce(dlocki_record *lock, const dlocki_event *in)
 {
     if (in->why != NULL) {
-        dlocki_keep_why(lock->_phase == DLOCKI_PHASE_RENEW ? &lock->_lost_why : &lock->_why,
-                        DLOCK_UNREACHABLE, in);
+        dlocki_keep_why(lock, DLOCK_UNREACHABLE, in);
     }
     return DLOCKI_STEP(lock->_phase);
 }

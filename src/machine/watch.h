@@ -58,7 +58,7 @@ static unsigned dlocki_watch_replied(dlocki_record *lock, const dlocki_event *in
 static unsigned dlocki_in_watch(dlocki_record *lock, const dlocki_event *in)
 {
     if (in->kind == DLOCKI_EVENT_CANCEL || in->now == DLOCKI_NEVER) {   /* or there is no clock */
-        dlocki_keep_why(&lock->_why, DLOCK_CANCELLED, in);
+        dlocki_keep_why(lock, DLOCK_CANCELLED, in);
         return DLOCKI_GO(UNUSED) | dlocki_finish(lock, false);
     }
     if (in->kind != DLOCKI_EVENT_TIME) {

@@ -87,7 +87,7 @@ static void dlocki_quorum_grant(dlock_factory *factory, dlocki_quorum *quorum)
     verdict.seat = -1;
     parent->_given_us = verdict.now_us;
     parent->_sent_at = quorum->until - (parent->_lease_ms - dlocki_drift_ms(parent->_lease_ms));
-    dlocki_parent_reply(parent, &verdict, NULL);
+    dlocki_parent_reply(parent, &verdict);
 }
 
 /* A waiter holds only a minority of the parts. The other servers may be about to grant the lock, or
@@ -187,6 +187,7 @@ static dlocki_tally dlocki_ask_tally(dlock_factory *factory, dlocki_quorum *quor
             if (gone) {
                 dlocki_say_server(part->_home, &part->_why, DLOCK_UNREACHABLE, 0,
                                   "granted a lease that ended before a majority had replied");
+                memset(&part->_origin, 0, sizeof part->_origin);
             }
             dlocki_part_end(part, true);
         }
@@ -275,7 +276,7 @@ static void dlocki_quorum_acquire(dlock_factory *factory, dlocki_quorum *quorum)
         busy.lease_ms = -1;
         busy.score = parent->_score;
         dlocki_note_waiting(factory, parent, false);
-        dlocki_parent_reply(parent, &busy, NULL);
+        dlocki_parent_reply(parent, &busy);
     }
     if (parent->_phase == DLOCKI_PHASE_REST && busy.score == 0) {
         dlocki_quorum_detach(parent, true);

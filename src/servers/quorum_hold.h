@@ -287,6 +287,6 @@ static void dlocki_inquiry_conclude(dlock_factory *factory, dlocki_quorum *quoru
         dlocki_infos_merge(factory, quorum, info);
         verdict.kind = DLOCKI_VERDICT_SEEN;
         verdict.lease_ms = info->held ? info->remaining_ms : -2;
-        dlocki_parent_reply(parent, &verdict, NULL);
+        dlocki_parent_reply(parent, &verdict);
     }
 }

@@ -209,7 +209,7 @@ typedef struct dlocki_tally {
     int failed;
     int refused;               /* of the failed ones                                      */
     int unusable;              /* of the failed ones, those whose server did reply        */
-    const dlock_error *why;    /* of one that failed                                      */
+    const dlocki_record *example;   /* one that failed                                    */
 } dlocki_tally;
 
 static void dlocki_tally_add(dlocki_tally *tally, const dlocki_record *part, bool open, bool yes)
@@ -227,7 +227,7 @@ static void dlocki_tally_add(dlocki_tally *tally, const dlocki_record *part, boo
         tally->failed++;
         tally->refused += code == DLOCK_REFUSED;
         tally->unusable += code != DLOCK_UNREACHABLE || part->_heard;
-        tally->why = tally->why == NULL || code == DLOCK_REFUSED ? &part->_why : tally->why;
+        tally->example = tally->example == NULL || code == DLOCK_REFUSED ? part : tally->example;
     }
 }
 
@@ -304,13 +304,11 @@ static bool dlocki_quorum_awaits(const dlock_factory *factory, dlocki_quorum *qu
 
 /* --- replies to the parent */
 
-static void dlocki_parent_reply(dlocki_record *parent, const dlocki_verdict *verdict,
-                                const dlock_error *why)
+static void dlocki_parent_reply(dlocki_record *parent, const dlocki_verdict *verdict)
 {
     dlocki_event in = DLOCK_INIT;
     in.kind = DLOCKI_EVENT_REPLIED;
     in.verdict = verdict;
-    in.why = why;
     in.sent_under = parent->_home->subscription;
     dlocki_feed(parent->_factory, parent, &in);
 }
@@ -320,7 +318,7 @@ static void dlocki_parent_flags(dlocki_record *parent, bool held)
     dlocki_verdict verdict = DLOCK_INIT;
     verdict.kind = DLOCKI_VERDICT_FLAGS;
     verdict.flags = held;
-    dlocki_parent_reply(parent, &verdict, NULL);
+    dlocki_parent_reply(parent, &verdict);
 }
 
 static bool dlocki_is_refused(const dlock_factory *factory, const dlocki_tally *tally)
@@ -341,18 +339,26 @@ static void dlocki_parent_fail(dlock_factory *factory, dlocki_record *parent,
 {
     int need = factory->quorums->need;
     bool heard = dlocki_is_heard(factory, tally);
+    const dlocki_record *part = tally->example;
     dlocki_verdict verdict = DLOCK_INIT;
+    dlocki_event in = DLOCK_INIT;
     dlock_error why;
     verdict.kind = dlocki_is_refused(factory, tally) ? DLOCKI_VERDICT_REFUSED
                    : heard                           ? DLOCKI_VERDICT_DOUBT
                                                      : DLOCKI_VERDICT_LATER;
-    dlocki_say(&why, DLOCK_UNREACHABLE, tally->why->os_errno,
+    dlocki_say(&why, DLOCK_UNREACHABLE, part->_why.os_errno,
                "%d of %d servers failed, and %d must agree. %s", tally->failed, factory->node_count,
-               need, tally->why->text);
-    why.node = tally->why->node;
+               need, part->_why.text);
+    why.node = part->_why.node;
+    in.why = &why;
+    in.origin = dlocki_origin_of(part);
+    in.origin.quotes_stranger = in.origin.quotes_stranger || part->_home->stranger.is_there;
     if (parent->_phase == DLOCKI_PHASE_REST) {
-        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_REFUSED, &why);
+        in.kind = DLOCKI_EVENT_REFUSED;
     } else {
-        dlocki_parent_reply(parent, &verdict, &why);
+        in.kind = DLOCKI_EVENT_REPLIED;
+        in.verdict = &verdict;
+        in.sent_under = parent->_home->subscription;
     }
+    dlocki_feed(factory, parent, &in);
 }

@@ -45,6 +45,10 @@ none 'api/ looks into a set-up only to open and close a factory' "$(
 )"
 none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/base/')"
 none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' src/*/*.h)"
+none 'nothing is decided by searching the text of an error' "$(
+    grep -nE '(str(str|n?cmp|n?casecmp)|mem(mem|cmp))\(.*(([Ww]hy|error)(\.|->)text|_says)' \
+        src/*/*.h cli/*.c
+)"
 none "the program's pointers are only passed back to it" "$(
     grep -nE '_options\.user|options(\.|->)user|_done_user|request(\.|->)user' src/*/*.h |
         grep -v '^src/cxx/' | grep -vE 'user = ([a-z]+->[a-z_]*)?user;|on_lost\(|\*_done_user;'
