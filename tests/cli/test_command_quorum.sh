@@ -30,6 +30,12 @@ check '--lease beyond abstain_ms: refused before the command runs' \
     eval 'is "$status" 64 && says abstain_ms && ! says "it ran"'
 run 60 sh -c '"$dlock" --keep 600 kept true && ! "$dlock" -n kept true'
 check '--keep: the lock stays held' eval 'is "$status" 0 && says_nothing'
+run 60 "$dlock" -v -n kept true
+check '-v -n: no advice for C programs' eval 'says "does not wait" && ! says retry_count'
+for node in 0 1 2 3 4; do ask "$node" acl setuser default -time >/dev/null; done
+run 60 "$dlock" "$key" true
+check 'no TIME: is named, with advice' eval 'says "allow TIME" && says "try --no-scripts"'
+for node in 0 1 2 3 4; do ask "$node" acl setuser default +time >/dev/null; done
 run 60 "$dlock" -u "$abstaining" "$key" true
 check 'servers that have just started: status 69' eval 'is "$status" 69 && says abstain'
 # shellcheck disable=SC2086 # words

@@ -626,7 +626,11 @@ static bool blames_itself(const char *key, int64_t wait_ms)
     dlock_lock lock = DLOCK_INIT;
     assert_no(dlock_acquire(the_factory, &lock, key, OPTIONS(.wait_ms = wait_ms)), &lock,
               wait_ms > 0 ? DLOCK_TIMEOUT : DLOCK_BUSY);
-    return strstr(dlock_why(&lock)->text, "This same factory") != NULL;
+    const char *text = dlock_why(&lock)->text;
+    const char *own = strstr(text, "This same factory");
+    assert_true(own == NULL || strstr(text, dlock_code_text(DLOCK_BUSY)) == NULL);
+    assert_int_equal(strstr(text, "Only one attempt") != NULL, wait_ms == 0);
+    return own != NULL;
 }
 
 static void the_text_says_if_the_same_factory_holds_the_lock(void **state)

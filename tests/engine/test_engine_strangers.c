@@ -326,6 +326,23 @@ static void a_replica_has_no_vote(void **state)
     servers_end();
 }
 
+/* The error of a quorum quotes the first server that has failed. */
+static void a_quorum_names_the_wrong_server_and_keeps_its_count_if_it_can(void **state)
+{
+    (void)state;
+    for (int dead = 0; dead <= 2; dead += 2) {
+        independent_begin("redis://s0 redis://s1 redis://s2");
+        world_switches(on(1))->read_only = true;
+        several_kill(dead);
+        struct call *call = ask_for(0, OPEN);
+        assert_fails(BOUND, call, DLOCK_UNREACHABLE);
+        const char *text = dlock_why(&call->lock)->text;
+        assert_mentions(text, "replica");
+        assert_int_equal(strstr(text, "2 of 3 servers failed") != NULL, dead == 2);
+        servers_end();
+    }
+}
+
 /* The replica has copied its master's grant, or is writable. */
 static void a_server_that_becomes_a_replica_loses_its_vote(void **state)
 {
@@ -362,6 +379,7 @@ int main(void)
         cmocka_unit_test(the_fewest_rights_suffice_to_recognize_an_unwatched_master),
         cmocka_unit_test(the_watched_master_is_accepted),
         cmocka_unit_test(a_replica_has_no_vote),
+        cmocka_unit_test(a_quorum_names_the_wrong_server_and_keeps_its_count_if_it_can),
         cmocka_unit_test(a_server_that_becomes_a_replica_loses_its_vote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -173,6 +173,30 @@ static void data_is_not_listed(void **state)
     end();
 }
 
+/* Runs after the search, and before the second lock is described. */
+static bool keep_and_replace_the_next(const dlock_listing *lock, void *server_count)
+{
+    for (int i = 0; seen_count == 0 && i < *(const int *)server_count; i++) {
+        (void)ask(i, "DEL orders:01");
+        (void)ask(i, "RPUSH orders:01 data");
+    }
+    return keep(lock, NULL);
+}
+
+static void a_key_that_has_become_data_since_the_search_is_skipped(void **state)
+{
+    (void)state;
+    for (int server_count = 1; server_count <= 3; server_count += 2) {
+        begin(server_count == 1 ? ONE_SERVER : QUORUM);
+        hold(3);
+        seen_count = 0;
+        assert_true(dlock_list(operator_, NULL, keep_and_replace_the_next, &server_count, &error));
+        assert_int_equal(seen_count, 2);
+        assert_string_equal(seen[1].key, "orders:02");
+        end();
+    }
+}
+
 static void sharers_and_waiters_are_described(void **state)
 {
     const dlock_options modes[] = {{.holders = DLOCK_SHARED, .wait_ms = AMPLE_MS},
@@ -363,6 +387,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_listing_follows_a_failover_and_needs_no_cluster_url),
         cmocka_unit_test(a_quorum_lists_what_a_majority_holds),
         cmocka_unit_test(data_is_not_listed),
+        cmocka_unit_test(a_key_that_has_become_data_since_the_search_is_skipped),
         cmocka_unit_test(sharers_and_waiters_are_described),
         cmocka_unit_test(missing_rights_are_named_or_cost_only_the_names),
         cmocka_unit_test(names_are_found_among_many_connections),
