@@ -5,7 +5,7 @@
 #include "tests/model/request.h"
 #include "tests/model/stream.h"
 
-#include <cmocka.h>
+#include "tests/support/choice.h"
 
 static void a_request_is_read_when_all_of_it_is_there(void **state)
 {

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include <cmocka.h>
+#include "tests/support/choice.h"
 
 #include "dlock.h"
 #include "stress/shared/judge/judge.h"

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include <cmocka.h>
+#include "tests/support/choice.h"
 
 enum { A, B, C, D };
 

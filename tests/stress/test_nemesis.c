@@ -11,7 +11,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 
-#include <cmocka.h>
+#include "tests/support/choice.h"
 
 #include <arpa/inet.h>
 #include <dirent.h>

@@ -15,9 +15,10 @@
 #include <string.h>
 #include <sys/types.h>
 
-#include <cmocka.h>
 #include <hiredis/hiredis.h>
 #include <poll.h>
+
+#include "tests/support/choice.h"
 
 #define COUNT(table) (sizeof(table) / sizeof *(table))
 

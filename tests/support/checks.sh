@@ -3,6 +3,7 @@
 # what it said and what it left behind.
 
 . tests/support/load.sh
+. tests/support/choice.sh
 
 work=$(mktemp -d) || exit 2
 out=$work/out     # what the last run said
@@ -17,10 +18,12 @@ failed=0
 tidy() {
     trap '' INT TERM HUP
     [ -z "$running" ] || { kill "$running" && wait "$running"; } 2>/dev/null
+    [ -z "$chosen_check" ] || conclude_chosen_check
     # shellcheck disable=SC2086 # words
     [ -z "$children" ] || kill -9 $children 2>/dev/null
     wait
     rm -rf "$work"
+    [ -z "$chosen_check" ] || exit "$chosen_status"
 }
 trap tidy EXIT
 trap 'exit 130' INT
@@ -28,7 +31,9 @@ trap 'exit 143' TERM HUP
 
 # verdict STATUS WHAT TEXT: the case passes if the status is 0; else the text is shown.
 verdict() {
-    if [ "$1" -eq 0 ]; then
+    if [ "$chosen_check" ]; then
+        verdict_if_chosen "$1" "$2" "${3-}"
+    elif [ "$1" -eq 0 ]; then
         passed=$((passed + 1))
         echo "ok - $2"
     else

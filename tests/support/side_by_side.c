@@ -98,6 +98,10 @@ int run_side_by_side(const struct CMUnitTest *tests, size_t count, int processes
             if (sides[i].pid > 0 && waitpid(sides[i].pid, &status, WNOHANG) == sides[i].pid) {
                 ended += side_end(&sides[i], status, &failed) ? 1 : 0;
             }
+            while (started < count && !test_is_chosen(tests[started].name)) {
+                started++;
+                ended++;
+            }
             if (sides[i].pid == 0 && started < count) {
                 memset(&sides[i], 0, sizeof sides[i]);
                 sides[i].test = &tests[started++];
