@@ -544,13 +544,12 @@ static void the_connection_to_a_removed_node_is_closed(void **state)
     servers_end();
 }
 
-/* The URL has names of services, which are in no map. The first of them has gone. */
-static void the_hosts_of_the_url_are_tried_early_when_all_addresses_have_changed(void **state)
+/* The URL has names of services, which are in no map. */
+static void check_service_is_tried_within(int64_t span_ms, const char *url)
 {
-    (void)state;
     enum { SERVICE = 2 * MASTERS, NEW };
     cluster_build(MASTERS, MASTERS, NEW + 1);
-    dlock_factory *factory = join("redis+cluster://gone,s6", NULL);
+    dlock_factory *factory = join(url, NULL);
     works_again(factory, "k");
     run(LEASE);
     several_kill(SERVICE);   /* it fails once, so other members have failed less recently */
@@ -563,8 +562,15 @@ static void the_hosts_of_the_url_are_tried_early_when_all_addresses_have_changed
     fail_over(HOME, NEW);
     run(LEASE);
     struct call *call = ask_for(0, PATIENT);
-    assert_succeeds(BOUND, call);
+    assert_succeeds(span_ms, call);
     servers_end();
+}
+
+static void the_hosts_of_the_url_are_tried_early_when_all_addresses_have_changed(void **state)
+{
+    (void)state;
+    check_service_is_tried_within(SETTLE, "redis+cluster://s6");
+    check_service_is_tried_within(BOUND, "redis+cluster://gone,s6");
 }
 
 static void addresses_that_are_gone_are_forgotten(void **state)

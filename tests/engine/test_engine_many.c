@@ -98,6 +98,21 @@ static void probes_do_not_time_out_while_they_wait_for_their_turn(void **state)
     }
 }
 
+/* Two round trips then take longer than both timeouts together. */
+static void probes_do_not_time_out_with_a_short_connect_timeout_either(void **state)
+{
+    (void)state;
+    const dlock_options options = {.label = "far", .fail_open = true};
+    (void)set_up(ONE_SERVER, 2);
+    dlock_factory *factory = join(NULL, &(dlock_config){.connect_timeout_ms = 100});
+    works_again(factory, "k");
+    the_world.latency_ms = 350;
+    assert_yes(dlock_acquire_all(factory, locks, keys, 130, &options), locks);
+    for (int i = 0; i < 130; i++) {
+        assert_false(dlock_is_degraded(&locks[i]));
+    }
+}
+
 static void releases_do_not_time_out_while_they_wait_for_their_turn(void **state)
 {
     (void)state;
@@ -194,6 +209,7 @@ int main(void)
         cmocka_unit_test(a_cancel_during_the_probes_leaves_no_key_locked),
         cmocka_unit_test(a_reply_that_is_under_way_at_the_timeout_is_no_outage),
         cmocka_unit_test(probes_do_not_time_out_while_they_wait_for_their_turn),
+        cmocka_unit_test(probes_do_not_time_out_with_a_short_connect_timeout_either),
         cmocka_unit_test(releases_do_not_time_out_while_they_wait_for_their_turn),
         cmocka_unit_test(releases_do_not_wait_for_a_silent_server_in_turn),
         cmocka_unit_test(a_silent_master_does_not_delay_the_failure),

@@ -119,6 +119,20 @@ static void a_missing_server_is_handed_over_for_a_full_lease(void **state)
     quorum_end();
 }
 
+static void a_regained_server_keeps_the_label_until_the_release(void **state)
+{
+    (void)state;
+    struct call *holder = quorum_holder("k..", WITH(.auto_renew = true, .label = "nightly"));
+    strike("+..");
+    run(RECONNECT + 3 * LEASE);
+    assert_stored("000");
+    assert_non_null(world_find(on(0), "{k}:label"));
+    assert_true(dlock_release(&holder->lock));
+    assert_stored("...");
+    assert_null(world_find(on(0), "{k}:label"));
+    quorum_end();
+}
+
 static void a_holder_that_may_not_queue_gets_its_missing_server(void **state)
 {
     (void)state;
@@ -322,6 +336,7 @@ int main(void)
         cmocka_unit_test(a_holder_without_fence_and_queue_gets_its_missing_server_without_time),
         cmocka_unit_test(a_holder_that_has_waited_moves_ahead_of_earlier_waiters),
         cmocka_unit_test(a_missing_server_is_handed_over_for_a_full_lease),
+        cmocka_unit_test(a_regained_server_keeps_the_label_until_the_release),
         cmocka_unit_test(a_holder_that_may_not_queue_gets_its_missing_server),
         cmocka_unit_test(a_break_is_never_undone),
         cmocka_unit_test(extends_during_a_break_do_not_undo_it),

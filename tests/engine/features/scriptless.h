@@ -347,7 +347,9 @@ static void a_quorum_regains_a_server_without_queueing(void **state)
     three_servers("redis://s0 redis://s1 redis://s2");
     arrive_with(NULL, PLAIN(.auto_renew = true));
     world_delete(on(0), "k");
+    int asks = seen_count(DLOCKI_COMMAND_ASK);
     run(LEASE);
+    assert_int_equal(seen_count(DLOCKI_COMMAND_ASK), asks);   /* no script was tried */
     assert_picture("0");
     assert_non_null(world_find(on(0), "k"));
 }
