@@ -1,0 +1,245 @@
+#!/bin/sh
+# For tools/mutants.sh, which reads it with ".": runs tests with one mutant, and gives the verdict.
+# A target is a whole suite, or one test as SUITE:TEST.
+# shellcheck disable=SC2154 # mutants.sh sets `work` and the options
+
+# Waits until the program has ended, or until all its threads have slept for five seconds without
+# waking. A starved program is runnable instead, so a busy machine cannot look like a deadlock.
+watch_for_deadlock() {
+    for pause in 0.01 0.02 0.04 0.08 0.15 0.3 0.4; do
+        sleep $pause
+        kill -0 "$program" 2>/dev/null || return 0
+    done
+    wakings=
+    while sleep 1 && kill -0 "$program" 2>/dev/null; do
+        earlier=$wakings
+        wakings=$(grep -sE '^(State|PPid|voluntary_ctxt_switches):' /proc/[0-9]*/task/*/status |
+            awk -v root="$program" -f "$here/tools/mutants/asleep.awk")
+        [ "$wakings" ] && [ "$wakings" = "$earlier" ] || slept=0
+        [ $((slept += 1)) -le 5 ] || { deadlock=yes && kill "$program" && return; }
+    done
+}
+
+# run DIRECTORY TARGET NUMBER SECONDS CPU_SECONDS: runs it with the planted mutant of this number.
+# Sets `status`, and writes the output to $log. A steady suite may take any time if it is starved,
+# so its time limit is only a last resort.
+run() {
+    steady=
+    deadlock=
+    ! is_steady "${2%%:*}" || { steady=yes && set -- "$1" "$2" "$3" 1800 "$5"; }
+    (
+        cd "$1" || exit 1
+        # The first failing test ends the suite.
+        export CMOCKA_TEST_ABORT=1 DLOCK_MUTANT="$3"
+        case $2 in *:*) export DLOCK_TEST="${2#*:}" ;; esac
+        [ -z "$steady" ] || export DLOCK_TEST_NO_WATCHDOG=1
+        # shellcheck disable=SC3045 # every shell of Linux has it
+        ulimit -c 0 && ulimit -S -t "$5"
+        exec timeout -k 5 "$(stretched "$4")" "out/${2%%:*}" >"$log" 2>&1 </dev/null
+    ) &
+    program=$!
+    [ -z "$steady" ] || watch_for_deadlock 2>/dev/null
+    wait "$program" 2>/dev/null
+    status=$?
+    program=
+    return "$status"
+}
+
+# 124 and 137 come from `timeout`, and 142 from a suite's watchdog.
+timed_out() {
+    case $deadlock$status in 124 | 137 | 142) ;; *) return 1 ;; esac
+}
+
+# Prints the name of the test that failed in the last run, or that was running when it ended.
+failed_test() {
+    awk '/^\[  FAILED  \] [a-z]/ { name = $4; exit }
+        /^not ok - / { name = substr($0, 10); exit }
+        /^\[ RUN +\] / { name = $4 }
+        END { print name }' "$log"
+}
+
+# Prints how the last run failed, in a few words.
+describe_failure() {
+    what=$(failed_test)
+    if [ "$deadlock" ]; then
+        echo "${what:+$what: }deadlock"
+    elif timed_out; then
+        echo "${what:+$what: }not finished in time"
+    elif [ "$status" -eq 152 ]; then
+        echo "${what:+$what: }too much processor time"
+    else
+        echo "${what:-exit status $status}"
+    fi
+}
+
+# --- without a mutant
+
+place_base() { place "$work/$1" && sh "$work/$1/tools/header.sh"; }
+
+build_planted() { build "$work/planted" "$1" >&2; }
+
+# prepare SUITE: builds it once, and sets `tree` to the directory where it runs without a mutant.
+prepare() {
+    tree=$work/planted
+    case $1 in
+    sentinels | sim_*) set -- sim ;;
+    esac
+    if is_script "$1"; then
+        tree=$work/base
+        once place_base base && once build_base "$1"
+    else
+        once build_planted "$1"
+    fi
+}
+
+build_base() { build "$work/base" "$1" >&2; }
+
+# Reads the output of `times` before and after a run, and prints the limit for a mutant that spins.
+cpu_limit() {
+    awk -F '[ms]' -v least="$1" 'NR % 2 == 0 { used = 60 * ($1 + $3) + $2 + $4 - used }
+        END { print int(least + 0.5 + 4 * used) }'
+}
+
+# control TARGET: succeeds if it passes without a mutant. Writes its limits, in seconds and in
+# seconds of processor time. A stall of the machine can fail a test that reads the real clock, so a
+# failure must happen three times.
+control() {
+    log=$work/logs/control-$1
+    if prepare "${1%%:*}"; then
+        for _ in 1 2 3; do
+            started=$(date +%s)
+            times >"$log.times"
+            run "$tree" "$1" 0 600 unlimited || continue
+            times >>"$log.times"
+            case $1 in *:*) least=1 ;; *) least=3 ;; esac
+            echo $((10 + 4 * ($(date +%s) - started))) "$(cpu_limit $least <"$log.times")" \
+                >"$log.limits"
+            return
+        done
+        tail -n 12 "$log" | sed 's/^/    /' >&2
+    fi
+    # A stored test is reported with its mutant.
+    case $1 in *:*) ;; *) echo "$1 - red" >>"$work/results" ;; esac
+    return 1
+}
+
+# --- one mutant: `name`, `path`, `number` and `where` describe it
+
+# Makes a copy of the project with only this mutant. Every suite would "catch" a script with a
+# syntax error, so that is an error of the list.
+place_mutant() {
+    [ ! -d "$tree" ] || return 0
+    place "$tree" && read_lists "$tree" apply "$name" && sh "$tree/tools/header.sh" || return
+    [ "${path%%/*}" = scripts ] || return 0
+    sh "$tree/tools/header.sh" --scripts "$tree/out" && luac5.1 -p "$tree"/out/*.lua
+}
+
+# build_mutant SUITE: sets `tree` to a directory where the suite has this mutant, or sets `fault`.
+build_mutant() {
+    tree=$work/planted
+    [ "$number" -eq 0 ] || is_script "$1" || return 0
+    tree=$work/of/$name
+    if ! place_mutant; then
+        fault='the header or a script cannot be made'
+    elif [ ! -x "$tree/out/$1" ] && ! build "$tree" "$1" >"$log" 2>&1; then
+        head -n 20 "$log" | sed 's/^/    /' >&2
+        fault="does not compile: $1"
+    fi
+    [ -z "$fault" ]
+}
+
+# catches TARGET: succeeds if it passes without the mutant and fails with it. May set `fault`.
+catches() {
+    once control "$1" || return
+    read -r seconds cpu_seconds <"$work/logs/control-$1.limits"
+    log=$work/logs/$name-$1
+    build_mutant "${1%%:*}" || return
+    ! run "$tree" "$1" "$number" "$seconds" "$cpu_seconds" || return
+    [ "$steady" ] && timed_out || return 0
+    fault="$1 did not end, which proves nothing on a busy machine"
+    return 1
+}
+
+# order_suites SUITE...: sets `order` to these suites, and then the other selected ones.
+order_suites() {
+    order=
+    first=
+    # --learn prefers a suite that --quick can use.
+    [ -z "$learn" ] || for suite; do
+        ! is_steady "${suite%%:*}" || first="$first $suite"
+    done
+    others=$suites
+    [ -z "$named" ] || others=
+    for suite in $first "$@" $others; do
+        suite=${suite%%:*}
+        case " $order " in *" $suite "*) continue ;; esac
+        case " $suites " in *" $suite "*) order="$order $suite" ;; esac
+    done
+}
+
+# Runs whole suites. Sets `by` to those that catch the mutant, and `words` to the first failure.
+try_suites() {
+    for suite in $order; do
+        [ -z "$quick" ] || is_steady "$suite" || continue
+        if catches "$suite"; then
+            [ "$by" ] || words=$(describe_failure)
+            by=$by${by:+,}$suite
+            [ "$all" ] || return
+        fi
+        [ -z "$fault" ] || return
+    done
+}
+
+# After a whole suite has caught the mutant: stores the test, if it also does so when run alone.
+learn_test() {
+    target=$by:$(failed_test)
+    if [ -z "${target#*:}" ] || ! tests_of "$by" >/dev/null || ! catches "$target"; then
+        target=$by
+    fi
+    [ "$target" = "$1" ] || echo "$name $target" >>"$work/learned"
+}
+
+# judge TARGET...: sets `verdict`, `by` and `words`.
+judge() {
+    by=
+    fault=
+    stored=
+    verdict=caught
+    case $1 in
+    *:*) case " $suites " in *" ${1%%:*} "*) [ "$all" ] || stored=$1 ;; esac ;;
+    esac
+    if [ "$stored" ] && catches "$stored"; then
+        by=${stored%%:*}
+        [ "$quick" ] && [ -z "$learn" ] || words=$(describe_failure)
+        return
+    fi
+    order_suites "$@"
+    [ "$fault" ] || try_suites
+    if [ "$fault" ]; then
+        verdict=error words="FAULT: $fault"
+    elif [ -z "$by" ]; then
+        verdict=none words="NOT CAUGHT${stored:+, although $where names ${stored#*:}}"
+    elif [ "$learn" ]; then
+        learn_test "$1"
+    elif [ "$stored" ]; then
+        problem='no longer catches it'
+        once control "$stored" || problem='fails alone, without a mutant'
+        verdict=stale words="CORRECT $where: ${stored#*:} $problem; $by does ($words)"
+    fi
+}
+
+# mutate NAME FILE NUMBER PLACE TARGET...: prints a line for the mutant, and adds its result.
+mutate() {
+    name=$1 path=$2 number=$3 where=$4
+    shift 4
+    began=$(date +%s)
+    judge "$@"
+    [ "$keep" ] || [ ! -d "$work/of/$name" ] || rm -rf "${work:?}/of/$name"
+    echo "$name ${path%%/*} $verdict $by" >>"$work/results"
+    if [ "$verdict" = caught ]; then
+        [ -z "$quick" ] || [ "$learn" ] || return 0
+        words="$(echo "$by" | sed 's/,/, /g') ($words)"
+    fi
+    printf '%3d/%d %-35s %-32s %3d s  %s\n' "$(grep -vc ' - red$' "$work/results")" "$count" \
+        "$path" "$name" $(($(date +%s) - began)) "$words"
+}

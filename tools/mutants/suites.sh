@@ -1,0 +1,166 @@
+#!/bin/sh
+# For tools/mutants.sh, which reads it with ".": which suites there are, and how each is built.
+# shellcheck disable=SC2154 # mutants.sh sets `here` and `work`
+
+# Compiling is most of the work, and without optimization clang needs half the time of gcc.
+cc=${CC:-cc}
+[ "$cc" != cc ] || ! command -v clang >/dev/null || cc=clang
+hiredis_cflags=${HIREDIS_CFLAGS-$(pkg-config --cflags hiredis 2>/dev/null)}
+hiredis_libs=${HIREDIS_LIBS:-$(pkg-config --libs hiredis 2>/dev/null || echo -lhiredis)}
+lua_cflags=$(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
+lua_libs=$(pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)
+tls_libs=$(pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
+model=
+
+# The suites that there are, from the cheapest to the dearest.
+known() {
+    for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
+        sentinels sim_shared sim_cluster sim_quorum sim_healing "$here"/tests/live/*.c \
+        cxx lua54 unload kqueue replay mutex compile standards; do
+        suite=$(basename "$file" .c)
+        echo "${suite#test_}"
+    done
+}
+
+# source_of SUITE: the file that it begins with.
+source_of() (
+    cd "$here" || exit 1
+    case $1 in
+    guard) echo tests/building/compile/calls.cc ;;
+    cxx) echo tests/cxx/test_cxx.cc ;;
+    sim | mutex) echo "stress/$1/$1.c" ;;
+    sentinels | sim_*) echo stress/sim/sim.c ;;
+    lua54) echo tests/model/model.c ;;
+    kqueue) echo tests/ports/kqueue.sh ;;
+    replay) echo fuzz/replay.c ;;
+    *) echo tests/*/"test_$1".* ;;
+    esac
+)
+
+# is_steady SUITE: succeeds if the suite is short, and does not depend on the machine's speed.
+is_steady() { [ -f "$here/tests/unit/test_$1.c" ] || [ -f "$here/tests/engine/test_$1.c" ]; }
+
+# is_script SUITE: succeeds if the suite compiles or reads the header while it runs.
+is_script() { [ "$1" = kqueue ] || [ -f "$here/tests/building/test_$1.sh" ]; }
+
+# tests_of SUITE: the file with its main(), if DLOCK_TEST can choose among its tests.
+tests_of() {
+    case $1 in
+    lua54) set -- engine_features ;;
+    esac
+    for file in "$here"/tests/*/"test_$1".c "$here"/tests/*/"test_$1".cc; do
+        [ ! -f "$file" ] || { echo "${file#"$here"/}" && return; }
+    done
+    return 1
+}
+
+# place DIRECTORY: makes a directory that looks like the project, with its own src/ and no header.
+# tools/ is a copy too, so that the generator cannot follow a link back into the project.
+place() {
+    mkdir -p "$1/out"
+    ln -s "$here"/* "$1/" 2>/dev/null
+    rm -f "$1/dlock.h" "$1/build" "$1/src" "$1/tools"
+    cp -RL "$here/src" "$here/tools" "$1/"
+}
+
+compile() {
+    # shellcheck disable=SC2086 # flags are words
+    $cc -std=gnu11 -w -O0 -I. $hiredis_cflags $lua_cflags "$@"
+}
+
+# link PROGRAM SOURCE...
+link() {
+    program=$1
+    shift
+    # shellcheck disable=SC2086 # libraries are words
+    compile -o "$program" "$@" "$work"/*.o "${model:-$work/model/5.1.o}" -lcmocka $hiredis_libs \
+        $tls_libs $lua_libs -lm -lpthread
+}
+
+# build_shared PART: in the planted copy, compiles one of the things that most suites link.
+build_shared() (
+    cd "$work/planted" || exit 1
+    case $1 in
+    model) compile -O1 -c -o "$work/model/5.1.o" tests/model/model.c ;;
+    library)
+        mkdir out/declared out/defined &&
+            awk -f tools/split.awk >out/declared/dlock.h &&
+            awk -v keep=. -f tools/split.awk >out/defined/dlock.h &&
+            compile -iquote out/defined -c -o out/library.o tests/support/linked/library.c
+        ;;
+    support)
+        for part in tests/support/*.c tests/servers/*.c tools/mutants/number.c; do
+            compile -c -o "$work/${part##*/}.o" "$part" || exit 1
+        done
+        ;;
+    esac
+)
+
+# script SUITE TEXT: makes out/SUITE.
+script() {
+    printf '#!/bin/sh\n%s\n' "$2" >"out/$1" && chmod +x "out/$1"
+}
+
+# All suites of the simulator share one program.
+build_simulator() {
+    start='exec out/simulator --first --seeds'
+    link out/simulator stress/sim/*.c stress/shared/program/program.c &&
+        script sim "$start 1000" &&
+        script sentinels "$start 1000 --sentinels" &&
+        script sim_shared "$start 200 --shared" &&
+        script sim_cluster "$start 200 --cluster" &&
+        script sim_quorum "$start 200 --quorum 5" &&
+        script sim_healing "$start 200 --quorum 3 --faults rolling-restart,partial-break"
+}
+
+# build DIRECTORY SUITE: makes DIRECTORY/out/SUITE.
+build() (
+    cd "$1" || exit 1
+    file=$(source_of "$2")
+    case $file in
+    */kqueue.sh)
+        script "$2" "exec sh $file tests/unit/test_transport.c tests/live/test_live_descriptors.c"
+        ;;
+    *.sh) script "$2" "exec sh $file" ;;
+    tests/cxx/*)
+        # shellcheck disable=SC2086 # flags are words
+        compile -c -o out/implementation.o tests/cxx/implementation.c &&
+            ${CXX:-g++} -std=c++20 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" \
+                out/implementation.o "$work"/*.o -lcmocka $hiredis_libs $tls_libs -lpthread
+        ;;
+    *.cc)
+        # shellcheck disable=SC2086 # flags are words
+        ${CXX:-g++} -std=gnu++17 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" $hiredis_libs \
+            -lpthread
+        ;;
+    tests/model/model.c)
+        lua_cflags=$(pkg-config --cflags lua5.4 2>/dev/null || echo -I/usr/include/lua5.4)
+        lua_libs=$(pkg-config --libs lua5.4 2>/dev/null || echo -llua5.4)
+        model=$file
+        link out/features tests/engine/test_engine_features.c &&
+            script "$2" "for scores in exponent integer float; do
+                DLOCK_TEST_SCORES=\$scores out/features || exit 1; done"
+        ;;
+    fuzz/replay.c)
+        runs=
+        for target in fuzz/corpus/*; do
+            target=$(basename "$target")
+            link "out/replay_$target" "$file" "fuzz/$target.c" || exit 1
+            runs="$runs out/replay_$target fuzz/corpus/$target || exit 1;"
+        done
+        script "$2" "$runs"
+        ;;
+    stress/mutex/*)
+        link out/stress stress/shared/*/*.c stress/mutex/*.c &&
+            script "$2" "exec out/stress --processes 8 --keys 2 --seconds 5"
+        ;;
+    stress/sim/*) build_simulator ;;
+    *)
+        if [ -f out/library.o ] && ! grep -q '^#define DLOCK_' "$file"; then
+            link "out/$2" -iquote out/declared "$file" out/library.o
+        else
+            link "out/$2" "$file"
+        fi
+        ;;
+    esac
+)

@@ -1,0 +1,40 @@
+# Prints the summary of tools/mutants.sh, and fails unless every mutant was caught.
+#
+#     awk -v count=MUTANTS -v brief=yes -f tools/mutants/summary.awk RESULTS
+#
+# RESULTS has lines "name folder verdict suite,suite...", and "suite - red" for a suite that fails
+# without a mutant. With brief, the counts for each suite are left out.
+
+BEGIN {
+    heading["none"] = "not caught: "
+    heading["error"] = "a fault of the list: "
+    heading["stale"] = "not caught by its stored test: "
+    heading["red"] = "red without any mutant, so that it was left out: "
+}
+
+$3 != "red" { listed[$2]++ }
+$3 == "caught" {
+    passed++
+    caught_in[$2]++
+    for (i = split($4, suites, ","); i > 0; i--) caught_by[suites[i]]++
+}
+$3 != "caught" { failures = failures heading[$3] $1 "\n" }
+$3 == "red" { red++ }
+$3 == "stale" { stale = stale (stale == "" ? "" : ",") $1 }
+
+END {
+    if (!brief) for (suite in caught_by) {
+        printf "suite %-20s caught %3d\n", suite, caught_by[suite] | "sort"
+    }
+    close("sort")
+    for (folder in listed) {
+        printf "src/%-22s caught %3d of %3d\n", folder, caught_in[folder], listed[folder] | "sort"
+    }
+    close("sort")
+    printf "%s", failures
+    if (stale != "") print "Repair the test, or run: sh tools/mutants.sh --learn --only " stale
+    # A mutant without a result, for example after its worker was killed, has failed too.
+    failed = count - passed + red
+    print passed + 0 " passed, " failed " failed"
+    exit failed > 0
+}
