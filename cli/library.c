@@ -67,8 +67,9 @@ bool library_acquire_start(dlock_factory *factory, dlock_lock *lock, const char 
                            const dlock_options *options, dlock_done *done, struct cause *cause)
 {
     dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options);
+    const dlocki_subject subject = {.cause = &cause->number};
     cause->number = DLOCKI_CAUSE_NONE;
-    request.cause = &cause->number;
+    request.subject = &subject;
     return dlocki_start(lock, &request, done, NULL);
 }
 

@@ -38,7 +38,7 @@ struct cause {
     int number;
 };
 
-/* As dlock_acquire_start. `cause` is filled in before `done` runs. */
+/* As dlock_acquire_start. A failure fills in `cause`, which must live as long as the lock. */
 bool library_acquire_start(dlock_factory *factory, dlock_lock *lock, const char *key,
                            const dlock_options *options, dlock_done *done, struct cause *cause);
 

@@ -19,34 +19,28 @@
 /* What a public function asks for. */
 typedef struct dlocki_request {
     int call;                        /* the event that begins it                    */
-    int64_t lease_ms;                /* EXTEND, LEAVE                               */
     bool starts;                     /* it returns at once, and `done` is called    */
     bool parks;                      /* `done` is only a placeholder; see async.h   */
+    int64_t lease_ms;                /* EXTEND, LEAVE                               */
     dlock_done *done;
     void *user;                      /* for `done`                                  */
-    int *cause;                      /* receives an enum dlocki_cause; may be NULL  */
     dlock_factory *factory;          /* these four: only for calls that name a key  */
     const char *key;
     const dlock_options *options;
-    dlocki_subject subject;
+    const dlocki_subject *subject;   /* an acquire needs none                       */
 } dlocki_request;
 
 static inline dlocki_request dlocki_key_request(int call, dlock_factory *factory, const char *key,
                                                 const dlock_options *options)
 {
-    dlocki_request request = DLOCK_INIT;
-    request.call = call;
-    request.factory = factory;
-    request.key = key;
-    request.options = options;
+    dlocki_request request = {call, false, false, 0, NULL, NULL, factory, key, options, NULL};
     return request;
 }
 
 /* A request about the lock that the handle holds. */
 static inline dlocki_request dlocki_held_request(int call, int64_t lease_ms)
 {
-    dlocki_request request = DLOCK_INIT;
-    request.call = call;
+    dlocki_request request = dlocki_key_request(call, NULL, NULL, NULL);
     request.lease_ms = lease_ms;
     return request;
 }
@@ -132,12 +126,12 @@ static size_t dlocki_key_length(const char *key, const dlock_options *options)
 static const char *dlocki_subject_fault(const dlocki_request *request)
 {
     if (request->call == DLOCKI_EVENT_ADOPT) {
-        const char *owner = request->subject.owner;   /* it may end with a line break */
+        const char *owner = request->subject->owner;   /* it may end with a line break */
         if (owner == NULL || !dlocki_is_owner(owner, dlocki_secret_length(owner))) {
             return "The owner is not a string that dlock_owner() has returned.";
         }
     }
-    return request->call == DLOCKI_EVENT_INSPECT && request->subject.info == NULL
+    return request->call == DLOCKI_EVENT_INSPECT && request->subject->info == NULL
                ? "`info` is NULL."
                : NULL;
 }
@@ -161,7 +155,7 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
         fault = dlocki_layout_fault(factory, request->call, options->holders,
                                     dlocki_expiry_of(options));
     }
-    if (fault == NULL && request->call != DLOCKI_EVENT_ACQUIRE) {
+    if (fault == NULL && request->subject != NULL) {
         fault = dlocki_subject_fault(request);
     }
     if (fault != NULL || (request->key == NULL && request->call != DLOCKI_EVENT_QUERY)) {
@@ -180,10 +174,10 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
            dlocki_threads_start(factory, options, why);
 }
 
-/* Notes what a call other than an acquire is about. */
+/* Notes what a call is about. */
 static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request)
 {
-    const dlocki_subject *subject = &request->subject;
+    const dlocki_subject *subject = request->subject;
     lock->_subject = *subject;
     if (subject->watches) {
         lock->_watched = dlocki_holder_sum(subject->info);
@@ -209,7 +203,7 @@ static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
     lock->_address = lock->_options.on_lost != NULL ? handle : NULL;
     memcpy(lock->_key, length > 0 ? request->key : "", length);
     lock->_key_length = (unsigned short)length;
-    if (request->call != DLOCKI_EVENT_ACQUIRE) {
+    if (request->subject != NULL) {
         dlocki_record_aim(lock, request);
     }
     return lock;

@@ -31,22 +31,26 @@ static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_
                             dlocki_query *query, dlock_error *error)
 {
     dlocki_request request = dlocki_key_request(call, factory, key, NULL);
-    request.subject.query = query;
+    dlocki_subject subject = DLOCK_INIT;
+    subject.query = query;
+    request.subject = &subject;
     return dlocki_perform_alone(request, key_length, error);
 }
 
-/* `seat` -1: the whole lock. `cause` is as in a request. */
+/* `seat` -1: the whole lock. `cause` is as in a subject. */
 static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_length, int32_t seat,
                            dlock_info *info, dlock_error *error, int *cause)
 {
     dlocki_request request = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, NULL);
+    dlocki_subject subject = DLOCK_INIT;
     dlock_info seen;
     dlock_error unwanted;
     dlock_error *why = error != NULL ? error : &unwanted;
     bool held;
-    request.subject.info = &seen;
-    request.subject.seat = seat;
-    request.cause = cause;
+    subject.info = &seen;
+    subject.seat = seat;
+    subject.cause = cause;
+    request.subject = &subject;
     held = dlocki_perform_alone(request, key_length, why);
     if (info != NULL && why->code == DLOCK_OK) {
         *info = seen;
@@ -77,7 +81,9 @@ DLOCK_DEF bool dlock_break_force(dlock_factory *factory, const char *key, size_t
                                  dlock_error *error)
 {
     dlocki_request request = dlocki_key_request(DLOCKI_EVENT_BREAK, factory, key, NULL);
-    request.subject.forces = true;
+    dlocki_subject subject = DLOCK_INIT;
+    subject.forces = true;
+    request.subject = &subject;
     return dlocki_perform_alone(request, key_length, error);
 }
 

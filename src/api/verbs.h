@@ -63,7 +63,6 @@ static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlock
     lock->_done = request->done;
     lock->_done_user = request->user;
     lock->_parks = request->parks;
-    lock->_cause_to = request->cause;
     if (request->starts && request->done == NULL) {
         answer = dlocki_release_later(factory, lock);
     } else {
@@ -179,7 +178,9 @@ DLOCK_DEF bool dlock_adopt(dlock_factory *factory, dlock_lock *lock, const char 
                            const char *owner, const dlock_options *options)
 {
     dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ADOPT, factory, key, options);
-    request.subject.owner = owner;
+    dlocki_subject subject = DLOCK_INIT;
+    subject.owner = owner;
+    request.subject = &subject;
     return dlocki_perform(lock, &request);
 }
 

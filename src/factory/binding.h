@@ -93,10 +93,6 @@ static inline void dlocki_settle(dlock_factory *factory, dlocki_record *lock)
     int phase = lock->_phase;
     dlocki_why_show(lock);
     lock->_caller = NULL;
-    if (lock->_cause_to != NULL) {
-        *lock->_cause_to = dlocki_origin_of(lock).cause;
-        lock->_cause_to = NULL;
-    }
     if (phase == DLOCKI_PHASE_UNUSED || phase == DLOCKI_PHASE_RELEASED) {
         dlocki_unbind(handle, phase);
         dlocki_record_free(&factory->records, lock);

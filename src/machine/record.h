@@ -28,6 +28,7 @@ typedef struct dlocki_subject {
     const char *owner;     /* ADOPT; valid only until the call has begun         */
     dlock_info *info;      /* INSPECT: receives the result                       */
     dlocki_query *query;   /* QUERY                                              */
+    int *cause;            /* of each failure, while the record lives; or NULL   */
     int32_t seat;          /* INSPECT: -1 = the whole lock                       */
     bool watches;          /* INSPECT: repeat it until it differs from *info     */
     bool forces;           /* BREAK: even if the key holds data                  */
@@ -75,7 +76,6 @@ struct dlocki_record {
     dlock_done *_done;
     void *_done_user;
     dlocki_subject _subject;
-    int *_cause_to;                   /* receives the cause when the call ends; may be NULL       */
     dlocki_origin _origin;            /* of _why; valid only while that names a server            */
     uint64_t _watched;                /* dlock_watch: a checksum of the holder that is known      */
     struct dlocki_sleeper *_sleeper;  /* the caller, while another thread drives                  */
