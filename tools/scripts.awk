@@ -211,7 +211,6 @@ END {
     print "};\n"
     for (i = 1; i <= count; i++) {
         print "#define " macro_of(scripts[i]) "_SHA1 \"" sha1_of(scripts[i]) "\""
-        print "#define " macro_of(scripts[i]) "_LENGTH " length(sent[scripts[i]])
         if (length(sent[scripts[i]]) > longest) longest = length(sent[scripts[i]])
     }
     print "#define DLOCKI_SCRIPT_MAX ((size_t)" longest ")   /* bytes of the longest script */"

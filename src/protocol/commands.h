@@ -218,11 +218,11 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
     const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
     dlocki_put_frame(out, '*', 3 + (size_t)key_count + argument_count);
     if (command->whole) {
+        size_t length = dlocki_lua_expand(NULL, script->source);
         dlocki_put_text(out, "EVAL");
-        dlocki_put_frame(out, '$', script->length);
-        DLOCK_ASSERT(script->length <= DLOCKI_OUT_MAX - out->to);
-        (void)dlocki_lua_expand((char *)out->bytes + out->to, script->source);
-        out->to += script->length;
+        dlocki_put_frame(out, '$', length);
+        DLOCK_ASSERT(length <= DLOCKI_OUT_MAX - out->to);
+        out->to += dlocki_lua_expand((char *)out->bytes + out->to, script->source);
     } else {
         dlocki_put_words(out, "$7\r\nEVALSHA\r\n$40\r\n");
         dlocki_put(out, script->sha1, 40);
