@@ -25,9 +25,13 @@ void scratch_close(const char *directory)
 bool server_begin(struct server *server)
 {
     char port[16];
+    /* Only a server in a network namespace starts with a port. A test may give one to the others
+     * later, and they have no password. */
+    bool is_remote = server->port != 0;
     /* clang-format off */
     const char *arguments[] = {
-        "--port", port, "--bind", "*", "-::*", "--protected-mode", "no",
+        "--port", port, "--bind", is_remote ? "*" : "127.0.0.1", is_remote ? "-::*" : "-::1",
+        "--protected-mode", "no",
         "--unixsocket", server->socket, "--unixsocketperm", "700", "--save", "",
         "--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-min-size", "8mb",
         "--dir", server->directory, "--logfile", "/dev/null", NULL};
