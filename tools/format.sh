@@ -17,7 +17,10 @@ squeeze() {
     sed 's|\([^[:blank:]]\)[[:blank:]]\{1,\}\(/[*/]\)|\1 \2|'
 }
 
+# clang-format takes longer to start than to format a file, so one run finds those that may differ.
+suspects=$(clang-format --dry-run --ferror-limit=1 "$@" 2>&1) || { echo "$suspects" >&2 && exit 1; }
 for file; do
+    case $suspects in *"$file:"*) ;; *) continue ;; esac
     squeeze <"$file" >"$work/is"
     clang-format "$file" | squeeze >"$work/should"
     ! diff -u --label "$file" --label "$file, formatted" "$work/is" "$work/should" \
