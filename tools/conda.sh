@@ -13,6 +13,9 @@ fail() {
 cd "$(dirname "$0")/.." || exit 1
 root=$PWD/build/conda
 prefix=$root/$1-$2${3:+-$3}
+# Suites that run side by side may ask for the same program.
+mkdir -p "$root" && exec 9>"$root/lock"
+flock 9 || fail "cannot lock $root"
 if [ ! -f "$prefix/ready" ]; then
     command -v micromamba >/dev/null ||
         fail "install micromamba: it is needed to fetch $1 $2 from conda-forge"

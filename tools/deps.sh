@@ -2,6 +2,7 @@
 # Finds out which Debian packages are missing, and installs them.
 #
 #     deps.sh missing NEED...     prints the missing packages
+#     deps.sh require NEED...     fails, and names them, if any are missing
 #     deps.sh install NEED...     installs them with apt-get, through sudo unless run by root
 #
 # A need is THING=PACKAGE. The thing is a header, a Python module (NAME.py), a command, or clang_rt:
@@ -40,24 +41,31 @@ missing() {
     done | local_names | sort -u | paste -s -d ' ' -
 }
 
-apt_get() {
-    $root env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 "$@"
-}
-
-install() {
+require() {
     packages=$(missing "$@")
     [ -n "$packages" ] || return 0
     if is_mac; then
         echo "missing: $packages. For the demo, run: brew install hiredis redis" >&2
         echo 'The tests need Linux.' >&2
-        return 1
+    else
+        echo "missing, by the names of Debian's packages: $packages" >&2
     fi
+    return 1
+}
+
+apt_get() {
+    $root env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 "$@"
+}
+
+install() {
     root=
     [ "$(id -u)" -eq 0 ] || root=sudo
-    if ! command -v apt-get >/dev/null || ! command -v ${root:-env} >/dev/null; then
-        echo "missing, by the names of Debian's packages: $packages" >&2
-        return 1
+    if is_mac || ! command -v apt-get >/dev/null || ! command -v ${root:-env} >/dev/null; then
+        require "$@"
+        return
     fi
+    packages=$(missing "$@")
+    [ -n "$packages" ] || return 0
     echo "installing: $packages"
     mkdir -p build
     # shellcheck disable=SC2086 # words
@@ -76,6 +84,6 @@ install() {
 }
 
 case $1 in
-missing | install) "$@" ;;
-*) echo "deps.sh: expected missing or install, not '$1'" >&2 && exit 2 ;;
+missing | require | install) "$@" ;;
+*) echo "deps.sh: expected missing, require or install, not '$1'" >&2 && exit 2 ;;
 esac

@@ -2,15 +2,15 @@
 # Runs tests against other versions of hiredis, Redis and Valkey, and for other systems.
 #
 #     matrix.sh fetch DIRECTORY     downloads and unpacks Debian 13's versions; installs nothing
-#     matrix.sh run DIRECTORY       prints one line for each combination
+#     matrix.sh run DIRECTORY PART...     prints one line for each part
 #
-# The Makefile passes these lists in the environment:
+# tests/ports/ports.mk lists the parts; a system for tests/ports/linux.sh is one too. It passes
+# these lists in the environment:
 #
 #     PARSING     suites that run with Debian 13's hiredis
 #     SERVED      suites that run with its Redis and its Valkey
 #     NEWEST      suites that run with conda-forge's Redis (has DELEX) and Valkey (has DELIFEQ)
 #     PORTABLE    suites whose model server has Lua 5.4
-#     PORTS       systems for tests/ports/linux.sh
 #
 # Debian's packages come from the same mirrors as the machine's own: a second list of sources
 # is made of the machine's own by replacing the name of the release. apt keeps all that belongs to
@@ -126,7 +126,7 @@ combination() {
         set -- "$@" "$build/$test"
         shift
     done
-    report "$(sh tools/run.sh -s "$title" "$directory/log" "$@")"
+    report "$(sh tools/run.sh -s "$title" "$logs" "$@")"
 }
 
 # port TITLE SCRIPT [ARGUMENT]: one line, after the tests left out, or after all output if it fails.
@@ -153,35 +153,42 @@ with_newest() {
     fi
 }
 
-run() {
+with_new_hiredis() {
     LD_LIBRARY_PATH=$(dirname "$here"/hiredis/usr/lib/*/libhiredis.so)
     export LD_LIBRARY_PATH
     title="hiredis $(hiredis_version "-I$here/hiredis/usr/include"), $(server_version redis-server)"
     # shellcheck disable=SC2086 # words
     combination hiredis "$title" $PARSING
     unset LD_LIBRARY_PATH
-    with_server "$here/redis-server" "$SERVED"
-    with_server "$here/valkey-server" "$SERVED"
-    with_newest redis-server 8.8.0
-    with_newest valkey-server 9.1.0
-    for service in kvrocks twemproxy haproxy; do
-        report "$(sh tools/run.sh -s "$service" "$directory/log" \
-            "tests/cli/services.sh build/debug/dlock $service")"
+}
+
+run() {
+    for part; do
+        logs=$directory/log/$part
+        case $part in
+        hiredis) with_new_hiredis ;;
+        redis | valkey) with_server "$here/$part-server" "$SERVED" ;;
+        newest-redis) with_newest redis-server 8.8.0 ;;
+        newest-valkey) with_newest valkey-server 9.1.0 ;;
+        kvrocks | twemproxy | haproxy)
+            report "$(sh tools/run.sh -s "$part" "$logs" \
+                "tests/cli/services.sh build/debug/dlock $part")"
+            ;;
+        actionlint) report "$(sh tools/run.sh -s "$part" "$logs" tests/building/workflows.sh)" ;;
+        lua54) port 'Lua 5.4' lua54.sh "$PORTABLE" ;;
+        macos) port 'macOS, compiled only' zig.sh macos ;;
+        freebsd) port 'FreeBSD, compiled only' zig.sh freebsd ;;
+        openssl) port 'OpenSSL 4, compiled only' openssl.sh ;;
+        kqueue) port 'emulated kqueue' kqueue.sh ;;
+        *) port "$part" linux.sh "$part" ;;
+        esac
     done
-    report "$(sh tools/run.sh -s actionlint "$directory/log" tests/building/workflows.sh)"
-    port 'Lua 5.4' lua54.sh "$PORTABLE"
-    for system in $PORTS; do
-        port "$system" linux.sh "$system"
-    done
-    port 'macOS, compiled only' zig.sh macos
-    port 'FreeBSD, compiled only' zig.sh freebsd
-    port 'OpenSSL 4, compiled only' openssl.sh
-    port 'emulated kqueue' kqueue.sh
     echo "$passed passed, $failed failed"
     [ "$failed" -eq 0 ]
 }
 
 case $1 in
-fetch | run) $1 ;;
+fetch) fetch ;;
+run) shift 2 && run "$@" ;;
 *) fail "fetch or run, not '$1'" ;;
 esac

@@ -2,19 +2,30 @@
 # Runs test suites and counts their results. Most suites spend their time waiting, so three run at a
 # time for each processor.
 #
-#     run.sh [-s title] directory suite...
+#     run.sh [-s title] directory [step] suite... [step suite...]...
 #
 # A suite is one argument: a program or a script, followed by its own arguments. It reports as
 # cmocka does, or in a line "N passed, N failed". A suite fails if it exits with an error, reports
-# nothing, or skips a test.
+# nothing, or skips a test. A suite "NAME: command" has that name, and if it reports nothing, its
+# exit status counts as one test.
+#
+# A step is an option and 'NAME VARIABLE=value...'. The suites after it get these variables, and
+# their logs are in directory/NAME. A table at the end shows the times of each step.
+#
+#     --waiting     the suites mostly wait; they start in the order in which they are given
+#     --computing   they run beside those, at a low priority, one for each processor
+#     --alone       they run at the end, one at a time
+#     --before      no suites: 'NAME START PID' adds a row for the work that the process PID
+#                   has waited for since START, in seconds since 1970
 #
 # Its output is kept in directory/NAME.log; the failures in it are shown. The last line is
 # "N passed, N failed", and the line before it names the suites that failed, if any. With -s there
 # is only one line for all suites that pass, which begins with the title.
 #
 # TEST_JOBS is the number of suites that run at a time. TEST_LIMIT is the time limit of each, in
-# seconds: by default 600, and more on a loaded machine.
+# seconds: by default 600, or 1800 at a low priority, and more on a loaded machine.
 
+# shellcheck source=tests/support/load.sh
 . "$(dirname "$0")/../tests/support/load.sh"
 
 title=
@@ -34,9 +45,9 @@ for number in "$jobs" "${TEST_LIMIT:-600}"; do
         ;;
     esac
 done
-total=$#
 work=$(mktemp -d) || exit 1
-: >"$work/counts"
+: >"$work/counts" # for each suite: passed, failed, step, start, end, processor seconds
+: >"$work/steps"
 erase= # in a terminal: what removes the progress line
 [ ! -t 1 ] || [ "$TERM" = dumb ] || erase=$(printf '\r\033[K')
 running= # whom this shell waits for: its workers, or a worker's program
@@ -81,14 +92,21 @@ show() {
 settings() {
     env | grep -E '^(DLOCK_SEEDS|DLOCK_TEST_SERVER|LD_LIBRARY_PATH|[A-Z]*SAN_OPTIONS)=' |
         tr '\n' ' '
+    printf %s "${variables:+$variables }"
 }
 
-# report NAME STATUS SECONDS: of the suite $program.
+# The processor time between the two reports of `times` in this file, for child processes.
+processor_seconds() {
+    awk -F '[ms]' 'NR % 2 == 0 { used = 60 * ($1 + $3) + $2 + $4 - used }
+        END { printf "%.1f", used }' "$1"
+}
+
+# report STATUS SECONDS: of the suite $program.
 report() {
-    name=$1
-    log=$directory/$name.log
     # shellcheck disable=SC2046 # two words
-    set -- "$2" "$3" $(count "$log")
+    set -- "$1" "$2" $(count "$log")
+    [ -z "$is_command" ] || [ $(($1 + $3 + $4)) -ne 0 ] || set -- "$1" "$2" 1 0
+    used=$(processor_seconds "$work/$number/times")
     why=
     if [ "$1" -eq 124 ] || { [ "$1" -eq 137 ] && [ "$2" -ge "$limit" ]; }; then
         why=", stopped by its time limit of $limit s (TEST_LIMIT)"
@@ -105,9 +123,9 @@ report() {
     [ -z "$why" ] || failed=$((failed + 1))
     repeated=$(grep -c 'the test is repeated$' "$log") &&
         why="$why, $repeated repeated after a stall"
-    echo "$3 $failed" >>"$work/counts"
-    [ -n "$title" ] ||
-        printf '%-23s %s passed, %s failed, %s s%s\n' "$name" "$3" "$failed" "$2" "$why"
+    echo "$3 $failed ${step:--} $began $((began + $2)) $used" >>"$work/counts"
+    [ -n "$title" ] || printf "%-$((${#step} ? 36 : 23))s %s passed, %s failed, %s s%s\n" \
+        "$name" "$3" "$failed" "$2" "${step:+, processor $used s}$why"
     if [ "$failed" -ne 0 ]; then
         echo "$name" >>"$work/failed"
         [ -z "$title" ] || echo "$title: $name: $failed failed$why"
@@ -118,42 +136,93 @@ report() {
     fi
 }
 
-# Takes one program after the other that nobody has taken yet.
+# perform SUITE: runs it as a suite of $step, and reports.
+perform() {
+    program=$1
+    name=$(basename "${program%% *}" .sh)
+    is_command=
+    case $name in *:) is_command=yes name=${name%:} program=${program#*: } ;; esac
+    case ${program%% *} in *.sh) program="sh $program" ;; esac
+    name=${step:+$step/}$name
+    log=$directory/$name.log
+    limit=${TEST_LIMIT:-$(stretched "$patience")}
+    began=$(date +%s)
+    times >"$work/$number/times"
+    # shellcheck disable=SC2086 # words
+    env $variables $priority timeout -k 30 "$limit" $program >"$log" 2>&1 </dev/null &
+    running=$!
+    wait "$running"
+    status=$?
+    running=
+    times >>"$work/$number/times"
+    show "$(report "$status" $(($(date +%s) - began)))"
+}
+
+# labour KIND ARGUMENT...: takes one suite of that kind after the other that nobody has taken yet.
 labour() {
     trap end INT TERM HUP
     trap - EXIT
-    running=
-    number=0
-    for program; do
+    running='' number=0 kind=--waiting step='' variables='' priority='' patience=600 wanted=$1
+    [ "$wanted" != --computing ] || priority='nice -n 15' patience=1800
+    shift
+    while [ $# -gt 0 ]; do
         number=$((number + 1))
-        mkdir "$work/$number" 2>/dev/null || continue
-        name=$(basename "${program%% *}" .sh)
-        case ${program%% *} in *.sh) program="sh $program" ;; esac
-        limit=${TEST_LIMIT:-$(stretched 600)}
-        began=$(date +%s)
-        # shellcheck disable=SC2086 # words
-        timeout -k 30 "$limit" $program >"$directory/$name.log" 2>&1 </dev/null &
-        running=$!
-        wait "$running"
-        status=$?
-        running=
-        show "$(report "$name" "$status" $(($(date +%s) - began)))"
+        case $1 in
+        --*)
+            kind=$1 step=${2%% *} variables=${2#"${2%% *}"} variables=${variables# }
+            shift
+            ;;
+        *) [ "$kind" != "$wanted" ] || ! mkdir "$work/$number" 2>/dev/null || perform "$1" ;;
+        esac
+        shift
     done
 }
 
-show ''
-while [ "$jobs" -gt 0 ]; do
-    labour "$@" &
-    running="$running $!"
-    jobs=$((jobs - 1))
+# hire COUNT KIND ARGUMENT...: starts workers.
+hire() {
+    workers=$1
+    shift
+    while [ "$workers" -gt 0 ]; do
+        labour "$@" &
+        running="$running $!"
+        workers=$((workers - 1))
+    done
+}
+
+# work_before NAME START PID: a line like those of the counts.
+work_before() {
+    awk -v step="$1 $2 $(date +%s)" -v ticks="$(getconf CLK_TCK)" \
+        '{ sub(/.*\) /, ""); print 0, 0, step, ($14 + $15) / ticks }' "/proc/$3/stat"
+}
+
+total=0
+while_reading= # the option whose value comes next
+for argument; do
+    # shellcheck disable=SC2086 # three words
+    case $while_reading$argument in
+    --waiting | --computing | --alone | --before) while_reading="$argument " && continue ;;
+    '--before '*) work_before $argument >>"$work/steps" ;;
+    '--'*' '*) mkdir -p "$directory/${argument%% *}" || exit 1 ;;
+    --*) echo "run.sh: unknown option $argument" >&2 && exit 2 ;;
+    *) total=$((total + 1)) ;;
+    esac
+    while_reading=
 done
+
+show ''
+hire "$jobs" --waiting "$@"
+hire "$processors" --computing "$@"
+wait
+running=
+hire 1 --alone "$@"
 wait
 printf %s "$erase"
+sort -s -n -k 4,4 "$work/steps" "$work/counts" | awk -f "$(dirname "$0")/steps.awk"
 
 counted=$(awk '{ passed += $1; failed += $2 }
     END { print passed + 0, failed + 0, NR }' "$work/counts")
 # shellcheck disable=SC2086 # three words
-set -- "$#" $counted
+set -- "$total" $counted
 [ "$4" -eq "$1" ] || set -- "$1" "$2" $(($3 + $1 - $4))
 [ -n "$title" ] || [ ! -f "$work/failed" ] ||
     echo "failed: $(paste -s -d ' ' "$work/failed"); the logs are in $directory"

@@ -1,15 +1,28 @@
 #!/bin/sh
-# Runs clang-tidy on one file, for `make lint`.
+# Runs clang-tidy, for `make lint`.
 #
-#     tidy.sh FILE COMPILER-FLAG...
+#     tidy.sh FILE COMPILER-FLAG...                   on one file
+#     tidy.sh --together 'HEADER...' COMPILER-FLAG...     on headers of src/, in one run
 #
 # The analyzer follows calls into headers, and no option of clang-tidy hides what it finds there.
 # So this script drops the findings in exempt files. Compiler errors always count.
 
 file=$1
 shift
+headers=
+if [ "$file" = --together ]; then
+    list=$1
+    shift
+    file=/dev/null
+    headers='(^|/)src/'
+    for header in $list; do
+        set -- "$@" -include "$header"
+    done
+    set -- "$@" -Xclang -analyzer-opt-analyze-headers
+fi
 # With the default of 225,000 nodes, each test that calls the library takes seconds.
-report=$(clang-tidy --quiet "$file" -- "$@" -Xclang -analyzer-config -Xclang max-nodes=20000 2>&1)
+report=$(clang-tidy --quiet --config-file=.clang-tidy --header-filter="$headers" "$file" -- "$@" \
+    -Xclang -analyzer-config -Xclang max-nodes=20000 2>&1)
 status=$?
 
 printf '%s\n' "$report" | ROOT=$PWD/ awk -v status="$status" '

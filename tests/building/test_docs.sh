@@ -6,6 +6,7 @@ cd "$(dirname "$0")/../.." || exit 1
 . tests/building/samples.sh
 pages="README.md $(echo docs/*.md)"
 reference=docs/reference.md
+cat Makefile ./*/*.mk ./*/*/*.mk >"$work/makefiles"
 
 macro() { # its value
     sed -n "s/^#define $1 *(*\(-*[0-9]*\))*.*/\1/p" dlock.h
@@ -279,7 +280,7 @@ loop() {
     check "$anchor: both have had the lock" is "$(grep -c '^[fs][a-z]* acquired$' "$out")" 2
     package=$(column 3)
     [ -z "$package" ] ||
-        check "$anchor: make installs $package" grep -q "=$package\\>" Makefile
+        check "$anchor: make installs $package" grep -q "=$package\\>" "$work/makefiles"
 }
 for file in "$work"/event-loops-*; do
     case $file in
@@ -345,13 +346,14 @@ commands=$(awk '
         print substr($0, RSTART + 6, RLENGTH - 7); $0 = substr($0, RSTART + RLENGTH) } }
     ' $pages | sort -u)
 for target in $commands; do
-    same "make $target exists" "$(sed -n "s/^\($target\):.*  ## .*/\1/p" Makefile)" "$target"
+    same "make $target exists" "$(sed -n "s/^\($target\):.*  ## .*/\1/p" "$work/makefiles")" \
+        "$target"
 done
 same 'README.md names make test' "$(sed -n 's/^make \(test\)\>.*/\1/p' README.md)" test
 
 # shellcheck disable=SC2013,SC2086 # words
 for word in $(grep -ohE '[A-Z]+_(FLAGS|SECONDS|TARGETS)\>' $pages | sort -u); do
-    check "make reads $word" grep -rqE '[$][({]'"$word\>" Makefile fuzz
+    check "make reads $word" grep -rqE '[$][({]'"$word\>" "$work/makefiles" fuzz
 done
 # shellcheck disable=SC2013,SC2086 # words
 for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do

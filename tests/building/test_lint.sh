@@ -44,6 +44,17 @@ rejects "$new/user.c" broken
 rm "$new/bad.h"
 rejects tools/lint-exempt.txt "do not exist: $new/bad.h"
 
+cat >src/base/new.h <<'END'
+#pragma once
+static int dlocki_new(const int *list) { return list == 0 ? *list : 0; }
+END
+run 60 make -n lint
+check 'make lint finds a new header in src/' grep -q "tidy.sh --together .*src/base/new.h" "$out"
+# The other headers are left out, because they take long.
+run 60 make lint/together/src/tls/link.h TOGETHER_src/tls/link.h='src/base/files.h src/base/new.h'
+check 'a finding in one of the headers that are checked together counts' \
+    fails_with 'src/base/new.h:2:61: error: Dereference of null'
+
 echo 'static void dlocki_upwards(void) { dlocki_pump(0); }' >>src/base/scan.h
 rejects src/base/scan.h implicit-function-declaration
 

@@ -1,10 +1,11 @@
 #!/bin/sh
-# The Makefile: how many jobs it runs, several goals, which packages it asks for, and `make install`
-# where the command cannot be built. It works in a copy, with stand-ins for the compiler and apt.
+# The Makefile: its help, how many jobs it runs, several goals, which suites and packages it asks
+# for, and `make install` where the command cannot be built. It works in a copy, with stand-ins for
+# the compiler and apt.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
-unset MAKEFLAGS MAKELEVEL MFLAGS
+unset MAKEFLAGS MAKELEVEL MFLAGS NO_INSTALL
 mkdir "$work/copy" "$work/bin"
 tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/copy"
 cd "$work/copy" || exit 1
@@ -18,6 +19,28 @@ stand_in apt-get "echo \"\$*\" >>'$work/apt'"
 stand_in finds-nothing 'exit 1'
 # shellcheck disable=SC2016 # the stand-in expands it
 stand_in finds-all 'for word; do [ "$last" != -o ] || echo "$MAKEFLAGS" >"$word"; last=$word; done'
+
+run 60 make help
+listed=$(sed -n 's/^  make \([a-z-]*\)  *[a-z].*/\1/p' "$out")
+check 'make help: begins with what users need' \
+    is "$(echo "$listed" | head -n 5 | xargs)" 'demo test install stress fuzz'
+check 'make help: explains every target, once' is "$(echo "$listed" | sort)" \
+    "$(cat Makefile ./*/*.mk ./*/*/*.mk | sed -n 's/^\([a-z-]*\):.*  ## .*/\1/p' | sort)"
+
+# suites_with PATTERN: the library's suites that match it, also in a part that they include.
+suites_with() {
+    for file in tests/unit/*.c tests/engine/*.c tests/live/*.c; do
+        sed -n 's#^.include "\(tests/[a-z]*/[a-z_]*/.*\)"#\1#p' "$file" |
+            xargs grep -q "$1" "$file" && basename "$file" .c
+    done | LC_ALL=C sort | xargs
+}
+is_listed() { # LIST PATTERN
+    run 60 make -s --eval "list: ; @echo \$(sort \$($1))" list
+    check "tests/tests.mk: $1 lists the suites with '$2'" is "$(cat "$out")" "$(suites_with "$2")"
+}
+is_listed OWN_COPY '^#define DLOCK_'
+is_listed THREADED pthread_create
+is_listed SEEDED DLOCK_SEEDS
 
 # jobs_are N COMMAND...: the compiler runs under a make with N jobs.
 jobs_are() {
@@ -56,12 +79,36 @@ run 60 make CC=finds-all CXX=finds-all RUNNER=echo test-all
 check 'make test-all: so does it, but for the short simulation' \
     is "$(left_out)" tests/stress/test_sim_short.sh
 
+rm -rf build
+run 60 make -n test check
+sed -i -n '/ sh tools.run.sh /p' "$out"
+check 'make test check: runs every suite' is "$(left_out)" ''
+for kind in --sentinels --shared --cluster --quorum=3 --quorum=5; do
+    check "make check: 300 lives with $kind" says "sim --seeds 300 $kind'"
+done
+run 60 make -n check
+check 'make check: a warning in a new suite is fatal' \
+    eval "grep -B 1 ' tests/live/test_new_live.c' '$out' | grep -q -- -Werror"
+run 60 make -n test
+check 'make test: a warning is not' eval '! says -Werror'
+
 run 60 make -n CC=cc CXX=g++ deps DEPS_FOR=test
 check 'make test: needs few packages' is "$(grep -o '=[^ ]*' "$out" | LC_ALL=C sort | tr -d '\n')" \
     =g++=gcc=libc6-dev=libcmocka-dev=libhiredis-dev=liblua5.1-0-dev=libssl-dev=redis-server
 run 60 make CC=finds-nothing deps DEPS_FOR=sim
 check 'missing packages are installed' \
     grep -q 'install .* libhiredis-dev liblua5.1-0-dev$' "$work/apt"
+
+for target in demo test check sim build/debug/loop_libuv; do
+    rm -rf build "$work/apt"
+    run 60 make CC=finds-nothing NO_INSTALL=1 $target
+    check "NO_INSTALL=1 $target: lists the packages, and stops" \
+        eval "is $status 2 && grep -q '^missing.* libhiredis-dev' '$out' && ! says '  CC '"
+    check "NO_INSTALL=1 $target: installs nothing" [ ! -e "$work/apt" ]
+done
+check "a program brings its libraries' packages" says libuv1-dev
+run 60 make CC=finds-all NO_INSTALL=1 build/debug/loop_libuv
+check 'NO_INSTALL=1: builds if nothing is missing' [ "$status" = 0 -a -e build/debug/loop_libuv ]
 
 # installs_only_the_header REASON ARGUMENT
 installs_only_the_header() {

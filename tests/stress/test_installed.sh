@@ -11,7 +11,7 @@ unset MAKEFLAGS MAKELEVEL MFLAGS
 
 copy=$work/copy
 mkdir -p "$copy/build/release"
-cp -R Makefile dlock.h docs stress tests tools "$copy"
+cp -R Makefile dlock.h bench cli docs examples fuzz stress tests tools "$copy"
 cp "$any" "$copy/build/release/any"
 cp "$mutex" "$copy/build/release/mutex"
 cd "$work" || exit 1

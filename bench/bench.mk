@@ -1,0 +1,34 @@
+# Each file here and in peers/ is a program, built as build/release/bench/NAME.
+
+BENCH_LIBS := -lbenchmark
+$(call LIBRARY,benchmark,benchmark/benchmark.h=libbenchmark-dev,,$$(BENCH_LIBS))
+# redis-plus-plus takes part if it is installed: Debian has no package.
+$(call LIBRARY,redis++,,$$(call PKG_CONFIG_OR,--cflags redis++), \
+    $$(call PKG_CONFIG_OR,--libs redis++))
+
+# $(call BENCH,file,uses)
+BENCH = $(call PROGRAM,$(basename $(1)),$(1),$(2) $(NEEDS_redis))
+$(foreach file,$(wildcard bench/*.c bench/*.cc),$(call BENCH,$(file),benchmark))
+$(call BENCH,bench/uncontended.cc,benchmark openssl $(NEEDS_certificates))
+$(call BENCH,bench/several.cc,node-servers)
+$(call BENCH,bench/many_keys.cc,node-servers relay)
+$(call BENCH,bench/quick.cc,valgrind=valgrind)
+$(foreach file,$(wildcard bench/peers/*.cc),$(call BENCH,$(file)))
+$(call BENCH,bench/peers/peers.cc,relay $(NEEDS_neighbours) gnuplot=gnuplot-nox)
+$(call BENCH,bench/peers/redis_plus_plus.cc,redis++)
+build/release/bench/%.o: OUR_FLAGS += -DBENCH_BUILD='"$(release_FLAGS)"'
+
+BENCHES := $(filter-out bench/quick,$(basename $(wildcard bench/*.c bench/*.cc)))
+$(call TARGET,bench,$(BENCHES:%=build/release/%))
+bench:  ## run the benchmarks (BENCH_FLAGS)
+	@for program in $^; do echo "$$program"; $$program $(BENCH_FLAGS) || exit 1; done
+
+BENCH_QUICK := build/release/bench/quick bench/limits.txt
+$(call TARGET,bench-quick,$(call BUILT_FOR,$(BENCH_QUICK)))
+bench-quick:  ## check the cost of a lock against bench/limits.txt
+	@$(BENCH_QUICK)
+
+$(call TARGET,bench-peers,$(patsubst %.cc,build/release/%,$(wildcard bench/peers/*.cc)))
+bench-peers:  ## compare dlock with other lock libraries
+	@sh tools/npm.sh
+	@NODE_PATH='$(CURDIR)/build/neighbours/node_modules' build/release/bench/peers/peers $(BENCH_FLAGS)

@@ -1,0 +1,28 @@
+# Each C file here is a fuzz target, and makes two programs: build/fuzz/NAME with libFuzzer, and
+# replay_NAME, which needs no clang. All get OpenSSL, so a user's own target needs no line here.
+
+$(call LIBRARY,libfuzzer,$(NEEDS_clang_rt),,-fsanitize=fuzzer)
+# $(call FUZZ_TARGET,name,uses)
+FUZZ_TARGET = $(call PROGRAM,$(1),fuzz/$(1).c,libfuzzer openssl $(2)) \
+    $(call PROGRAM,replay_$(1),fuzz/$(1).c fuzz/replay.c,openssl $(2))
+$(foreach name,$(filter-out record replay,$(call NAME,$(call C_IN,fuzz))), \
+    $(call FUZZ_TARGET,$(name)))
+$(call FUZZ_TARGET,ops,support model)
+$(call PROGRAM,record,fuzz/record.c)
+
+TARGETS := $(notdir $(wildcard fuzz/corpus/*))
+FUZZ_TARGETS ?= $(TARGETS)
+# The fuzzers' seeds, and every input that once found a bug. The second argument is for options.
+REPLAY = $(foreach target,$(TARGETS),'build/$(1)/replay_$(target) $(2) fuzz/corpus/$(target)')
+
+$(call TARGET,fuzz,$(FUZZ_TARGETS:%=build/fuzz/%))
+fuzz:  ## fuzz each of FUZZ_TARGETS for FUZZ_SECONDS (60)
+	@sh fuzz/run.sh build/fuzz $(FUZZ_TARGETS)
+
+$(call TARGET,fuzz-replay,$(TARGETS:%=build/debug/replay_%))
+fuzz-replay:  ## run the fuzzers' seeds as plain tests
+	@$(RUNNER) build/debug/log $(call REPLAY,debug)
+
+$(call TARGET,fuzz-coverage,$(TARGETS:%=build/coverage/replay_%) $(NEEDS_llvm_cov))
+fuzz-coverage:  ## show how much of each parser the seeds reach
+	@sh fuzz/coverage.sh build/coverage $(TARGETS)

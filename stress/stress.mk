@@ -1,0 +1,49 @@
+# The stress programs and the simulator.
+
+$(call PART,stress-program,$(call C_IN,stress/shared/program))
+$(call PART,stress-shared,$(call C_IN,stress/shared/*),relay openssl)
+
+# The stress test without its main(), which the suites in tests/stress test piece by piece.
+$(call PART,stress-mutex,$(filter-out %/mutex.c,$(call C_IN,stress/mutex)), \
+    stress-shared sentinel-servers node-servers)
+$(call PROGRAM,mutex,stress/mutex/mutex.c,stress-mutex)
+# With --url it starts no server.
+$(call TARGET,stress,build/release/mutex $(if $(filter --url%,$(STRESS_FLAGS)),,$(NEEDS_redis)))
+stress:  ## test many processes under real faults (STRESS_FLAGS)
+	@build/release/mutex $(STRESS_FLAGS)
+
+# The library is in link.o, which each mutant replaces.
+$(call TARGET,stress-power,build/release/mutex $(NEEDS_redis))
+stress-power:  ## measure how often make stress catches a broken lock (POWER_FLAGS)
+	@sh tools/power.sh $(POWER_FLAGS) $(filter-out %/link.o,$(call OBJECTS,release,mutex))
+
+$(call PROGRAM,network,$(call C_IN,stress/network),stress-shared $(NEEDS_redis))
+$(call TARGET,stress-network,build/release/network)
+stress-network:  ## test under network faults; needs root (STRESS_FLAGS)
+	@build/release/network $(STRESS_FLAGS)
+
+$(call PROGRAM,any,$(call C_IN,stress/any) stress/shared/servers/server.c, \
+    stress-program relay $(NEEDS_redis))
+$(call PROGRAM,any-dlock,stress/any/workers/dlock.c)
+$(CONFIGURATIONS:%=build/%/any): build/%/any: | build/%/any-clock.so
+# redis-server loads it, so it gets no sanitizer.
+CLOCK_FLAGS := -std=gnu11 -Wall -Wextra -O2 -shared -fPIC
+build/%/any-clock.so: stress/any/preload/clock.c | deps
+	@mkdir -p $(@D); echo '  CC   $@'
+	$(Q)$(CC) $(CLOCK_FLAGS) $(FATAL) -o $@ $<
+
+# The command goes through the environment, so that it can contain quotes and dollar signs.
+$(call TARGET,stress-any,build/release/any)
+stress-any: export ANY_LOCK := $(value LOCK)
+stress-any:  ## test any lock, in any language: LOCK='./my-worker' (STRESS_FLAGS)
+	@build/release/any --lock "$$ANY_LOCK" $(STRESS_FLAGS)
+
+$(call TARGET,stress-peers,build/release/any build/release/any-dlock $(NEEDS_neighbours))
+stress-peers:  ## tabulate popular locks under faults
+	@sh tools/npm.sh >&2
+	@/usr/bin/python3 stress/any/peers.py build/release/any build/release/any-dlock $(STRESS_FLAGS)
+
+$(call PROGRAM,sim,$(call C_IN,stress/sim),stress-program model)
+$(call TARGET,sim,build/release/sim)
+sim:  ## simulate clients, servers and faults (SIM_FLAGS)
+	@build/release/sim $(SIM_FLAGS)

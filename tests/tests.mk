@@ -1,0 +1,148 @@
+# The suites in C, and the targets that run them together with the scripts.
+
+# --- programs ----------------------------------------------------------------------------------
+
+$(call LIBRARY,cmocka,cmocka.h=libcmocka-dev,,-lcmocka)
+$(call PART,support,$(call C_IN,tests/support),relay cmocka)
+
+# The model of a server runs the scripts with Lua.
+LUA_CFLAGS := $(call PKG_CONFIG_OR,--cflags lua5.1,-I/usr/include/lua5.1)
+LUA_LIBS := $(call PKG_CONFIG_OR,--libs lua5.1,-llua5.1)
+$(call LIBRARY,lua,lua5.1/lua.h=liblua5.1-0-dev,$$(LUA_CFLAGS),$$(LUA_LIBS) -lm)
+$(call PART,model,tests/model/model.c,lua)
+
+# $(call TESTS_IN,folders): the programs with tests that stand there. Each is built as build/*/NAME.
+TESTS_IN = $(call NAME,$(wildcard $(1:%=tests/%/test_*.c)))
+TESTS := $(call TESTS_IN,*)
+# $(call SUITES,names,uses)
+SUITES = $(foreach name,$(1), \
+    $(call PROGRAM,$(name),$(wildcard tests/*/$(name).c),support model $(NEEDS_redis) $(2)))
+$(call SUITES,$(TESTS))
+$(call SUITES,test_engine_tls test_live_tls test_live_tls_exit test_live_tls_files, \
+    openssl $(NEEDS_certificates))
+$(call SUITES,test_live_sentinel,sentinel-servers openssl $(NEEDS_certificates))
+$(call SUITES,test_live_cluster test_live_quorum,node-servers openssl $(NEEDS_certificates))
+$(call SUITES,test_live_listing,node-servers)
+$(call SUITES,$(call TESTS_IN,stress),stress-mutex)
+$(call PART,any-judge,stress/any/judge.c)
+$(call SUITES,test_any_judge,stress-mutex any-judge)
+
+$(call PROGRAM,guard,tests/building/compile/calls.cc)
+$(call PROGRAM,neighbour,tests/live/neighbours/neighbour.c,$(NEEDS_neighbours))
+
+# test_make.sh says when a suite is missing from one of the next three lists.
+# Suites that define a DLOCK_ macro, and so compile their own copy of the implementation.
+OWN_COPY := $(addprefix test_engine_,debts tls told) test_no_threads test_books test_platform \
+    test_transport $(addprefix test_live_,cluster lookups quorum sentinel tls tls_exit tls_files)
+# Suites in which a process has several threads.
+THREADED := $(addprefix test_live_,cluster end handles lookups loop process queue quorum renew \
+    server told tools) test_engine_held test_books test_platform
+# Suites with random schedules; DLOCK_SEEDS sets their number.
+SEEDED := $(addprefix test_engine_,handles random told)
+
+# Compiling the implementation takes longer than most suites run, so the others share one copy.
+LINKED := $(filter-out $(OWN_COPY),$(call TESTS_IN,unit engine live))
+LINKED_OBJECTS := $(foreach name,$(LINKED),$(SOURCES_$(name):.c=.o))
+LINKED_LIBRARY := tests/support/linked/library.o
+define LINKED_IN
+$(LINKED:%=build/$(1)/%): build/$(1)/$(LINKED_LIBRARY)
+$(LINKED_OBJECTS:%=build/$(1)/%): $(DECLARED)/dlock.h
+$(LINKED_OBJECTS:%=build/$(1)/%): OUR_FLAGS += -iquote $(DECLARED)
+build/$(1)/$(LINKED_LIBRARY): build/split/defined/dlock.h
+build/$(1)/$(LINKED_LIBRARY): OUR_FLAGS += -iquote build/split/defined
+endef
+# Coverage is measured on the real header.
+$(foreach name,debug release asan tsan hiredis check-asan,$(eval $(call LINKED_IN,$(name))))
+
+# --- lists of suites ---------------------------------------------------------------------------
+
+# Scripts that test whole programs: the examples and the stress test; and the command, without the
+# scripts in the second argument.
+WHOLE = 'tests/examples/test_dinner.sh build/$(1)/dinner' \
+    'tests/examples/test_examples.sh build/$(1)/' \
+    $(patsubst %,'% build/$(1)/mutex',$(wildcard tests/stress/test_mutex*.sh))
+CLI = $(patsubst %,'% build/$(1)/dlock',$(filter-out $(2),$(wildcard tests/cli/test_command*.sh)))
+# These compile their own programs without a sanitizer, so `make asan` would only repeat them.
+SELF_BUILT := tests/cli/test_command_layers.sh tests/cli/test_command_portable.sh
+# The programs that scripts use without naming them. The second argument leaves out the examples.
+UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
+
+# What the scripts in tests/cli need, and what those of test-rest need besides. The last two lines
+# are for the samples in the docs.
+NEEDS_cli := promtool=prometheus tmux=tmux python3=python3 zsh=zsh fish=fish \
+    systemd-analyze=systemd $(NEEDS_certificates)
+NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(NEEDS_linters) \
+    $(NEEDS_build_systems) git=git dpkg-deb=dpkg musl-gcc=musl-tools luac5.1=lua5.1 lua54 \
+    cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
+    glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
+
+# make test. Two slow engine suites are left to test-rest.
+CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
+    $(filter-out test_engine_tls test_engine_patience,$(call TESTS_IN,engine unit))
+CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh layers.sh)
+CONTROLS = 'tests/stress/test_any_short.sh build/$(1)/any build/$(1)/any-dlock'
+CORE := $(CORE_SCRIPTS) 'tests/stress/test_sim_short.sh build/debug/sim 60' $(call CONTROLS,debug) \
+    $(CORE_TESTS:%=build/debug/%) $(call REPLAY,debug,--mutations 20)
+# make test-rest, in three parts: scripts that mostly compile or simulate; the suites of the library
+# and the command, which `make check` runs only under ASan; and the others.
+SAMPLES := tests/building/test_docs.sh tests/building/test_guide.sh
+REST_COMPUTING := $(filter-out $(CORE_SCRIPTS) $(SAMPLES),$(wildcard tests/building/test_*.sh)) \
+    'tests/stress/test_sim.sh build/release/sim' $(SEEDED:%=build/release/%) $(call REPLAY,debug)
+REST_SANITIZED := $(call CLI,debug,$(SELF_BUILT)) \
+    $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(call TESTS_IN,live engine unit)))
+REST_WAITING := $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
+    'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
+    'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
+    'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \
+    'tests/stress/test_network.sh build/debug/network' \
+    'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
+    $(addprefix build/debug/,$(filter-out $(call TESTS_IN,live engine unit),$(TESTS))) \
+    build/cxx/test_cxx-own-20-debug build/cxx/test_cxx_bare-own-11-debug
+REST := $(REST_COMPUTING) $(REST_WAITING) $(REST_SANITIZED)
+# make test-all: both, without the short runs of what REST runs at full length.
+ALL := $(REST) $(addprefix build/debug/,$(filter-out $(SEEDED),$(CORE_TESTS))) $(CORE_SCRIPTS) \
+    $(call CONTROLS,debug)
+# QUICK=1 sanitizes only the library and the command, and leaves the fuzzers' seeds to `make fuzz`.
+SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' \
+    $(if $(QUICK),,$(call WHOLE,asan) $(call CONTROLS,asan)) $(call CLI,asan,$(SELF_BUILT)) \
+    $(addprefix build/asan/,$(call TESTS_IN,$(if $(QUICK),,stress model) live engine unit)) \
+    $(if $(QUICK),,$(call REPLAY,asan,--mutations 50))
+
+# --- targets -----------------------------------------------------------------------------------
+
+test test-all: header-is-fresh
+$(call TARGET,test,$(call BUILT_FOR,$(CORE)) $(NEEDS_cxx))
+test:  ## run the core tests, in under two minutes
+	@DLOCK_SEEDS=1000 $(RUNNER) build/debug/log $(CORE)
+
+$(call TARGET,test-all,$(call BUILT_FOR,$(ALL)) $(call UNNAMED,debug) $(NEEDS_rest))
+test-all:  ## run all tests
+	@$(RUNNER) build/debug/log $(ALL)
+
+$(call TARGET,test-rest,$(call BUILT_FOR,$(REST)) $(call UNNAMED,debug) $(NEEDS_rest))
+test-rest:  ## run what test-all adds to test
+	@$(RUNNER) build/debug/log $(REST)
+
+SANITIZER_OPTIONS := ASAN_OPTIONS=detect_stack_use_after_return=1 UBSAN_OPTIONS=print_stacktrace=1
+$(call TARGET,asan,$(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan,$(QUICK)) $(NEEDS_cli))
+asan:  ## run the tests under ASan and UBSan
+	@$(SANITIZER_OPTIONS) DLOCK_SEEDS=1000 $(RUNNER) build/asan/log $(SANITIZED)
+
+$(call TARGET,tsan,$(THREADED:%=build/tsan/%))
+tsan:  ## run the tests that use threads under ThreadSanitizer
+	@DLOCK_SEEDS=1000 $(RUNNER) build/tsan/log $^
+
+$(call TARGET,mutants,support model openssl lua54 $(NEEDS_cc) $(NEEDS_compilers) $(NEEDS_cxx) \
+    $(NEEDS_redis) $(NEEDS_certificates) musl-gcc=musl-tools luac5.1=lua5.1)
+mutants: deps  ## check that the tests catch planted bugs (QUICK=1, MUTANTS_FLAGS)
+	@sh tools/mutants.sh $(if $(QUICK),--quick) $(MUTANTS_FLAGS)
+
+COVERING := guard $(call TESTS_IN,unit engine live)
+$(call TARGET,coverage,$(patsubst %,build/coverage/%,$(COVERING) $(TARGETS:%=replay_%)) \
+    $(NEEDS_llvm_cov))
+coverage:  ## measure line and branch coverage of the header
+	@rm -f build/coverage/*.profraw
+	@LLVM_PROFILE_FILE='$(CURDIR)/build/coverage/%m%c.profraw' DLOCK_SEEDS=4000 \
+	    $(RUNNER) build/coverage/log $(COVERING:%=build/coverage/%) \
+	    $(call REPLAY,coverage); \
+	tested=$$?; sh tools/coverage.sh build/coverage $^ && exit $$tested

@@ -1,0 +1,100 @@
+# The configurations, and the rules for the programs and the packages that the folders declare.
+
+# --- configurations: each has its flags, and its objects in build/NAME -------------------------
+
+FATAL := $(if $(WERROR),-Werror)
+OUR_FLAGS = -I. -Wall -Wextra $(FATAL) -MMD -MP
+# Compiling takes longer than most tests run, and four times as long with -O1. So only code that
+# computes for long is optimized, and the library that the suites share. CFLAGS=-O0 overrides that.
+# With -iquote src, "dlock.h" is src/dlock.h, so that errors and debuggers name the real file.
+debug_FLAGS := -O0 -g -iquote src
+release_FLAGS := -O2 -g
+SANITIZERS := -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
+asan_FLAGS := $(debug_FLAGS) $(SANITIZERS)
+tsan_FLAGS := $(debug_FLAGS) -fsanitize=thread
+fuzz_FLAGS := -O1 -g -iquote src $(SANITIZERS) -fsanitize=fuzzer-no-link
+%/model.o: debug_FLAGS += -O2
+%/model.o: hiredis_FLAGS += -O2
+%/linked/library.o: debug_FLAGS += -O1
+%/linked/library.o: hiredis_FLAGS += -O1
+%/model.o %/linked/library.o %_random.o %/ops.o: asan_FLAGS += -O1
+build/asan/stress/sim/%.o build/check-asan/stress/sim/%.o: asan_FLAGS += -O1
+# No count is lost where threads meet, nor (%c in LLVM's manual) in a child that is killed.
+coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic \
+    -Xclang -mllvm -Xclang -runtime-counter-relocation
+# `make check` compiles for longer than it runs these programs. clang is more than twice as fast as
+# gcc, and line numbers are enough for the reports of sanitizers.
+check-asan_FLAGS = $(asan_FLAGS) -g1
+check-fuzz_FLAGS := $(fuzz_FLAGS) -O0 -g1
+BY_CLANG := build/fuzz/% build/coverage/% build/check-asan/% build/check-fuzz/%
+$(BY_CLANG): override CC := clang
+$(BY_CLANG): override CXX := clang++
+# The hiredis of `make matrix`. It is searched for when it is needed, for it has to be fetched.
+hiredis_FLAGS := $(debug_FLAGS) -Ibuild/matrix/hiredis/usr/include
+hiredis_LIBS = $(wildcard build/matrix/hiredis/usr/lib/*/libhiredis.so)
+
+# --- programs ----------------------------------------------------------------------------------
+
+# $(call WITH_USES,names): these names, and all that they use, directly or not.
+WITH_USES = $(foreach name,$(1),$(name) $(call WITH_USES,$(USES_$(name))))
+# $(call GATHER,SOURCES or LIBS,names)
+GATHER = $(foreach name,$(sort $(call WITH_USES,$(2))),$($(1)_$(name)))
+SOURCES_OF = $(sort $(call GATHER,SOURCES,$(1)))
+# $(call OBJECT,configuration,sources)
+OBJECT = $(addprefix build/$(1)/,$(addsuffix .o,$(basename $(2))))
+# $(call OBJECTS,configuration,names) and $(call LIBS_OF,configuration,names)
+OBJECTS = $(call OBJECT,$(1),$(call SOURCES_OF,$(2)))
+LIBS_OF = $(strip $(call GATHER,LIBS,$(2)) $(or $($(1)_LIBS),$(HIREDIS_LIBS)) -lpthread $(LDLIBS))
+# $(call LINK,configuration,program) makes $@ of the objects $^.
+LINK = $(if $(filter %.cc,$(SOURCES_$(2))),$(CXX) $(CXXFLAGS),$(CC) $(CFLAGS)) $($(1)_FLAGS) \
+    $(LDFLAGS) -o $@ $^ $(call LIBS_OF,$(1),$(2))
+
+# Of two sources with one name, calls.c and calls.cc, the first rule takes its own.
+define COMPILE_RULES
+build/$(1)/%.o: %.cc | deps
+	@mkdir -p $$(@D); echo '  CXX  $$@'
+	$$(Q)$$(CXX) -std=gnu++17 $$(OUR_FLAGS) $$($(1)_FLAGS) $$(HIREDIS_CFLAGS) $$(LIBRARY_FLAGS) \
+	    $$(CPPFLAGS) $$(CXXFLAGS) -c -o $$@ $$<
+build/$(1)/%.o: %.c | deps
+	@mkdir -p $$(@D); echo '  CC   $$@'
+	$$(Q)$$(CC) -std=gnu11 $$(OUR_FLAGS) $$($(1)_FLAGS) $$(HIREDIS_CFLAGS) $$(LIBRARY_FLAGS) \
+	    $$(CPPFLAGS) $$(CFLAGS) -c -o $$@ $$<
+endef
+$(foreach name,$(CONFIGURATIONS),$(eval $(call COMPILE_RULES,$(name))))
+
+# A source gets the compiler flags of the libraries that its own part or program names.
+LIBRARY_FLAGS = $(foreach name,$(USES_$(OWNER_$<)),$(FLAGS_$(name)))
+
+define LINK_RULE
+$(CONFIGURATIONS:%=build/%/$(1)): build/%/$(1): $(call OBJECTS,%,$(1))
+	$$(Q)$$(call LINK,$$*,$(1))
+endef
+$(foreach name,$(sort $(PROGRAMS)),$(eval $(call LINK_RULE,$(name))))
+
+$(DECLARED)/dlock.h build/split/defined/dlock.h: tools/split.awk $(filter src/%,$(SOURCES))
+	@mkdir -p $(@D)
+	$(Q)awk -v keep=$(if $(findstring defined,$@),.) -f tools/split.awk >$@
+
+-include $(foreach name,$(CONFIGURATIONS) lint lua54 cxx,$(wildcard \
+    $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d)))
+
+# --- packages ----------------------------------------------------------------------------------
+
+# $(call PROGRAMS_IN,files): the programs among these files in build/.
+PROGRAMS_IN = $(filter $(PROGRAMS),$(foreach name,$(CONFIGURATIONS), \
+    $(patsubst build/$(name)/%,%,$(filter build/$(name)/%,$(1)))))
+NEEDS_IN = $(foreach word,$(1),$(if $(findstring =,$(word)),$(word)))
+# $(call TOOLS_FOR,files): the compilers and their libraries.
+TOOLS_FOR = $(if $(filter build/%,$(1)),$(NEEDS_cc)) \
+    $(if $(filter %.cc,$(call SOURCES_OF,$(call PROGRAMS_IN,$(1)))),$(NEEDS_cxx)) \
+    $(if $(filter $(BY_CLANG) $(if $(findstring clang,$(CC)),build/asan/% build/tsan/%),$(1)), \
+    $(NEEDS_clang_rt))
+# $(call NEEDS_OF,files and uses)
+NEEDS_OF = $(sort $(call TOOLS_FOR,$(1)) \
+    $(call NEEDS_IN,$(call WITH_USES,$(1) $(call PROGRAMS_IN,$(1)))))
+
+DEPS_FOR := $(filter-out deps,$(COMMANDS))
+GOALS := $(patsubst deps,$(DEPS_FOR),$(patsubst lint/%,lint/,$(MAKECMDGOALS)))
+deps:  ## install the packages for all targets, or those in DEPS_FOR
+	@sh tools/deps.sh $(if $(NO_INSTALL),require,install) \
+	    $(call NEEDS_OF,$(sort $(foreach goal,$(GOALS),$(goal) $(GOAL_$(goal)))))

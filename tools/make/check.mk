@@ -1,0 +1,56 @@
+# `make check`: everything beyond `make test`, in one queue. docs/testing.md says what it shortens.
+#
+# make first builds all programs, which keeps every processor busy. Then the suites with real
+# servers mostly wait, and the suites that compute use the processors meanwhile. tools/run.sh
+# explains the options. In each of the two lists, what takes longest comes first.
+
+# Scripts that compile use clang, which is faster than gcc.
+CHECK_REST := rest QUICK=1 DLOCK_SEEDS=2000 CC=clang CXX=clang++
+CHECK_ASAN := asan $(SANITIZER_OPTIONS) DLOCK_SEEDS=1000
+CHECK_MATRIX := matrix QUICK=1 DLOCK_SEEDS=1000 CC=clang CXX=clang++ TEST_JOBS=2
+CHECK_PORTS := musl armhf
+MATRIX_PARTS = $(foreach part,$(1),'$(part): tools/matrix.sh run build/matrix $(part)')
+
+CHECK_WAITING := \
+    --waiting windows tests/windows/wine.sh \
+    --waiting '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(CHECK_PORTS) $(MATRIX_WAITING)) \
+    --waiting '$(CHECK_REST)' $(REST_WAITING) \
+    --waiting stress 'faults: build/release/mutex --seconds 20' \
+    'sentinel: build/release/mutex --sentinel --faults all --seconds 20' \
+    --waiting cxx build/cxx/test_cxx-gcc-11-asan build/cxx/test_cxx-clang-20-tsan \
+    --waiting 'tsan DLOCK_SEEDS=1000' $(THREADED:%=build/tsan/%) \
+    --waiting '$(CHECK_ASAN)' $(addprefix build/check-asan/,$(call TESTS_IN,live unit)) \
+    $(call CLI,check-asan,$(SELF_BUILT))
+
+# A fixed seed keeps the fuzzers from failing a change for a bug that it did not make. Comparisons
+# would feed them addresses, which vary.
+CHECK_FUZZ_FLAGS := -seed=1 -runs=2000 -use_cmp=0 -reload=0
+SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels
+
+CHECK_COMPUTING := \
+    --computing 'lint MAKEFLAGS=' 'lint: $(MAKE) --no-print-directory lint' \
+    --computing mutants 'quick: tools/mutants.sh --quick $(MUTANTS_FLAGS)' \
+    --computing sim \
+    $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
+    'plain: build/release/sim --seeds 500' \
+    --computing '$(CHECK_REST)' $(REST_COMPUTING) \
+    --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \
+    --computing 'fuzz FUZZ_SECONDS=10' \
+    $(foreach target,$(TARGETS),'$(target): fuzz/run.sh build/check-fuzz $(target)') \
+    --computing '$(CHECK_ASAN)' 'tests/stress/test_sim_short.sh build/check-asan/sim 60' \
+    $(addprefix build/check-asan/,$(call TESTS_IN,engine))
+
+CHECK_QUEUE := $(CHECK_WAITING) $(CHECK_COMPUTING) --alone bench 'quick: $(BENCH_QUICK)'
+
+# The first of them fetches packages, so it starts while the compilers have other work.
+$(call TARGET,check,build/matrix/ready \
+    $(filter-out build/matrix build/check-fuzz,$(call BUILT_FOR,$(CHECK_QUEUE))) \
+    $(call UNNAMED,debug) $(call UNNAMED,check-asan,no examples) $(TARGETS:%=build/check-fuzz/%) \
+    $(call MATRIX_USES,$(QUICK_PARSING),$(CHECK_PORTS)) $(NEEDS_rest) \
+    $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint))
+CHECK_BEGAN := $(shell date +%s)
+check: FATAL := -Werror
+check: header-is-fresh  ## run everything that CI runs after make test, and show the times
+	@rm -rf build/check-fuzz/corpus
+	@FUZZ_FLAGS='$(CHECK_FUZZ_FLAGS)' $(call MATRIX_LISTS,$(QUICK_PARSING)) \
+	    $(RUNNER) build/check --before "build $(CHECK_BEGAN) $$PPID" $(CHECK_QUEUE)

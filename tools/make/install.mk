@@ -1,0 +1,97 @@
+# Installing and packaging. These rules also run with GNU make 3.81 and BSD's tools.
+
+# Each file, and its place below PREFIX. The files for pkg-config are written in place, because one
+# of them contains PREFIX.
+INSTALLED := dlock.h=include/dlock.h LICENSE=share/doc/dlock/copyright \
+    cmake/dlock-config.cmake=share/cmake/dlock/dlock-config.cmake \
+    cmake/dlock-config-version.cmake=share/cmake/dlock/dlock-config-version.cmake
+# Debian's zsh searches site-functions below /usr/local, but not below /usr.
+IN_DEBIANS_USR := $(and $(filter /usr /usr/,$(PREFIX)),$(wildcard /etc/debian_version))
+INSTALLED_COMMAND := cli/dlock.1=share/man/man1/dlock.1 \
+    cli/dlock.bash=share/bash-completion/completions/dlock \
+    cli/dlock.zsh=share/zsh/$(if $(IN_DEBIANS_USR),vendor-completions,site-functions)/_dlock \
+    cli/dlock.fish=share/fish/vendor_completions.d/dlock.fish
+# The workers come before the manual, so that uninstall finds the manual's directory empty.
+INSTALLED_STRESS := $(foreach file,$(wildcard stress/any/workers/*), \
+    $(file)=share/doc/dlock/workers/$(notdir $(file))) \
+    $(foreach page,any-lock stress,docs/$(page).md=share/doc/dlock/$(page).md)
+# Not every shell makes a home of the ~ in PREFIX=~/.local.
+ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
+# $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no
+# directories.
+COPY = for pair in $(1); do file=$$root/$${pair\#*=}; mkdir -p "$${file%/*}"; \
+    install -m 644 "$${pair%=*}" "$$file"; done
+# $(call GET,program,files that it is made of) puts a program into the directory $work: the one in
+# build/ if that is up to date. A new one is not built there, because after `sudo make install`
+# build/ would belong to root.
+GET = if [ "$$(find dlock.h $(2) -newer build/release/$(1) 2>&1)" ]; \
+    then $(CC) -std=gnu11 -I. $(release_FLAGS) $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) \
+    -o "$$work/$(1)" $(call SOURCES_OF,$(1)) $(call LIBS_OF,release,$(1)); \
+    else cp build/release/$(1) "$$work"; fi
+STRESS_SOURCES := $(filter stress/% tests/servers/% tests/support/%,$(SOURCES))
+# Sets $why, after a failure of the compiler that is logged in $work/log.
+WHY_NOT_BUILT = missing=$$(sh tools/deps.sh missing $(call NEEDS_OF,build/release/dlock)); \
+    why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
+    [ -z "$$missing" ] || why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"
+
+install:  ## install the header and the command in DESTDIR/PREFIX
+	@set -e; umask 022; $(ROOT); $(call COPY,$(INSTALLED)); \
+	prefix='$(PREFIX)'; [ -n '$(DESTDIR)' ] || prefix=$$(cd "$$root" && pwd); \
+	mkdir -p "$$root/share/pkgconfig"; \
+	printf '%s\n' "prefix=$$prefix" 'Name: dlock' 'Version: $(VERSION)' \
+	    'Description: a lock shared by many machines, on Redis' 'Requires: hiredis' \
+	    'Cflags: -I"$${prefix}/include"' 'Libs: -lpthread' >"$$root/share/pkgconfig/dlock.pc"; \
+	printf '%s\n' 'Name: dlock-tls' 'Version: $(VERSION)' 'Description: dlock with TLS' \
+	    'Requires: dlock openssl' 'Cflags: -DDLOCK_TLS' >"$$root/share/pkgconfig/dlock-tls.pc"; \
+	echo "installed in $$root: dlock $(VERSION)"
+	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	if $(call GET,dlock,cli/*.[ch]) >"$$work/log" 2>&1; then \
+	    mkdir -p "$$root/bin"; install -m 755 "$$work/dlock" "$$root/bin/dlock"; \
+	    $(call COPY,$(INSTALLED_COMMAND)); \
+	    echo "installed the command: $$root/bin/dlock"; \
+	else \
+	    $(WHY_NOT_BUILT); \
+	    echo "the command dlock was not installed: $$why"; \
+	fi
+
+install-stress:  ## install dlock-stress and dlock-stress-any in DESTDIR/PREFIX
+	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	if ! { $(call GET,mutex,$(STRESS_SOURCES)) && \
+	    $(call GET,any,$(STRESS_SOURCES)) && \
+	    $(CC) $(CLOCK_FLAGS) -o "$$work/clock" stress/any/preload/clock.c; } >"$$work/log" 2>&1; \
+	then $(WHY_NOT_BUILT); echo "dlock-stress was not installed: $$why" >&2; exit 1; fi; \
+	mkdir -p "$$root/bin" "$$root/lib/dlock"; \
+	install -m 755 "$$work/mutex" "$$root/bin/dlock-stress"; \
+	install -m 755 "$$work/any" "$$root/bin/dlock-stress-any"; \
+	install -m 644 "$$work/clock" "$$root/lib/dlock/any-clock.so"; \
+	$(call COPY,$(INSTALLED_STRESS)); chmod 755 "$$root"/share/doc/dlock/workers/*.sh; \
+	echo "installed in $$root/bin: dlock-stress and dlock-stress-any"
+
+uninstall:  ## remove what install and install-stress copied to DESTDIR/PREFIX
+	@$(ROOT); \
+	for pair in $(INSTALLED) $(INSTALLED_COMMAND) =bin/dlock =share/pkgconfig/dlock.pc \
+	    =share/pkgconfig/dlock-tls.pc $(INSTALLED_STRESS) =bin/dlock-stress =bin/dlock-stress-any \
+	    =lib/dlock/any-clock.so; do \
+	    file=$$root/$${pair#*=}; rm -f "$$file" || exit 1; \
+	    case $${pair#*=} in */dlock/*) rmdir "$${file%/*}" 2>/dev/null ;; esac; \
+	done; true
+
+$(call TARGET,dist,git=git)
+dist: deps  ## pack the last commit as a tarball in build/
+	@mkdir -p build; git archive --prefix=dlock-$(VERSION)/ -o build/dlock-$(VERSION).tar.gz HEAD
+	@git diff --quiet HEAD || echo 'not in it: changes that are not committed' >&2
+	@echo build/dlock-$(VERSION).tar.gz
+
+# The -dev packages bring the libraries, too, of the release that the package was made on.
+$(call TARGET,deb,build/release/dlock dpkg-deb=dpkg)
+deb: deps  ## build a Debian package in build/
+	@rm -rf build/deb
+	@$(MAKE) --no-print-directory install DESTDIR=build/deb PREFIX=/usr >/dev/null
+	@set -e; umask 022; architecture=$$(dpkg --print-architecture); \
+	mkdir build/deb/DEBIAN; \
+	printf '%s\n' 'Package: dlock' 'Version: $(VERSION)' "Architecture: $$architecture" \
+	    'Maintainer: the maintainers of dlock.h' 'Section: libdevel' 'Priority: optional' \
+	    'Depends: libhiredis-dev, libssl-dev' 'Description: a lock shared by many machines, on Redis' \
+	    >build/deb/DEBIAN/control; \
+	package=build/dlock_$(VERSION)_$$architecture.deb; \
+	dpkg-deb --root-owner-group --build build/deb $$package >/dev/null; echo $$package

@@ -1,0 +1,121 @@
+# `make lint` and `make format`.
+
+GCC_WARNINGS := -Wall -Wextra -Wpedantic -Wconversion -Wsign-conversion -Wshadow -Werror
+# Less: padding is no fault; C99 has declarations behind statements.
+CLANG_WARNINGS := -Weverything -Werror -Wno-unknown-warning-option -Wno-padded \
+    -Wno-declaration-after-statement
+# Less: it is not C++98; it is C, too, so its casts and its NULL are C's; a header has no other file
+# for the virtual table and the one object of the error category.
+CLANGXX_WARNINGS := $(CLANG_WARNINGS) -Wno-c++98-compat -Wno-c++98-compat-pedantic \
+    -Wno-old-style-cast -Wno-zero-as-null-pointer-constant -Wno-weak-vtables \
+    -Wno-exit-time-destructors
+LINT := $(foreach c,gcc clang,$(foreach std,c99 c11 c17,build/lint/$(c)-$(std).o)) \
+    $(foreach c,g++ clang++,$(foreach std,c++11 c++17 c++20,build/lint/$(c)-$(std).o))
+LINT += $(LINT:%.o=%-tls.o)
+LINT += $(foreach c,g++ clang++,$(foreach std,c++11 c++20,build/lint/layer-$(c)-$(std).o))
+OTHERS := $(filter-out fuzz/% tests/building/% tests/windows/%,$(SOURCES))
+# `make check` builds the programs in tests/ and stress/ with fatal warnings, so they are left out.
+IN_PROGRAMS := $(foreach file,$(filter tests/% stress/%,$(OTHERS)),$(if $(OWNER_$(file)),$(file)))
+# But it builds these suites only with clang.
+OWN_SUITES := $(foreach name,$(filter-out $(CORE_TESTS) $(THREADED),$(call TESTS_IN,live engine)), \
+    build/lint/$(SOURCES_$(name):.c=.o))
+OWN := $(patsubst %.c,build/lint/%.o,$(filter-out $(IN_PROGRAMS),$(filter %.c,$(OTHERS)))) \
+    $(OWN_SUITES)
+OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter %.cc,$(OTHERS)))
+# Less: OpenSSL's macros make these casts and calls.
+LINT_TLS := -DDLOCK_TLS -Wno-cast-qual -Wno-used-but-marked-unused
+STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*:%-tls=%) -I. \
+    -MMD -MP -MF $(@:.o=.d) -MT $@ $(HIREDIS_CFLAGS) $<
+# Some warnings of gcc come from its optimizer; those of clang do not. The optimizer is slow and is
+# the same for every standard, so it runs once for each language, with and without TLS.
+GCC_MODE = $(if $(filter c99 c17-tls c++11-tls c++20,$*),-c -o $@,-fsyntax-only)
+# These checks are about the file's own code, so they leave out the bodies of the implementation.
+WITHOUT_BODIES := $(filter-out $(OWN_SUITES),$(OWN)) $(OWNXX) \
+    $(filter $(addprefix %/,$(LINKED:=.o)),$(OWN_SUITES))
+$(WITHOUT_BODIES): OUR_FLAGS += -iquote $(DECLARED)
+$(WITHOUT_BODIES): $(DECLARED)/dlock.h
+
+$(LINT) $(OWN) $(OWNXX): tools/make/lint.mk | deps $(sort $(dir $(OWN) $(OWNXX)))
+build/lint/%:
+	@mkdir -p $@
+$(filter-out $(OWN_SUITES),$(OWN)): build/lint/%.o: %.c
+	$(Q)gcc -std=gnu11 $(OUR_FLAGS) -Werror -O1 $(HIREDIS_CFLAGS) $(LIBRARY_FLAGS) -c -o $@ $<
+# To generate code for each suite would optimize the same header fifty times.
+$(OWN_SUITES): build/lint/%.o: %.c
+	$(Q)gcc -std=gnu11 $(OUR_FLAGS) -Werror -fsyntax-only $(HIREDIS_CFLAGS) -MF $(@:.o=.d) -MT $@ \
+	    $< && touch $@
+$(OWNXX): build/lint/%.o: %.cc
+	$(Q)g++ -std=gnu++17 $(OUR_FLAGS) -Werror -O1 $(HIREDIS_CFLAGS) -c -o $@ $<
+build/lint/gcc-%.o: tests/building/compile/calls.c
+	$(Q)gcc -O2 $(GCC_MODE) $(GCC_WARNINGS) -Wstrict-prototypes $(STRICT) && touch $@
+build/lint/g++-%.o: tests/building/compile/calls.cc
+	$(Q)g++ -O2 $(GCC_MODE) $(GCC_WARNINGS) $(STRICT) && touch $@
+build/lint/clang-%.o: tests/building/compile/calls.c
+	$(Q)clang -fsyntax-only $(CLANG_WARNINGS) $(STRICT) && touch $@
+build/lint/clang++-%.o: tests/building/compile/calls.cc
+	$(Q)clang++ -fsyntax-only $(CLANGXX_WARNINGS) $(STRICT) && touch $@
+build/lint/layer-g++-%.o: tests/building/compile/layer.cc
+	$(Q)g++ -O2 -c -o $@ $(GCC_WARNINGS) $(STRICT)
+build/lint/layer-clang++-%.o: tests/building/compile/layer.cc
+	$(Q)clang++ -c -o $@ $(CLANGXX_WARNINGS) $(STRICT)
+
+# `make lint/FILE` checks one file. A header is checked alone, so it must include what it uses.
+EXEMPT := $(shell grep -s '^[.a-z]' tools/lint-exempt.txt)
+GONE = $(filter-out $(SOURCES) $(SCRIPTS),$(EXEMPT))
+LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
+# A header is C++ if its folder has only C++ sources.
+IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h %/as_msvc.h,$*) \
+    $(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc)))
+# The analyzer would spend most of its time on these files inside of the implementation.
+LINT_SUITES := $(filter $(addprefix %/,$(LINKED:=.c)) lint/tests/engine/%.h lint/bench/%, \
+    $(LINT_FILES))
+$(LINT_SUITES): $(DECLARED)/dlock.h
+# Files for Windows are checked with MinGW's headers, and this system's hiredis and OpenSSL.
+FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc++ \
+    -idirafter /usr/include $(addprefix -idirafter ,$(wildcard /usr/include/*-linux-gnu))
+ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
+    $(if $(filter $@,$(LINT_SUITES)),-iquote $(DECLARED)) \
+    -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
+    $(if $(filter src/tls/% src/base/files.h,$*),-DDLOCK_TLS) \
+    $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
+    $(if $(filter src/windows/% tests/windows/%.c tests/windows/strict.h,$*),$(FOR_WINDOWS)) \
+    -Werror=implicit-function-declaration -Wno-pragma-once-outside-header
+.PHONY: $(LINT_FILES)
+$(SOURCES:%=lint/%): lint/%: | deps
+	$(Q)$(if $(filter src/%,$*),clang -fsyntax-only $(ALONE) $*)
+	$(Q)$(if $(filter $*,$(EXEMPT) $(CHECKED_TOGETHER)),,sh tools/tidy.sh $* $(ALONE))
+$(SCRIPTS:%=lint/%): lint/%: | deps
+	$(Q)$(if $(filter $*,$(EXEMPT)),,shellcheck --external-sources $*)
+lint/tools/lint-exempt.txt:
+	@$(if $(GONE),echo 'tools/lint-exempt.txt lists files that do not exist: $(GONE)' >&2; exit 1)
+
+# Alone, each header of src/ would make clang-tidy read the lower layers again. So `make lint`
+# checks them in three runs. Each run is named after one of its headers, and gets its flags.
+TOGETHER_src/tls/link.h := $(filter-out src/cxx/% src/windows/%,$(wildcard src/*/*.h))
+TOGETHER_src/cxx/lock.h := $(wildcard src/cxx/*.h)
+TOGETHER_src/windows/set.h := $(wildcard src/windows/*.h)
+TOGETHER := $(addprefix lint/together/,src/tls/link.h src/cxx/lock.h src/windows/set.h)
+.PHONY: $(TOGETHER)
+$(TOGETHER): lint/together/%: | deps
+	$(Q)sh tools/tidy.sh --together '$(filter-out $(EXEMPT),$(TOGETHER_$*))' $(ALONE)
+lint: CHECKED_TOGETHER := $(wildcard src/*/*.h)
+
+.PHONY: is-formatted
+is-formatted: | deps
+	@sh tools/format.sh check $(SOURCES)
+
+# "lint/" stands for each lint/FILE.
+$(call TARGET,lint/,$(NEEDS_cc) $(NEEDS_linters))
+$(call TARGET,lint,$(NEEDS_cc) $(NEEDS_linters) $(NEEDS_compilers) support model openssl libuv \
+    libevent benchmark clang-format=clang-format luacheck=lua-check)
+lint: header-is-fresh $(TOGETHER) is-formatted $(LINT_FILES)
+lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run the linters
+	@luacheck --quiet --formatter plain src/scripts || bad=1; \
+	sh tools/mutants.sh --check || bad=1; \
+	! LC_ALL=C.UTF-8 grep -nE '.{101}' $(SOURCES) $(SCRIPTS) Makefile $(MAKEFILE_PARTS) || bad=1; \
+	for file in $(SCRIPTS); do $$(sed -n "1s/^#!//p" $$file) -n $$file || bad=1; done; \
+	if [ "$$bad" ]; then exit 1; fi; echo 'lint: clean'
+
+$(call TARGET,format,clang-format=clang-format patch=patch)
+format: deps  ## format the sources
+	@sh tools/format.sh fix $(SOURCES)

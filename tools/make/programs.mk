@@ -1,0 +1,66 @@
+# The words in which each folder declares its programs. tools/make/build.mk makes rules of them.
+#
+#     $(call PROGRAM,name,sources,uses)      is built as build/CONFIGURATION/name
+#     $(call PART,name,sources,uses)         code that several programs are linked with
+#     $(call LIBRARY,name,needs,compiler flags,linker flags)
+#     $(call TARGET,target,files and uses)   the target builds these files first
+#
+# `uses` lists parts, libraries and needs, in any order. Every program also uses hiredis. A need is
+# THING=PACKAGE: a header or a command, and the Debian package that has it (see tools/deps.sh).
+# A target installs the packages of what it and its programs use. A later declaration
+# replaces an earlier one, so a folder can declare all its files first, and then the exceptions.
+
+PART = $(eval SOURCES_$(1) := $(2))$(eval USES_$(1) := $(3))$(call BELONG_TO,$(1),$(2))
+BELONG_TO = $(foreach file,$(2),$(eval OWNER_$(file) := $(1)))
+PROGRAM = $(eval PROGRAMS += $(1))$(call PART,$(1),$(2),$(3))
+LIBRARY = $(eval USES_$(1) := $(2))$(eval FLAGS_$(1) = $(3))$(eval LIBS_$(1) = $(4))
+TARGET = $(eval GOAL_$(1) += $(2))$(eval $(1): $(filter build/%,$(2)))
+PROGRAMS :=
+
+CONFIGURATIONS := debug release asan tsan hiredis fuzz coverage check-asan check-fuzz
+
+# $(call C_IN,folders): their C files.
+C_IN = $(wildcard $(1:%=%/*.c))
+# $(call NAME,files): without folders and suffixes.
+NAME = $(basename $(notdir $(1)))
+# $(call PKG_CONFIG_OR,arguments,fallback)
+PKG_CONFIG_OR = $(shell pkg-config $(1) 2>/dev/null || echo $(2))
+
+# --- what several folders use ------------------------------------------------------------------
+
+HIREDIS_CFLAGS := $(call PKG_CONFIG_OR,--cflags hiredis)
+HIREDIS_LIBS := $(call PKG_CONFIG_OR,--libs hiredis,-lhiredis)
+# A Mac may have no pkg-config, and its compiler does not search Homebrew's directories.
+MAC := $(filter Darwin,$(shell uname -s))
+ifneq ($(MAC),)
+HOMEBREW := $(shell brew --prefix 2>/dev/null)
+HIREDIS_CFLAGS += $(HOMEBREW:%=-I%/include)
+HIREDIS_LIBS += $(HOMEBREW:%=-L%/lib)
+endif
+TLS_LIBS := $(call PKG_CONFIG_OR,--libs openssl,-lssl -lcrypto)
+export CC CXX HIREDIS_CFLAGS HIREDIS_LIBS TLS_LIBS
+$(call LIBRARY,openssl,openssl/ssl.h=libssl-dev,,$$(TLS_LIBS))
+
+NEEDS_cc := $(firstword $(CC))=$(patsubst cc,gcc,$(notdir $(firstword $(CC)))) stdio.h=libc6-dev \
+    hiredis/hiredis.h=libhiredis-dev
+NEEDS_cxx := $(firstword $(CXX))=$(if $(findstring clang,$(CXX)),clang,g++)
+NEEDS_compilers := gcc=gcc g++=g++ clang=clang
+# gcc brings its sanitizers along; clang does not.
+NEEDS_clang_rt := clang=clang clang_rt=libclang-rt-dev
+NEEDS_llvm_cov := $(NEEDS_clang_rt) llvm-cov=llvm
+NEEDS_redis := redis-server=redis-server
+NEEDS_certificates := openssl=openssl
+NEEDS_neighbours := redis.py=python3-redis node=nodejs npm=npm
+NEEDS_build_systems := pkg-config=pkg-config cmake=cmake meson=meson
+NEEDS_linters := clang=clang clang-tidy=clang-tidy shellcheck=shellcheck \
+    /usr/share/mingw-w64/include/windows.h=mingw-w64-x86-64-dev
+
+# A suite is a command line for run.sh, in quotes if it has several words. Each list begins with the
+# suites that take longest. Where a list is a function, its argument is the configuration.
+# RUNNER=true builds the programs of a target and does not run them.
+RUNNER := sh tools/run.sh
+# $(call BUILT_FOR,suites): the programs that they name.
+BUILT_FOR = $(filter-out %/,$(filter build/%,$(subst ',,$(1))))
+
+# The dlock.h in this folder declares the functions of the implementation, without their bodies.
+DECLARED := build/split/declared
