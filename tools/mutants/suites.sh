@@ -96,6 +96,12 @@ build_shared() (
     esac
 )
 
+# link_alone PROGRAM SOURCE...: without tests/support, whose names the program may use itself.
+link_alone() {
+    # shellcheck disable=SC2086 # libraries are words
+    compile -o "$@" "$work/number.c.o" $hiredis_libs $tls_libs -lm -lpthread
+}
+
 # script SUITE TEXT: makes out/SUITE.
 script() {
     printf '#!/bin/sh\n%s\n' "$2" >"out/$1" && chmod +x "out/$1"
@@ -130,8 +136,8 @@ build() (
         ;;
     *.cc)
         # shellcheck disable=SC2086 # flags are words
-        ${CXX:-g++} -std=gnu++17 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" $hiredis_libs \
-            -lpthread
+        ${CXX:-g++} -std=gnu++17 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" \
+            "$work/number.c.o" $hiredis_libs -lpthread
         ;;
     tests/model/model.c)
         lua_cflags=$(pkg-config --cflags lua5.4 2>/dev/null || echo -I/usr/include/lua5.4)
@@ -145,13 +151,14 @@ build() (
         runs=
         for target in fuzz/corpus/*; do
             target=$(basename "$target")
-            link "out/replay_$target" "$file" "fuzz/$target.c" || exit 1
+            case $target in ops) linker='link' ;; *) linker=link_alone ;; esac
+            $linker "out/replay_$target" "$file" "fuzz/$target.c" || exit 1
             runs="$runs out/replay_$target fuzz/corpus/$target || exit 1;"
         done
         script "$2" "$runs"
         ;;
     stress/mutex/*)
-        link out/stress stress/shared/*/*.c stress/mutex/*.c &&
+        link_alone out/stress stress/shared/*/*.c stress/mutex/*.c tests/servers/*.c &&
             script "$2" "exec out/stress --processes 8 --keys 2 --seconds 5"
         ;;
     stress/sim/*) build_simulator ;;
