@@ -161,6 +161,27 @@ inline void lock_throws_what_waiting_cannot_fix(scene &s)
 }
 
 /* The loss is noticed, and on_lost runs, inside the mutex's call. */
+/* The call is slow to return, because a callback runs inside it. */
+inline void the_factorys_destructor_waits_for_a_call_of_a_mutex(scene &s)
+{
+    std::atomic<bool> is_inside{false};
+    std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
+    dlock::mutex m(*locks, "k", dlock::options().renew(false));
+    const auto how = dlock::options().expiry(ms(SHORT_MS)).on_lost([&] {
+        is_inside = true;
+        pause_ms(500);
+    });
+    s.occupy("k");
+    const dlock::lock other = locks->acquire("other");
+    const dlock::lock expiring = locks->acquire("expiring", how);
+    auto waits = std::async(std::launch::async,
+                            [&] { return throws(DLOCK_CANCELLED, "", [&] { m.lock(); }); });
+    SOON(is_inside);
+    locks.reset();
+    CHECK(!s.has("other"));
+    CHECK(waits.get());
+}
+
 inline void a_callback_may_destroy_the_factory_during_lock(scene &s)
 {
     std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
@@ -207,6 +228,26 @@ inline void the_last_user_may_destroy_the_mutex(scene &s)
 }
 
 /* --- two mutexes in opposite orders */
+
+/* The pause is random, and after such a slow refusal it is up to 500 ms. The contests below need it
+ * only if their threads really run at the same time, which they may not on a busy machine. */
+inline void lock_pauses_after_a_failed_try_lock(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "k");
+    int pauses = 0;
+    for (int i = 0; i < 40 && pauses < 3; i++) {
+        s.occupy("k");
+        server_do(&s.server, "CLIENT PAUSE 150");
+        CHECK(!m.try_lock());
+        const int64_t refused_at = now_ms();
+        s.remove("k");
+        m.lock();
+        pauses += now_ms() - refused_at >= 150 ? 1 : 0;
+        m.unlock();
+    }
+    CHECK(pauses == 3);
+}
 
 enum { RIVALS = 8, SECTIONS = 20 };
 

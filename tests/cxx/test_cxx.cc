@@ -42,9 +42,11 @@ int main()
         TEST(a_mutex_renews_unless_it_is_told_not_to),
         TEST(a_loss_is_reported_once_and_lets_no_second_thread_in),
         TEST(lock_throws_what_waiting_cannot_fix),
+        TEST(the_factorys_destructor_waits_for_a_call_of_a_mutex),
         TEST(a_callback_may_destroy_the_factory_during_lock),
         TEST(lock_tries_again_if_a_grant_expires_during_a_callback),
         TEST(the_last_user_may_destroy_the_mutex),
+        TEST(lock_pauses_after_a_failed_try_lock),
         TEST(opposite_orders_make_progress_in_threads),
         TEST(opposite_orders_make_progress_in_processes),
     };

@@ -186,6 +186,20 @@ static void a_seat_keeps_its_label_when_another_is_released(void **state)
     assert_null(world_find(on(0), "{k}:label"));
 }
 
+static void inspect_does_not_show_the_label_of_an_earlier_holder(void **state)
+{
+    (void)state;
+    dlock_factory *factory = set_up(ONE_SERVER, 10);
+    dlock_info info;
+    assert_true(dlock_acquire(factory, &locks[0], "k", WITH(.label = "earlier")));
+    world_delete(on(0), "k");
+    assert_true(dlock_acquire(the_crowd.factories[1], &locks[1], "k", NULL));
+    assert_non_null(world_find(on(0), "{k}:label"));
+    assert_true(dlock_inspect(factory, "k", 0, &info, NULL));
+    assert_string_equal(info.owner, dlock_owner(&locks[1]));
+    assert_string_equal(info.label, "");
+}
+
 static void an_acquire_draws_once_on_the_budget_of_fences(void **state)
 {
     (void)state;
@@ -216,6 +230,7 @@ int main(void)
         cmocka_unit_test(fail_open_does_not_cover_a_key_that_is_busy_on_a_minority),
         cmocka_unit_test(a_release_removes_the_label),
         cmocka_unit_test(a_seat_keeps_its_label_when_another_is_released),
+        cmocka_unit_test(inspect_does_not_show_the_label_of_an_earlier_holder),
         cmocka_unit_test(an_acquire_draws_once_on_the_budget_of_fences),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);
