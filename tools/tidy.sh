@@ -9,6 +9,7 @@
 
 file=$1
 shift
+list=$file
 headers=
 if [ "$file" = --together ]; then
     list=$1
@@ -20,6 +21,12 @@ if [ "$file" = --together ]; then
     done
     set -- "$@" -Xclang -analyzer-opt-analyze-headers
 fi
+# Any other directive in between may give a second include another meaning.
+# shellcheck disable=SC2086 # the paths have no blanks
+awk 'FNR == 1 || /^#/ && !/^#include/ { split("", seen) }
+    /^#include/ && seen[$2]++ { print FILENAME ":" FNR ": error: duplicate include"; bad = 1 }
+    END { exit bad }' $list </dev/null || exit 1
+
 # With the default of 225,000 nodes, each test that calls the library takes seconds.
 report=$(clang-tidy --quiet --config-file=.clang-tidy --header-filter="$headers" "$file" -- "$@" \
     -Xclang -analyzer-config -Xclang max-nodes=20000 2>&1)

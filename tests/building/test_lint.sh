@@ -22,10 +22,12 @@ accepts() {
     check "$1 is accepted: $2" is "$status" 0
 }
 
-for file in bad.c bad.cc bad.h; do
+for file in bad.c bad_too.cc bad.h; do
     echo 'int same(int x) { return x == x; }' >"$new/$file"
     rejects "$new/$file" misc-redundant-expression
 done
+printf '#include <%s>\n' stdio.h string.h stdio.h >"$new/twice.c"
+rejects "$new/twice.c" 'twice.c:3: error: duplicate include'
 printf '#!/bin/sh\ncd somewhere\n' >"$new/bad.sh"
 rejects "$new/bad.sh" SC2164
 run 60 make -n lint

@@ -66,8 +66,9 @@ LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
 # A header is C++ if its folder has only C++ sources.
 IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h %/as_msvc.h,$*) \
     $(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc)))
-# The analyzer would spend most of its time on these files inside of the implementation.
-LINT_SUITES := $(filter $(addprefix %/,$(LINKED:=.c)) lint/tests/engine/%.h lint/bench/%, \
+# clang-tidy would spend most of its time on these files inside of the implementation. In C++ it
+# follows every call there in search of an exception, which takes a minute for each file.
+LINT_SUITES := $(filter $(addprefix %/,$(LINKED:=.c)) lint/tests/engine/%.h lint/bench/% %.cc, \
     $(LINT_FILES))
 $(LINT_SUITES): $(DECLARED)/dlock.h
 # Files for Windows are checked with MinGW's headers, and this system's hiredis and OpenSSL.
@@ -90,15 +91,15 @@ lint/tools/lint-exempt.txt:
 	@$(if $(GONE),echo 'tools/lint-exempt.txt lists files that do not exist: $(GONE)' >&2; exit 1)
 
 # Alone, each header of src/ would make clang-tidy read the lower layers again. So `make lint`
-# checks them in three runs. Each run is named after one of its headers, and gets its flags.
+# checks them in one run for C and one for C++. A run is named after a header, and gets its flags.
+# The headers for Windows stay alone, because some of them exclude each other.
 TOGETHER_src/tls/link.h := $(filter-out src/cxx/% src/windows/%,$(wildcard src/*/*.h))
 TOGETHER_src/cxx/lock.h := $(wildcard src/cxx/*.h)
-TOGETHER_src/windows/set.h := $(wildcard src/windows/*.h)
-TOGETHER := $(addprefix lint/together/,src/tls/link.h src/cxx/lock.h src/windows/set.h)
+TOGETHER := lint/together/src/tls/link.h lint/together/src/cxx/lock.h
 .PHONY: $(TOGETHER)
 $(TOGETHER): lint/together/%: | deps
 	$(Q)sh tools/tidy.sh --together '$(filter-out $(EXEMPT),$(TOGETHER_$*))' $(ALONE)
-lint: CHECKED_TOGETHER := $(wildcard src/*/*.h)
+lint: CHECKED_TOGETHER := $(foreach run,$(TOGETHER:lint/together/%=%),$(TOGETHER_$(run)))
 
 .PHONY: is-formatted
 is-formatted: | deps
