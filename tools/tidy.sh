@@ -9,26 +9,20 @@
 
 file=$1
 shift
-list=$file
-headers=
+options=
 if [ "$file" = --together ]; then
     list=$1
     shift
     file=/dev/null
-    headers='(^|/)src/'
+    options='--config-file=.clang-tidy --header-filter=(^|/)src/'
     for header in $list; do
         set -- "$@" -include "$header"
     done
     set -- "$@" -Xclang -analyzer-opt-analyze-headers
 fi
-# Any other directive in between may give a second include another meaning.
-# shellcheck disable=SC2086 # the paths have no blanks
-awk 'FNR == 1 || /^#/ && !/^#include/ { split("", seen) }
-    /^#include/ && seen[$2]++ { print FILENAME ":" FNR ": error: duplicate include"; bad = 1 }
-    END { exit bad }' $list </dev/null || exit 1
-
 # With the default of 225,000 nodes, each test that calls the library takes seconds.
-report=$(clang-tidy --quiet --config-file=.clang-tidy --header-filter="$headers" "$file" -- "$@" \
+# shellcheck disable=SC2086 # words
+report=$(clang-tidy --quiet $options "$file" -- "$@" \
     -Xclang -analyzer-config -Xclang max-nodes=20000 2>&1)
 status=$?
 

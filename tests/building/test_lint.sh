@@ -27,7 +27,7 @@ for file in bad.c bad_too.cc bad.h; do
     rejects "$new/$file" misc-redundant-expression
 done
 printf '#include <%s>\n' stdio.h string.h stdio.h >"$new/twice.c"
-rejects "$new/twice.c" 'twice.c:3: error: duplicate include'
+rejects "$new/twice.c" 'twice.c:3:1: error: duplicate include'
 printf '#!/bin/sh\ncd somewhere\n' >"$new/bad.sh"
 rejects "$new/bad.sh" SC2164
 run 60 make -n lint

@@ -92,7 +92,7 @@ lint/tools/lint-exempt.txt:
 
 # Alone, each header of src/ would make clang-tidy read the lower layers again. So `make lint`
 # checks them in one run for C and one for C++. A run is named after a header, and gets its flags.
-# The headers for Windows stay alone, because some of them exclude each other.
+# The headers for Windows stay alone, because they have their own .clang-tidy.
 TOGETHER_src/tls/link.h := $(filter-out src/cxx/% src/windows/%,$(wildcard src/*/*.h))
 TOGETHER_src/cxx/lock.h := $(wildcard src/cxx/*.h)
 TOGETHER := lint/together/src/tls/link.h lint/together/src/cxx/lock.h

@@ -2,7 +2,7 @@
 #include "dlock.h"   /* as another header of the program might */
 
 #define DLOCK_CXX
-#include "dlock.h"   // this one adds the layer
+#include "dlock.h"   // NOLINT(readability-duplicate-include): this one adds the layer
 
 #include "tests/servers/closed.h"
 
