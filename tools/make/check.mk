@@ -25,11 +25,15 @@ CHECK_WAITING := \
 # A fixed seed keeps the fuzzers from failing a change for a bug that it did not make. Comparisons
 # would feed them addresses, which vary.
 CHECK_FUZZ_FLAGS := -seed=1 -runs=2000 -use_cmp=0 -reload=0
+# Mutants that need their own build run while their file has changed lately, if git can tell.
+LATELY := $(if $(filter check,$(MAKECMDGOALS)),$(shell git rev-parse -q --verify \
+    HEAD~30 2>/dev/null))
+CHECK_MUTANTS := --quick $(LATELY:%=--since=%) $(MUTANTS_FLAGS)
 SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels
 
 CHECK_COMPUTING := \
     --computing 'lint MAKEFLAGS=' 'lint: $(MAKE) --no-print-directory lint' \
-    --computing mutants 'quick: tools/mutants.sh --quick $(MUTANTS_FLAGS)' \
+    --computing mutants 'quick: tools/mutants.sh $(CHECK_MUTANTS)' \
     --computing sim \
     $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
     'plain: build/release/sim --seeds 500' \
