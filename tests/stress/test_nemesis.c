@@ -2,6 +2,7 @@
  * server and real processes; its proxy; its throw-away servers; nothing is left behind. */
 #define _GNU_SOURCE
 #include "dlock.h"
+#include "src/protocol/lua.h"
 #include "stress/shared/servers/link.h"
 #include "stress/mutex/nemesis.h"
 #include "stress/shared/servers/proxy.h"
@@ -1154,6 +1155,22 @@ static void an_aimed_order_drops_one_reply_of_its_kind(void **state)
     dlock_close(factory);
 }
 
+/* A factory sends CLIENT SETNAME or PING ahead of a script, without waiting for the reply. */
+static void an_aimed_order_finds_a_grant_after_a_status(void **state)
+{
+    redisContext *link = join(proxy.url);
+    void *reply = NULL;
+    (void)state;
+    give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_GRANT});
+    redisAppendCommand(link, "PING");
+    redisAppendCommand(link, "EVAL %s 0 %s", "return 1", DLOCKI_LUA_ACQUIRE_SHA1);
+    for (int i = 0; i < 2 && redisGetReply(link, &reply) == REDIS_OK; i++) {
+        freeReplyObject(reply);
+    }
+    assert_int_equal(proxy_lost(&proxy, PROXY_ACQUIRE), 1);
+    redisFree(link);
+}
+
 static void note_answer(dlock_lock *lock, bool answer, void *user)
 {
     (void)lock;
@@ -1596,6 +1613,7 @@ int main(void)
         WITH_PROXY(swallowed_requests_are_executed),
         WITH_PROXY(some_connections_are_struck_and_others_not),
         WITH_PROXY(an_aimed_order_drops_one_reply_of_its_kind),
+        WITH_PROXY(an_aimed_order_finds_a_grant_after_a_status),
         WITH_PROXY(a_held_grant_outlasts_other_orders),
         WITH_PROXY(what_nobody_reads_is_not_kept_in_the_proxy),
         WITH_PROXY(without_a_server_the_proxy_hangs_up),

@@ -89,10 +89,20 @@ static void note_request(void *owner, struct pair *pair)
 }
 
 /* Returns a bit for each aim that this reply is. After an error the request has had no effect. The
- * usual grant is a bare number, its fence. */
+ * usual grant is a bare number, its fence. A status such as +OK is the reply to an earlier command,
+ * because no script of a lock returns one. */
 static unsigned aims_of_reply(const struct pair *pair)
 {
-    char type = pair->down.bytes[pair->down.start];
+    const char *reply = pair->down.bytes + pair->down.start;
+    const char *end = reply + pair->down.length;
+    while (reply < end && *reply == '+') {
+        const char *line_end = memchr(reply, '\n', (size_t)(end - reply));
+        reply = line_end != NULL ? line_end + 1 : end;
+    }
+    if (reply == end) {
+        return 0;
+    }
+    char type = *reply;
     unsigned aims = type == '-' ? 0 : self.awaits[pair - self.pairs];
     self.awaits[pair - self.pairs] = 0;
     return aims == 1U << PROXY_ACQUIRE && type == ':' ? aims | 1U << PROXY_GRANT : aims;
