@@ -38,11 +38,24 @@ descendants() {
         }'
 }
 
+# They are all stopped first, because one that is still running may start another.
+kill_descendants() {
+    stopped=' ' is_new=yes
+    while [ "$is_new" ]; do
+        is_new=
+        for process in $(descendants); do
+            case $stopped in *" $process "*) continue ;; esac
+            ! kill -s STOP "$process" 2>/dev/null || stopped="$stopped$process " is_new=yes
+        done
+    done
+    # shellcheck disable=SC2086 # words
+    kill -9 $stopped 2>/dev/null
+}
+
 # The script stops in the middle, so it has not yet ended what it runs in the background.
 # Prints the result, and sets `chosen_status`.
 conclude_chosen_check() {
-    # shellcheck disable=SC2046 # words
-    kill -9 $(descendants) 2>/dev/null
+    kill_descendants
     # shellcheck disable=SC2034 # checks.sh exits with it
     if [ ! -e "$work/chosen-check" ]; then
         echo "DLOCK_TEST: this suite has run no check named '$chosen_check'"
