@@ -4,6 +4,8 @@
 #     format.sh check FILE...     shows the differences; fails if there are any
 #     format.sh fix FILE...       makes them as they should be
 #
+# Run it in the top folder, with paths that start there.
+#
 # clang-format has no way to leave a comment behind code in the column that somebody chose for it.
 # So the blanks between code and a comment do not count, and are left alone.
 
@@ -14,16 +16,18 @@ shift
 different=0
 
 squeeze() {
-    sed 's|\([^[:blank:]]\)[[:blank:]]\{1,\}\(/[*/]\)|\1 \2|'
+    sed -i 's|\([^[:blank:]]\)[[:blank:]]\{1,\}\(/[*/]\)|\1 \2|' "$@"
 }
 
-# clang-format takes longer to start than to format a file, so one run finds those that may differ.
-suspects=$(clang-format --dry-run --ferror-limit=1 "$@" 2>&1) || { echo "$suspects" >&2 && exit 1; }
+# A program takes longer to start than to handle a file, so each gets copies of all files at once.
+mkdir "$work/is" "$work/should"
+for copy in is should; do
+    cp --parents .clang-format "$@" "$work/$copy" || exit 1
+done
+(cd "$work/should" && clang-format -i "$@" && squeeze "$@" && cd ../is && squeeze "$@") || exit 1
+
 for file; do
-    case $suspects in *"$file:"*) ;; *) continue ;; esac
-    squeeze <"$file" >"$work/is"
-    clang-format "$file" | squeeze >"$work/should"
-    ! diff -u --label "$file" --label "$file, formatted" "$work/is" "$work/should" \
+    ! diff -u --label "$file" --label "$file, formatted" "$work/is/$file" "$work/should/$file" \
         >"$work/patch" || continue
     different=1
     case $command in

@@ -70,18 +70,22 @@ new='tests/unit/test_new_unit.c tests/live/test_new_live.c tests/building/test_n
 touch $new
 left_out() {
     for file in tests/*/test_*; do
-        grep -v '^  C' "$out" | grep -qw "$(basename "${file%.*}")" || echo "$file"
+        name=${file##*/}
+        grep -qw "${name%.*}" "$out" || echo "$file"
     done
 }
-run 60 make CC=finds-all CXX=finds-all RUNNER=echo test test-rest
+# plans TARGET...: keeps only the lines that would run suites.
+plans() {
+    run 60 make -n RUNNER=runner "$@"
+    sed -i -n '/runner build/p' "$out"
+}
+plans test test-rest
 check 'make test test-rest: runs every suite, new ones too' is "$(left_out)" ''
-run 60 make CC=finds-all CXX=finds-all RUNNER=echo test-all
+plans test-all
 check 'make test-all: so does it, but for the short simulation' \
     is "$(left_out)" tests/stress/test_sim_short.sh
 
-rm -rf build
-run 60 make -n test check
-sed -i -n '/ sh tools.run.sh /p' "$out"
+plans test check
 check 'make test check: runs every suite' is "$(left_out)" ''
 for kind in --sentinels --shared --cluster --quorum=3 --quorum=5; do
     check "make check: 300 lives with $kind" says "sim --seeds 300 $kind'"

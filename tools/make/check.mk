@@ -54,6 +54,8 @@ $(call TARGET,check,build/matrix/ready \
     $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint))
 CHECK_BEGAN := $(shell date +%s)
 check: FATAL := -Werror
+# Full debug information is slow to make, and a report needs only line numbers.
+$(foreach name,release tsan hiredis,$(eval check: $(name)_FLAGS += -g1))
 check: header-is-fresh  ## run everything that CI runs after make test, and show the times
 	@rm -rf build/check-fuzz/corpus
 	@FUZZ_FLAGS='$(CHECK_FUZZ_FLAGS)' $(call MATRIX_LISTS,$(QUICK_PARSING)) \

@@ -21,7 +21,7 @@ OWN_SUITES := $(foreach name,$(filter-out $(CORE_TESTS) $(THREADED),$(call TESTS
     build/lint/$(SOURCES_$(name):.c=.o))
 OWN := $(patsubst %.c,build/lint/%.o,$(filter-out $(IN_PROGRAMS),$(filter %.c,$(OTHERS)))) \
     $(OWN_SUITES)
-OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter %.cc,$(OTHERS)))
+OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter-out tests/cxx/%,$(filter %.cc,$(OTHERS))))
 # Less: OpenSSL's macros make these casts and calls.
 LINT_TLS := -DDLOCK_TLS -Wno-cast-qual -Wno-used-but-marked-unused
 STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*:%-tls=%) -I. \
