@@ -25,7 +25,8 @@ enum {
     OPTION_WATCH,
     OPTION_PROMETHEUS,
     OPTION_MAX_LOCKS,
-    OPTION_FORCE
+    OPTION_FORCE,
+    OPTION_MAX_HOLD
 };
 
 /* '+' stops at the first word that is not an option. ':' reports a missing value differently from
@@ -54,6 +55,7 @@ static const struct option names[] = {
     {"ttl", required_argument, NULL, OPTION_LEASE},
     {"keep", required_argument, NULL, OPTION_KEEP},
     {"grace", required_argument, NULL, OPTION_GRACE},
+    {"max-hold", required_argument, NULL, OPTION_MAX_HOLD},
     {"on-lost", required_argument, NULL, OPTION_ON_LOST},
     {"no-scripts", no_argument, NULL, OPTION_NO_SCRIPTS},
     {"insecure", no_argument, NULL, OPTION_INSECURE},
@@ -188,6 +190,9 @@ static void read_long_option(struct settings *settings, int option, char **argv)
     case OPTION_GRACE:
         settings->grace_ms = read_seconds("--grace", optarg, 0);
         break;
+    case OPTION_MAX_HOLD:
+        settings->max_hold_ms = read_seconds("--max-hold", optarg, 1);
+        break;
     case OPTION_ON_LOST:
         settings->on_lost = read_on_lost(optarg);
         break;
@@ -255,7 +260,8 @@ static void read_option(struct settings *settings, int option, char **argv, char
     case 'x':
         settings->mode = MODE_EXCLUSIVE;
         break;
-    case 'o':   /* an option of flock(1) for what dlock does anyway */
+    case 'o':
+        settings->may_leave = true;
         break;
     case 'F':
         usage("--no-fork is not supported: dlock must keep running to renew the lock");

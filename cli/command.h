@@ -57,10 +57,12 @@ struct settings {
     int64_t lease_ms;
     int64_t keep_ms;      /* --keep; 0 = release the lock when the command ends                 */
     int64_t grace_ms;     /* from TERM to KILL                                                  */
+    int64_t max_hold_ms;  /* --max-hold; 0 = no limit                                           */
     int32_t seats;        /* --holders; 0 = not given                                           */
     int max_locks;        /* --max-locks; -1 = not given                                        */
     enum mode mode;
     int busy_status;
+    bool may_leave;       /* -o: the command is expected to leave processes running             */
     bool no_scripts;
     bool insecure;        /* for dlock_config.tls_insecure                                      */
     bool verbose;
