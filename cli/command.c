@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 void complain(const char *format, ...)
 {
@@ -38,6 +40,12 @@ void set_private(const int ends[2], int flags)
         fcntl(ends[i], F_SETFD, FD_CLOEXEC);
         fcntl(ends[i], F_SETFL, flags);
     }
+}
+
+void set_title(const struct settings *settings, const char *name)
+{
+    memset(settings->title, 0, settings->title_size);
+    snprintf(settings->title, settings->title_size, "%s of %d", name, (int)getppid());
 }
 
 int status_of(const struct settings *settings, int code)

@@ -13,6 +13,7 @@
  *   table        prints locks as a table        metrics    prints them for Prometheus
  *   watch        repeats status                 changes    prints what has changed
  *   screen       draws on a terminal            text       escapes keys, formats times
+ *   listener     hears the command's terminal   takeover   releases if dlock is killed
  *   slips        refuses a guessed action    proc_text  parses the files of /proc */
 #ifndef COMMAND_H
 #define COMMAND_H
@@ -109,6 +110,9 @@ static inline int64_t earlier(int64_t one, int64_t other)
 
 /* Makes both ends of a pipe or socket pair close on exec. `flags` is O_NONBLOCK or 0. */
 void set_private(const int ends[2], int flags);
+
+/* In a child process: replaces the arguments, which ps shows, with "NAME of PARENT". */
+void set_title(const struct settings *settings, const char *name);
 
 /* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
 void read_arguments(struct settings *settings, int argc, char **argv);

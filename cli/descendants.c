@@ -1,11 +1,13 @@
 #include "descendants.h"
 
 #include "processes.h"
+#include "signals.h"
 
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -111,6 +113,76 @@ bool descendants_remain(struct descendants *all)
     return kill(-all->command, 0) == 0;
 }
 
+static bool is_running(const struct process *process)
+{
+    return process->is_descendant && !process->is_dead;
+}
+
+static void add(struct some *some, const struct process *process)
+{
+    if (some->count++ == 0) {
+        some->pid = process->pid;
+        memcpy(some->name, process->name, sizeof some->name);
+    }
+}
+
+struct some descendants_running(struct descendants *all)
+{
+    struct some some = {.count = 0};
+    if (all->is_ancestor && !descendants_remain(all)) {
+        return some;
+    }
+    scan(all, true);
+    for (size_t i = 0; i < all->count; i++) {
+        if (is_running(&all->table[i])) {
+            add(&some, &all->table[i]);
+        }
+    }
+    /* With a list, the command's group proves nothing: it may have only unreaped members. */
+    if (some.count == 0 && (all->is_ancestor || (all->count == 0 && descendants_remain(all)))) {
+        some.count = 1;
+    }
+    return some;
+}
+
+static const struct process *find_command(const struct descendants *all)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->table[i].pid == all->command && is_running(&all->table[i])) {
+            return &all->table[i];
+        }
+    }
+    return NULL;
+}
+
+static unsigned bit_of(int number)
+{
+    return number > 0 && signal_ends(number) ? 1U << (unsigned)(number - 1) : 0;
+}
+
+struct some descendants_detached(struct descendants *all, int fatal, pid_t own)
+{
+    struct some some = {.count = 0};
+    scan(all, true);
+    /* A signal that the whole job ignores says nothing about one of its processes. */
+    const struct process *command = find_command(all);
+    unsigned telling = (bit_of(SIGHUP) | bit_of(fatal)) & ~(command != NULL ? command->ignores : 0);
+    for (size_t i = 0; i < all->count; i++) {
+        const struct process *process = &all->table[i];
+        pid_t session = is_running(process) && process->pid != own ? getsid(process->pid) : -1;
+        if (session >= 0 && (session != getsid(0) || (process->ignores & telling) != 0)) {
+            add(&some, process);
+        }
+    }
+    return some;
+}
+
+bool descendants_has_command(struct descendants *all)
+{
+    scan(all, false);
+    return all->count > 0 ? find_command(all) != NULL : kill(all->command, 0) == 0;
+}
+
 /* --------------------------------------------------------------------------------- ending them */
 
 /* What one kill() can reach: the command's group. If dlock is process 1 and has no /proc, it is the
@@ -169,6 +241,11 @@ static bool kill_round(struct descendants *all)
         }
     }
     return killed_more;
+}
+
+void descendants_kill_new(struct descendants *all)
+{
+    (void)kill_round(all);
 }
 
 bool descendants_kill(struct descendants *all)

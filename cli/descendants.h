@@ -19,11 +19,28 @@ struct descendants {
     size_t count;
 };
 
+/* Some of the descendants, for a message. */
+struct some {
+    int count;
+    pid_t pid;               /* of the first; 0 = the system does not list it              */
+    char name[16];
+};
+
 /* Notes the descendants while their parents live. An ancestor does not need to. */
 void descendants_remember(struct descendants *all);
 
 /* Is one of them still running? The caller must have reaped its own children. */
 bool descendants_remain(struct descendants *all);
+
+/* Those that are running. The caller must have reaped its own children. */
+struct some descendants_running(struct descendants *all);
+
+/* Those that were meant to outlive the command, apart from the process `own`: they have left the
+ * session, as under setsid, or ignore HUP, as under nohup, or ignore the signal `fatal` (or 0). */
+struct some descendants_detached(struct descendants *all, int fatal, pid_t own);
+
+/* For a guard that is not the command's parent: is the command itself still running? */
+bool descendants_has_command(struct descendants *all);
 
 /* Sends TERM and then CONT, so that a stopped process wakes up with the signal pending. */
 void descendants_terminate(struct descendants *all, bool group_has_term);
@@ -31,5 +48,8 @@ void descendants_terminate(struct descendants *all, bool group_has_term);
 /* Sends KILL until none is left, and reaps this process's children. False: some have survived,
  * because they belong to another user or hang in the kernel. */
 bool descendants_kill(struct descendants *all);
+
+/* Sends KILL to the processes that those survivors have started since. */
+void descendants_kill_new(struct descendants *all);
 
 #endif /* DESCENDANTS_H */

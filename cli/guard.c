@@ -3,6 +3,7 @@
 #include "processes.h"
 #include "relay.h"
 #include "system.h"
+#include "takeover.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,13 +17,21 @@
  * is not their ancestor. If dlock adopts the orphans, the scan is needed only if dlock dies. */
 enum { GRACE_SCAN_MS = 20, SCAN_MS = 100, SPARE_SCAN_MS = 1000 };
 
+/* How long the lock stays held for processes that a command leaves behind when it exits. */
+enum { LINGER_MS = 500 };
+
 /* KILL is sent one twentieth of the lease before the lock expires: ending a process takes time. */
 enum { MARGIN_PART = 20 };
 
 /* The state of the guard process. */
 struct watch {
     struct guard guard;   /* a copy of dlock's, with the other end of the socket */
+    struct settings settings;   /* guard.settings, with a key that is not in argv */
     struct relay relay;
+    struct takeover takeover;
+    struct some detached;
+    int wait_status;      /* of the command; -1 = not known                      */
+    bool is_parent;       /* of the command                                      */
     int64_t pause_ms;     /* between two scans                                   */
     bool alone;           /* dlock has died                                      */
     bool got_term;
@@ -63,7 +72,20 @@ static void read_orders(struct watch *watch)
     do {
         size = receive(guard->socket, &guard->orders, sizeof guard->orders);
     } while (size > 0);
-    watch->alone = size == 0;
+    if (size == 0 && !watch->alone) {
+        watch->alone = true;
+        takeover_start(&watch->takeover, guard->settings, &guard->orders.tenure,
+                       guard->orders.valid_until);
+    }
+}
+
+/* Looks before any signal is sent to them. */
+static void note_detached(struct watch *watch, int fatal)
+{
+    if (watch->detached.count == 0) {
+        watch->detached =
+            descendants_detached(&watch->guard.descendants, fatal, watch->relay.witness);
+    }
 }
 
 /* A signal to the command's parent, as in `kill $PPID`, is meant for dlock. */
@@ -73,6 +95,9 @@ static void read_signals(struct watch *watch)
     pid_t dlock = watch->guard.descendants.dlock;
     while (signals_next(&signal)) {
         if (signal.number == SIGTERM) {
+            if (!watch->got_term) {
+                note_detached(watch, 0);
+            }
             watch->got_term = true;
             relay_request(&watch->relay);
         } else if (signal.origin == FROM_PROCESS && signal.number != SIGCHLD &&
@@ -88,6 +113,7 @@ static void reap_children(struct watch *watch)
     for (pid_t child; (child = waitpid(-1, &status, WNOHANG)) > 0;) {
         relay_reaped(&watch->relay, child, status);
         if (child == watch->guard.descendants.command) {
+            watch->wait_status = status;
             send_news(watch, NEWS_EXITED, status);
         }
     }
@@ -109,11 +135,16 @@ static void wait_for_events(struct watch *watch, int64_t until)
 /* The latest time for KILL. */
 static int64_t kill_due(const struct watch *watch)
 {
-    const struct settings *settings = watch->guard.settings;
-    if (settings->on_lost == ON_LOST_KILL && (watch->guard.orders.lost || watch->alone)) {
+    const struct guard *guard = &watch->guard;
+    const struct settings *settings = guard->settings;
+    if (settings->on_lost == ON_LOST_KILL &&
+        (guard->orders.lost || watch->alone || clock_ms() >= guard->overdue_at)) {
         return 0;
     }
-    return watch->guard.orders.valid_until - settings->lease_ms / MARGIN_PART;
+    if (settings->on_lost == ON_LOST_IGNORE) {
+        return NEVER;
+    }
+    return guard->orders.valid_until - settings->lease_ms / MARGIN_PART;
 }
 
 /* When the guard must begin to end the command, unless the lock is renewed first. */
@@ -121,25 +152,37 @@ static int64_t end_due(const struct watch *watch)
 {
     const struct settings *settings = watch->guard.settings;
     if (settings->on_lost == ON_LOST_IGNORE) {
-        return NEVER;
+        return watch->guard.overdue_at;
     }
     if (watch->guard.orders.lost || watch->alone) {
         return 0;
     }
-    return kill_due(watch) - (settings->on_lost == ON_LOST_TERM ? settings->grace_ms : 0);
+    int64_t grace_ms = settings->on_lost == ON_LOST_TERM ? settings->grace_ms : 0;
+    return earlier(kill_due(watch) - grace_ms, watch->guard.overdue_at);
 }
 
-/* True: the descendants must be ended. False: what is still running may go on. */
+/* With --on-lost ignore, the command outlives dlock. Has it exited since? */
+static bool has_exited_alone(struct watch *watch)
+{
+    return watch->alone &&
+           (watch->wait_status >= 0 ||
+            (!watch->is_parent && !descendants_has_command(&watch->guard.descendants)));
+}
+
+/* True: the descendants must be ended. False: the command has exited by itself. */
 static bool watch_command(struct watch *watch)
 {
     struct guard *guard = &watch->guard;
     struct news reported = {.value = 0};
     while (clock_ms() < end_due(watch)) {
-        if (guard->orders.finished || watch->alone) {
-            return guard->settings->on_lost != ON_LOST_IGNORE &&
-                   (guard->orders.interrupted || watch->got_term);
+        if (guard->orders.finished || has_exited_alone(watch)) {
+            return guard->orders.interrupted_by != 0 || watch->got_term ||
+                   (watch->wait_status >= 0 && WIFSIGNALED(watch->wait_status));
         }
         int stop = signal_that_stopped(guard->descendants.command);
+        if (stop != 0 && watch->alone) {
+            return true;   /* no shell knows this job, so it would keep the lock for ever */
+        }
         if (stop != 0 &&
             (stop != reported.value || guard->orders.continues != reported.continues)) {
             send_news(watch, NEWS_STOPPED, stop);
@@ -148,7 +191,7 @@ static bool watch_command(struct watch *watch)
         descendants_remember(&guard->descendants);
         wait_for_events(watch, earlier(end_due(watch), clock_ms() + watch->pause_ms));
     }
-    send_news(watch, NEWS_ENDING, 0);
+    send_news(watch, clock_ms() >= guard->overdue_at ? NEWS_OVERDUE : NEWS_ENDING, 0);
     return true;
 }
 
@@ -158,6 +201,7 @@ static bool end_descendants(struct watch *watch)
     struct descendants *all = &watch->guard.descendants;
     int64_t grace_ms = watch->guard.settings->grace_ms;
     int64_t began = clock_ms();
+    note_detached(watch, watch->guard.orders.interrupted_by);
     if (watch->relay.due_at != 0) {
         relay_flush(&watch->relay);
     }
@@ -178,25 +222,87 @@ static bool end_descendants(struct watch *watch)
     return true;
 }
 
-/* The server, or the reader of a pipe, sees the end only when every copy has been closed. */
-static void close_inherited(const struct watch *watch)
+struct some_text {
+    char text[80];
+};
+
+static struct some_text name_some(struct some some)
 {
-    const struct guard *guard = &watch->guard;
-    const int own[] = {guard->socket, guard->tripwire[0], guard->tripwire[1]};
-    const size_t count = sizeof own / sizeof own[0];
-    int fd = 0;
-    for (size_t kept = 0; kept < count; fd++) {
-        bool is_own = false;
-        for (size_t i = 0; i < count; i++) {
-            is_own = is_own || own[i] == fd;
-        }
-        if (is_own) {
-            kept++;
-        } else {
-            close(fd);
-        }
+    struct some_text name = {"a process"};
+    char others[32] = "";
+    if (some.count > 1) {
+        snprintf(others, sizeof others, " and %d more", some.count - 1);
     }
-    system_close_from(fd);
+    if (some.pid != 0) {
+        snprintf(name.text, sizeof name.text, "process %d (%s)%s", (int)some.pid, some.name,
+                 others);
+    }
+    return name;
+}
+
+static bool is_lock_held(const struct watch *watch)
+{
+    const struct orders *orders = &watch->guard.orders;
+    return watch->alone ? watch->takeover.count > 0
+                        : orders->tenure.is_held && clock_ms() < orders->valid_until;
+}
+
+/* A process that KILL cannot end is still part of the job. False: the lock was lost first. */
+static bool await_survivors(struct watch *watch)
+{
+    struct descendants *all = &watch->guard.descendants;
+    for (bool is_told = false;; is_told = true) {
+        wait_for_events(watch, is_told ? clock_ms() + SPARE_SCAN_MS : 0);
+        struct some survivors = descendants_running(all);
+        if (survivors.count == 0 || !is_lock_held(watch)) {
+            return survivors.count == 0;
+        }
+        if (!is_told) {
+            complain("cannot end %s of the command, so %s stays held until then",
+                     name_some(survivors).text, watch->settings.key);
+        }
+        descendants_kill_new(all);
+    }
+}
+
+/* What a command that has exited by itself leaves running. A process that only finishes its output,
+ * like the tee of `exec > >(tee log)`, gets a moment for that. */
+static struct some find_leftovers(struct watch *watch)
+{
+    int64_t until = clock_ms() + LINGER_MS;
+    while (true) {
+        struct some left = descendants_running(&watch->guard.descendants);
+        if (left.count == 0 || clock_ms() >= until) {
+            return left;
+        }
+        wait_for_events(watch, earlier(until, clock_ms() + SCAN_MS));
+    }
+}
+
+/* Returns when the job is over. Messages come last, because standard error may block. True: some
+ * descendants have survived. */
+static bool see_job_through(struct watch *watch)
+{
+    struct some left = {.count = 0};
+    bool must_end = watch_command(watch);
+    bool has_succeeded = watch->wait_status == 0;
+    bool survivors = must_end && !end_descendants(watch) && !await_survivors(watch);
+    if (!must_end) {
+        relay_flush(&watch->relay);
+        left = watch->settings.may_leave ? left : find_leftovers(watch);
+    }
+    aim_tripwire(&watch->guard, 0);
+    read_orders(watch);
+    takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0);
+    if (must_end && watch->detached.count > 0) {
+        complain("the command was interrupted, so dlock has also ended its detached %s",
+                 name_some(watch->detached).text);
+    }
+    if (left.count > 0) {
+        complain("the command has left %s running, without the lock %s; -o hides this message",
+                 name_some(left).text, watch->settings.key);
+    }
+    return survivors;
 }
 
 /* Both processes set the group and report the pid: either may run first, and either may be killed
@@ -236,9 +342,14 @@ static void become_guard(struct watch *watch, void (*execute)(void *), void *use
     if (is_first) {
         start_command(watch, execute, user);
     }
-    memset(settings->title, 0, settings->title_size);
-    snprintf(settings->title, settings->title_size, "lock-guard of %d", (int)getppid());
-    close_inherited(watch);
+    watch->is_parent = is_first;
+    watch->settings = *settings;
+    watch->settings.key = allocated(strdup(settings->key));
+    watch->guard.settings = &watch->settings;
+    set_title(settings, "lock-guard");
+    const int own[] = {STDERR_FILENO, watch->guard.socket, watch->guard.tripwire[0],
+                       watch->guard.tripwire[1]};
+    system_close_all_but(own, sizeof own / sizeof own[0]);
     if (!signals_open_queue()) {
         _exit(0);   /* dlock handles this like a killed guard */
     }
@@ -246,14 +357,7 @@ static void become_guard(struct watch *watch, void (*execute)(void *), void *use
     bool is_aimed = aim_tripwire(&watch->guard, watch->relay.group);
     relay_start_witness(&watch->relay, is_aimed ? -1 : watch->guard.tripwire[0]);
     system_run_first();   /* to be on time on a busy host, too */
-    bool survivors = false;
-    if (watch_command(watch)) {
-        survivors = !end_descendants(watch);
-    } else {
-        relay_flush(&watch->relay);
-    }
-    aim_tripwire(&watch->guard, 0);
-    send_news(watch, NEWS_DONE, survivors);
+    send_news(watch, NEWS_DONE, see_job_through(watch));
     _exit(0);
 }
 
@@ -262,7 +366,7 @@ static void become_guard(struct watch *watch, void (*execute)(void *), void *use
 static bool fork_guard(struct guard *guard, void (*execute)(void *), void *user)
 {
     int ends[2];
-    struct watch watch = {.guard = *guard, .pause_ms = SPARE_SCAN_MS};
+    struct watch watch = {.guard = *guard, .pause_ms = SPARE_SCAN_MS, .wait_status = -1};
     if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0) {
         return false;
     }

@@ -1,10 +1,15 @@
 /* The guard is a second process. It starts the command, and ends the command and its descendants
- * before the lock expires. It never talks to the server, so it is on time even if dlock is killed
+ * before the lock expires. It never waits for the server, so it is on time even if dlock is killed
  * or stopped.
  *
- *     dlock --- lock-guard -+- COMMAND --- ...
- *                           +- orphans of COMMAND
- *                           +- the witness (relay.h)
+ *     dlock -+- lock-guard -+- COMMAND --- ...
+ *            |              +- orphans of COMMAND
+ *            |              +- the witness (relay.h)
+ *            +- the listener (listener.h)
+ *
+ * The guard decides when the job is over, and the lock is held until then. A command that exits by
+ * itself is the whole job. After any other end, the job is over when no descendant is left. Then
+ * dlock releases the lock, or the guard does if dlock has died (takeover.h).
  *
  * If the guard is killed, dlock adopts its children and starts a new guard beside them. Where
  * dlock cannot adopt them (macOS), it kills them. */
@@ -13,6 +18,7 @@
 
 #include "command.h"
 #include "descendants.h"
+#include "library.h"
 #include "signals.h"
 
 /* From dlock to the guard. Each message holds the whole state, which a new guard inherits. */
@@ -21,7 +27,8 @@ struct orders {
     int continues;         /* how often dlock has sent CONT to the command              */
     bool lost;
     bool finished;         /* dlock knows that the command has exited                   */
-    bool interrupted;      /* dlock was told to end, so no descendant may stay behind   */
+    int interrupted_by;    /* the signal after which no descendant may stay; 0 = none   */
+    struct tenure tenure;
 };
 
 /* From the guard to dlock. */
@@ -31,6 +38,7 @@ struct news {
         NEWS_STOPPED,      /* value: the signal that has stopped the command            */
         NEWS_EXITED,       /* value: the command's wait status                          */
         NEWS_ENDING,       /* the guard ends the command, because the lock is not safe  */
+        NEWS_OVERDUE,      /* the same, because of --max-hold                           */
         NEWS_DONE,         /* the guard exits; value: 1 if descendants survived KILL    */
         NEWS_KILLED        /* the guard has died before it was done                     */
     } kind;
@@ -42,12 +50,14 @@ struct guard {
     const struct settings *settings;
     struct orders orders;
     struct descendants descendants;
+    int64_t overdue_at;    /* on clock_ms(): the time of --max-hold, or NEVER           */
+    int64_t keep_until;    /* the same for --keep; without it, that time has passed     */
     pid_t pid;
     int socket;            /* between dlock and the guard; each sees the other's death on it */
     int tripwire[2];       /* a pipe that signals the command when both have died            */
 };
 
-/* The caller has set settings and orders. Starts the guard, whose child calls `execute`
+/* The caller has set settings, orders and both times. Starts the guard, whose child calls `execute`
  * in a new process group. Returns that child's pid, or -1 and errno. */
 pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user);
 

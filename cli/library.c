@@ -5,6 +5,9 @@
 
 _Static_assert((int)QUORUM_MAX == (int)DLOCKI_QUORUM_MAX, "library.h is out of date");
 _Static_assert(STRANGE_ERROR_MAX == DLOCKI_ERROR_MAX, "library.h is out of date");
+_Static_assert(TENURE_LABEL_MAX + 1 == sizeof((dlocki_record *)0)->_label,
+               "library.h is out of date");
+_Static_assert(TENURE_OWNER_LENGTH == DLOCKI_OWNER_LENGTH, "library.h is out of date");
 
 struct setup library_setup(const dlock_factory *factory)
 {
@@ -135,6 +138,50 @@ dlock_error library_renewal_error(const dlock_lock *lock)
         dlocki_factory_unlock(record->_factory);
     }
     return error;
+}
+
+void library_read_tenure(const dlock_lock *lock, struct tenure *tenure)
+{
+    int names;
+    dlocki_record *record = dlocki_record_lock(lock, &names);
+    memset(tenure, 0, sizeof *tenure);
+    if (record == NULL) {
+        return;
+    }
+    const dlocki_record *parts = record->_quorum != NULL ? record->_quorum->parts : record;
+    int count = record->_quorum != NULL ? record->_factory->node_count : 1;
+    tenure->is_held = DLOCKI_HOLDS(record->_phase);
+    snprintf(tenure->label, sizeof tenure->label, "%s", record->_label);
+    for (int i = 0; tenure->is_held && i < count; i++) {
+        if (DLOCKI_HOLDS(parts[i]._phase)) {
+            memcpy(tenure->servers[i].owner, parts[i]._owner, TENURE_OWNER_LENGTH);
+            tenure->servers[i].release = parts[i]._plain;
+        }
+    }
+    dlocki_factory_unlock(record->_factory);
+}
+
+bool library_take_over(dlock_factory *factory, dlock_lock *lock, const char *key,
+                       const dlock_options *options, const struct tenure *tenure, int server,
+                       int64_t remaining_ms)
+{
+    dlock_options labelled = *options;
+    labelled.label = tenure->label[0] != '\0' ? tenure->label : NULL;
+    const dlocki_subject subject = {.owner = tenure->servers[server].owner};
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ADOPT, factory, key, &labelled);
+    request.subject = &subject;
+    dlocki_record *record = dlocki_call_enter(lock, &request);
+    if (record == NULL) {
+        return false;
+    }
+    const dlocki_event granted = {.now = factory->now};
+    record->_plain = tenure->servers[server].release;
+    record->_lease_ms = options->expiry_ms;
+    dlocki_say_ok(&record->_why);
+    (void)dlocki_acquired(record, &granted, factory->now + remaining_ms);
+    dlocki_phase_enter(factory, record, DLOCKI_PHASE_HELD);
+    dlocki_settle(factory, record);
+    return dlocki_call_end(factory);
 }
 
 bool library_list(dlock_factory *factory, const char *pattern,

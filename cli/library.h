@@ -6,6 +6,7 @@
 #include "dlock.h"
 
 enum { QUORUM_MAX = 9, CLUSTER_SLOTS = 16384, STRANGE_ERROR_MAX = 288 };
+enum { TENURE_LABEL_MAX = 64, TENURE_OWNER_LENGTH = 36 };
 
 /* What a factory's URL says. */
 struct setup {
@@ -32,6 +33,25 @@ const char *library_next_stranger(const dlock_factory *factory, int *i);
 
 int library_key_slot(const char *key);
 bool library_key_has_tag(const char *key);
+
+/* What another process needs to take a held lock over. It has no pointers and no padding of
+ * unknown content, so it can be sent and compared as bytes. */
+struct tenure {
+    bool is_held;
+    char label[TENURE_LABEL_MAX + 1];
+    struct {
+        char owner[TENURE_OWNER_LENGTH + 1];   /* "": this server has not granted the lock */
+        int release;                           /* the command that releases it there       */
+    } servers[QUORUM_MAX];                     /* without a quorum, only the first         */
+};
+
+void library_read_tenure(const dlock_lock *lock, struct tenure *tenure);
+
+/* As dlock_adopt(), for the lock on one of those servers, which is valid for `remaining_ms`. It
+ * sends no command, so it needs no scripts, and works while the server is unreachable. */
+bool library_take_over(dlock_factory *factory, dlock_lock *lock, const char *key,
+                       const dlock_options *options, const struct tenure *tenure, int server,
+                       int64_t remaining_ms);
 
 /* Why a server has failed a call, in more detail than the error's code. */
 struct cause {

@@ -60,7 +60,9 @@ size_t processes_list(struct process **table)
                                                  .pid = one->p_pid,
                                                  .group = all[i].kp_eproc.e_pgid,
                                                  .started = microseconds(one->p_starttime),
+                                                 .ignores = one->p_sigignore,
                                                  .is_dead = one->p_stat == SZOMB};
+            strlcpy((*table)[count - 1].name, one->p_comm, sizeof(*table)->name);
         }
     }
     free(all);

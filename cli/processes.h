@@ -16,6 +16,8 @@ struct process {
     pid_t pid;
     pid_t group;
     long long started;    /* on processes_clock(); tells a reused id from the earlier process */
+    unsigned ignores;     /* bit N-1 is set if it ignores signal N                            */
+    char name[16];        /* any bytes, which its user chose                                  */
     bool is_dead;
     bool is_descendant;   /* this field and the next are for the caller                       */
     bool is_killed;

@@ -16,6 +16,7 @@ static void become_witness(pid_t group, const int ends[2], int tripwire)
     const char *script = tripwire >= 0 ? "read line; kill 0" : "read line";
     sigset_t none;
     close(ends[1]);
+    close(STDERR_FILENO);
     dup2(tripwire >= 0 ? tripwire : ends[0], STDIN_FILENO);
     for (int number = 1; number < NSIG; number++) {
         signal(number, SIG_IGN);

@@ -1,8 +1,10 @@
 /* Runs the user's command as if dlock were not there. The command has its own process group, gets
- * the terminal if dlock had it, receives dlock's signals, and stops together with dlock. */
+ * the terminal when it needs it, receives dlock's signals, and stops together with dlock. */
 #include "guard.h"
 #include "holder.h"
+#include "listener.h"
 #include "terminal.h"
+#include "text.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -18,15 +20,22 @@ enum { COPY_MS = 100 };
 struct run {
     struct holder holder;
     struct guard guard;
+    struct listener listener;
     int terminal;
-    bool in_foreground;    /* the command gets the terminal when it starts               */
+    bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
+    bool lent_terminal;    /* the command has had it                                     */
+    bool controls_jobs;    /* the command is a shell with job control, or another dlock  */
     pid_t command;         /* the process, and its group                                 */
     int stop_signal;       /* has stopped the command, and is not handled yet            */
     bool stopped;          /* stays true until we know whether the lock is still held    */
-    bool ending;           /* the guard ends the command, because the lock is not safe   */
-    int typed;             /* the signal that the terminal sent to dlock's whole group   */
+    bool ending;           /* the guard ends the command, because of the lock or a limit */
+    int typed;             /* INT or QUIT from the terminal; dlock's whole group has it  */
     sigset_t received;     /* every signal that dlock has received                       */
     int64_t copy_until[NSIG][2];   /* see is_copy()                                      */
+    struct request {
+        struct signal signal;
+        int64_t until;
+    } last_request;        /* the same                                                   */
     int wait_status;       /* of the command, once guard.orders.finished is set          */
     bool done;             /* no process is left to wait for                             */
 };
@@ -38,7 +47,7 @@ static bool is_guarded(const struct run *run)
 
 static bool is_being_ended(const struct run *run)
 {
-    return is_guarded(run) && (run->ending || run->holder.lost);
+    return run->ending || (is_guarded(run) && run->holder.lost);
 }
 
 /* Runs in the guard's child. */
@@ -46,9 +55,10 @@ static void become_command(void *user)
 {
     const struct run *run = user;
     char **words = run->holder.settings->command;
-    if (run->in_foreground) {
+    if (run->lent_terminal) {
         terminal_give(run->terminal, getpid());
     }
+    listener_await(&run->listener);
     signals_restore();
     execvp(words[0], words);
     bool is_missing = errno == ENOENT;
@@ -74,8 +84,6 @@ static bool set_environment(const struct holder *holder)
            set_number("DLOCK_SEAT", dlock_seat(&holder->lock), 0);
 }
 
-/* In `dlock KEY COMMAND | less`, less needs the terminal first. The command gets the terminal as
- * soon as it tries to use it. */
 static bool is_in_pipeline(void)
 {
     struct stat input = {.st_mode = 0};
@@ -84,37 +92,73 @@ static bool is_in_pipeline(void)
            (fstat(STDOUT_FILENO, &output) == 0 && S_ISFIFO(output.st_mode));
 }
 
+/* The terminal belongs to dlock's whole group: a calling script, make, or the less of
+ * `dlock KEY COMMAND | less`. So unless dlock is alone there, the command gets the terminal only
+ * when it tries to use it. It cannot try if TTIN is off, as in an interactive shell's $(...). If INT
+ * is off too, a script has put dlock in the background. */
+static bool offers_terminal(void)
+{
+    return (getpgrp() == getpid() && !is_in_pipeline()) ||
+           (signal_is_off(SIGTTIN) && !signal_is_off(SIGINT));
+}
+
 static bool start(struct run *run)
 {
-    run->in_foreground = terminal_is_of(run->terminal, getpgrp()) && !is_in_pipeline();
-    run->guard.settings = run->holder.settings;
-    run->guard.orders.valid_until = holder_valid_until(&run->holder);
+    const struct settings *settings = run->holder.settings;
+    struct guard *guard = &run->guard;
+    run->offers_terminal = offers_terminal();
+    run->lent_terminal = run->offers_terminal && terminal_is_of(run->terminal, getpgrp());
+    guard->settings = settings;
+    guard->overdue_at = settings->max_hold_ms > 0 ? clock_ms() + settings->max_hold_ms : NEVER;
+    guard->keep_until = run->holder.asked_at + settings->keep_ms;
+    guard->orders.valid_until = holder_valid_until(&run->holder);
+    library_read_tenure(&run->holder.lock, &guard->orders.tenure);
     sigemptyset(&run->received);
+    if (run->terminal >= 0) {
+        listener_prepare(&run->listener);
+    }
     if (set_environment(&run->holder)) {
-        run->command = guard_start(&run->guard, become_command, run);
+        run->command = guard_start(guard, become_command, run);
+    }
+    if (run->command > 0) {
+        listener_start(&run->listener, settings, run->command);
     }
     return run->command > 0;
 }
 
 /* ------------------------------------------------------------------- the guard and the command */
 
-/* Was the command's exit the result of a signal to dlock, or of Ctrl-C? TERM and INT always mean
- * "end". Other signals may mean "reload", so they count only if the exit status names them. */
-static bool is_interrupted(const struct run *run)
+/* The signal that has caused the command's exit; 0 if it has exited by itself. TERM and INT to dlock
+ * always mean "end". Other signals may mean "reload", so they count only if the exit status names
+ * them. A command that has the terminal may be interactive, so Ctrl-C counts only if it fails. */
+static int interrupting_signal(const struct run *run)
 {
-    int status = run->wait_status;
-    int number = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - STATUS_SIGNALLED;
-    return sigismember(&run->received, SIGTERM) == 1 ||
-           (sigismember(&run->received, SIGINT) == 1 && signal_ends(SIGINT)) ||
-           (number > 0 && sigismember(&run->received, number) == 1) ||
-           ((number == SIGINT || number == SIGQUIT) && terminal_is_of(run->terminal, run->command));
+    if (WIFSIGNALED(run->wait_status)) {
+        return WTERMSIG(run->wait_status);
+    }
+    int named = WEXITSTATUS(run->wait_status) - STATUS_SIGNALLED;
+    if (sigismember(&run->received, SIGTERM) == 1) {
+        return SIGTERM;
+    }
+    if (sigismember(&run->received, SIGINT) == 1 && signal_ends(SIGINT)) {
+        return SIGINT;
+    }
+    if ((named > 0 && sigismember(&run->received, named) == 1) ||
+        ((named == SIGINT || named == SIGQUIT) && terminal_is_of(run->terminal, run->command))) {
+        return named;
+    }
+    return run->wait_status != 0 && signal_ends(run->typed) ? run->typed : 0;
 }
+
+static void read_signals(struct run *run);
 
 static void command_exited(struct run *run, int wait_status)
 {
     run->wait_status = wait_status;
     run->guard.orders.finished = true;
-    run->guard.orders.interrupted = is_interrupted(run);
+    listener_stop(&run->listener);
+    read_signals(run);
+    run->guard.orders.interrupted_by = interrupting_signal(run);
     guard_send_orders(&run->guard);
 }
 
@@ -127,9 +171,14 @@ static void replace_guard(struct run *run)
     if (!can_wait || !guard_replace(&run->guard)) {
         complain("killing the command, because its guard died and cannot be replaced: %s",
                  can_wait ? strerror(errno) : "this system does not let dlock adopt the command");
-        descendants_kill(&run->guard.descendants);
+        listener_stop(&run->listener);
+        while (!descendants_kill(&run->guard.descendants) && dlock_is_acquired(&run->holder.lock) &&
+               descendants_running(&run->guard.descendants).count > 0) {
+            dlock_process(run->holder.factory);
+        }
         run->wait_status = STATUS_SYSTEM << 8;
-        run->guard.orders.finished = run->guard.orders.interrupted = true;
+        run->guard.orders.finished = true;
+        run->guard.orders.interrupted_by = SIGKILL;
         run->done = true;
     }
 }
@@ -150,6 +199,14 @@ static void read_news(struct run *run)
         case NEWS_ENDING:
             run->ending = run->guard.orders.lost = true;
             holder_tell_unrenewed(&run->holder);
+            break;
+        case NEWS_OVERDUE:
+            if (!run->ending) {
+                complain("ending the command: it has held %s for the %s of --max-hold",
+                         run->holder.settings->key,
+                         text_duration(run->holder.settings->max_hold_ms).text);
+            }
+            run->ending = true;
             break;
         case NEWS_DONE:
             if (news.value != 0) {
@@ -174,6 +231,8 @@ static void reap_children(struct run *run)
             kill(child, SIGCONT);   /* a stopped guard would miss its deadline */
         } else if (child == run->guard.pid) {
             run->guard.pid = 0;
+        } else if (child == run->listener.pid && !WIFSTOPPED(status)) {
+            run->listener.pid = 0;
         } else if (child == run->command && WIFSTOPPED(status)) {
             run->stop_signal = WSTOPSIG(status);
         } else if (child == run->command) {
@@ -184,12 +243,18 @@ static void reap_children(struct run *run)
 
 /* --------------------------------------------------------------------------------- job control */
 
+static void lend_terminal(struct run *run)
+{
+    terminal_give(run->terminal, run->command);
+    run->lent_terminal = true;
+}
+
 /* The shell that continued dlock may also have given it the terminal. */
 static void let_command_go_on(struct run *run)
 {
     run->stopped = false;
-    if (terminal_is_of(run->terminal, getpgrp())) {
-        terminal_give(run->terminal, run->command);
+    if (run->offers_terminal && terminal_is_of(run->terminal, getpgrp())) {
+        lend_terminal(run);
     }
     kill(-run->command, SIGCONT);
     run->stop_signal = 0;
@@ -230,7 +295,8 @@ static void stop(struct run *run, int number)
 {
     bool had_terminal = terminal_is_of(run->terminal, run->command);
     if ((number == SIGTTIN || number == SIGTTOU) && terminal_is_of(run->terminal, getpgrp())) {
-        let_command_go_on(run);   /* the command needs the terminal, and dlock has it */
+        lend_terminal(run);   /* the command needs the terminal, and dlock has it */
+        let_command_go_on(run);
         return;
     }
     if (number == SIGSTOP && !had_terminal) {
@@ -248,7 +314,8 @@ static void stop(struct run *run, int number)
 /* ------------------------------------------------------------------------------- the main loop */
 
 /* `kill -INT $(pidof dlock)` also reaches the guard, which forwards its signals to dlock. A signal
- * that arrives both ways within a moment counts once. */
+ * that arrives both ways within a moment counts once. So does a request to end that one process
+ * sends twice: timeout(1) signals dlock, and then dlock's group. */
 static bool is_copy(struct run *run, const struct signal *signal)
 {
     int64_t *until = run->copy_until[signal->number];
@@ -257,6 +324,14 @@ static bool is_copy(struct run *run, const struct signal *signal)
         until[is_forwarded] = 0;
         return true;
     }
+    struct request *last = &run->last_request;
+    if (signal->origin == FROM_PROCESS && signal->number != SIGTERM && signal_ends(signal->number)) {
+        if (signal->number == last->signal.number && signal->sender == last->signal.sender &&
+            clock_ms() < last->until) {
+            return true;
+        }
+        *last = (struct request){*signal, clock_ms() + COPY_MS};
+    }
     until[!is_forwarded] = clock_ms() + COPY_MS;
     return false;
 }
@@ -264,7 +339,7 @@ static bool is_copy(struct run *run, const struct signal *signal)
 static void pass_on(struct run *run, const struct signal *signal)
 {
     int number = signal->number;
-    if (signal->origin == FROM_KERNEL) {
+    if (signal->origin == FROM_KERNEL && (number == SIGINT || number == SIGQUIT)) {
         run->typed = number;
     }
     sigaddset(&run->received, number);
@@ -303,30 +378,62 @@ static void pass_on(struct run *run, const struct signal *signal)
     }
 }
 
+/* A signal that the command's group has got. If it was typed, it would also have reached dlock's
+ * group, had the command stayed there. A shell with job control would have left that group anyway;
+ * it asks for the terminal by sending TTIN itself. So does an inner dlock, which then passes the
+ * typed signals on to its own group. */
+static void hear(struct run *run, const struct signal *signal)
+{
+    int number = signal->number;
+    bool is_sent = signal->sender != 0;
+    bool has_terminal = terminal_is_of(run->terminal, getpgrp());
+    if (number == SIGTTIN || number == SIGTTOU) {
+        run->controls_jobs = run->controls_jobs || is_sent;
+        /* The process that has stopped need not be the command: timeout(1) ignores these signals. */
+        if (has_terminal && !run->stopped && !run->guard.orders.finished && !is_being_ended(run)) {
+            lend_terminal(run);
+            let_command_go_on(run);
+        }
+    } else if (!has_terminal && run->lent_terminal && is_sent == run->controls_jobs) {
+        run->typed = number == SIGWINCH ? run->typed : number;
+        signal_others(number);
+    }
+}
+
+static void read_signals(struct run *run)
+{
+    struct signal signal;
+    while (signals_next(&signal)) {
+        if (signal.origin == FROM_LISTENER) {
+            hear(run, &signal);
+        } else if (!is_copy(run, &signal)) {
+            pass_on(run, &signal);
+        }
+    }
+}
+
 static void update_lock(struct run *run)
 {
     struct orders *orders = &run->guard.orders;
+    struct tenure tenure;
     dlock_process(run->holder.factory);
+    library_read_tenure(&run->holder.lock, &tenure);
     int64_t valid_until = holder_valid_until(&run->holder);
-    if (run->holder.lost && !orders->lost) {
-        orders->lost = true;
-        guard_send_orders(&run->guard);
-    } else if (valid_until > orders->valid_until + 5) {   /* less is rounding, not a renewal */
-        orders->valid_until = valid_until;
+    bool is_renewed = valid_until > orders->valid_until + 5;   /* less is rounding */
+    if (is_renewed || (run->holder.lost && !orders->lost) ||
+        memcmp(&tenure, &orders->tenure, sizeof tenure) != 0) {
+        orders->valid_until = is_renewed ? valid_until : orders->valid_until;
+        orders->lost = orders->lost || run->holder.lost;
+        memcpy(&orders->tenure, &tenure, sizeof tenure);
         guard_send_orders(&run->guard);
     }
 }
 
 static void wait_for_end(struct run *run)
 {
-    struct signal signal;
     while (!run->done) {
         signals_wait(dlock_fd(run->holder.factory), run->guard.socket, NEVER);
-        while (signals_next(&signal)) {
-            if (!is_copy(run, &signal)) {
-                pass_on(run, &signal);
-            }
-        }
+        read_signals(run);
         update_lock(run);
         read_news(run);
         reap_children(run);
@@ -338,8 +445,8 @@ static void wait_for_end(struct run *run)
     }
 }
 
-/* dlock's exit status. If Ctrl-C ended the command, a calling script must end too. So dlock sends
- * the signal to its own group, or only to itself if the terminal has signalled that group. */
+/* dlock's exit status. If Ctrl-C or an INT to dlock ended the command, dlock dies of it too: a
+ * shell goes on with its loop or script unless it sees that. */
 static int status_of_end(const struct run *run, bool had_terminal)
 {
     if (is_being_ended(run)) {
@@ -349,8 +456,9 @@ static int status_of_end(const struct run *run, bool had_terminal)
         return WEXITSTATUS(run->wait_status);
     }
     int number = WTERMSIG(run->wait_status);
-    if ((number == SIGINT || number == SIGQUIT) && (had_terminal || run->typed == number)) {
-        signal_take(had_terminal ? 0 : getpid(), number);
+    if ((number == SIGINT || number == SIGQUIT) &&
+        (had_terminal || run->typed == number || sigismember(&run->received, number) == 1)) {
+        signal_take(getpid(), number);
     }
     return STATUS_SIGNALLED + number;
 }
@@ -361,8 +469,8 @@ static bool take_terminal_back(const struct run *run)
 {
     struct signal signal;
     bool had_terminal = terminal_is_of(run->terminal, run->command);
-    bool was_ended = run->ending || run->guard.orders.interrupted;
-    if (had_terminal || (was_ended && run->in_foreground && terminal_is_abandoned(run->terminal))) {
+    bool was_ended = run->ending || run->guard.orders.interrupted_by != 0;
+    if (had_terminal || (was_ended && run->lent_terminal && terminal_is_abandoned(run->terminal))) {
         terminal_give(run->terminal, getpgrp());
     }
     signals_wait(-1, -1, 0);
@@ -388,6 +496,7 @@ int run_command(const struct settings *settings)
         return STATUS_SYSTEM;
     }
     wait_for_end(&run);
+    listener_stop(&run.listener);
     bool had_terminal = take_terminal_back(&run);
     bool is_success = run.wait_status == 0 && !run.ending;
     run.holder.lost = !holder_close(&run.holder, is_success) || run.holder.lost;

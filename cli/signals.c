@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stddef.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -17,20 +18,24 @@ static sigset_t caught;
 static sigset_t inherited_mask;
 static struct sigaction inherited[NSIG];
 static int queue[2];
+static bool is_listener;
 
 /* Small enough for a pipe to keep it in one piece. */
 struct record {
     int number;
     int code;
     pid_t sender;
+    bool is_from_listener;
 };
 
 static void on_signal(int number, siginfo_t *info, void *context)
 {
     int saved = errno;
-    const struct record record = {number, info->si_code, info->si_pid};
+    const struct record record = {number, info->si_code, info->si_pid, is_listener};
     /* Blocked again until the next wait, so that a flood cannot delay renewals or deadlines. */
-    sigaddset(&((ucontext_t *)context)->uc_sigmask, number);
+    if (!is_listener) {
+        sigaddset(&((ucontext_t *)context)->uc_sigmask, number);
+    }
     (void)!write(queue[1], &record, sizeof record);
     errno = saved;
 }
@@ -86,6 +91,21 @@ void signals_exclude(int number)
     mask_one(SIG_UNBLOCK, number);
 }
 
+void signals_listen(int lifeline)
+{
+    static const int heard[] = {SIGINT, SIGQUIT, SIGWINCH, SIGTTIN, SIGTTOU};
+    struct pollfd end = {lifeline, POLLIN, 0};
+    is_listener = true;
+    system_close_all_but((const int[]){lifeline, queue[1]}, 2);
+    signals_exclude(SIGTERM);
+    for (size_t i = 0; i < sizeof heard / sizeof heard[0]; i++) {
+        mask_one(SIG_UNBLOCK, heard[i]);
+    }
+    while (poll(&end, 1, -1) < 0 && errno == EINTR) {
+    }
+    _exit(0);
+}
+
 void signals_wait(int one, int other, int64_t until)
 {
     const int fds[] = {queue[0], one, other};
@@ -100,7 +120,10 @@ bool signals_next(struct signal *signal)
     while (read(queue[0], &record, sizeof record) == (ssize_t)sizeof record) {
         signal->number = record.number;
         signal->sender = record.sender;
-        signal->origin = system_origin(record.number, record.code, record.sender);
+        signal->origin = !record.is_from_listener
+                             ? system_origin(record.number, record.code, record.sender)
+                         : record.sender == getpid() ? FROM_SELF
+                                                     : FROM_LISTENER;
         if (signal->origin != FROM_SELF) {
             return true;
         }
@@ -144,6 +167,18 @@ bool signal_ends(int number)
            inherited[number].sa_handler != SIG_IGN;
 }
 
+bool signal_is_off(int number)
+{
+    return inherited[number].sa_handler == SIG_IGN || sigismember(&inherited_mask, number) == 1;
+}
+
+void signal_others(int number)
+{
+    kill(0, number);
+    signal(number, SIG_IGN);   /* discards our own copy, which is still blocked */
+    catch_signal(number, NULL);
+}
+
 bool signals_end(struct signal *signal)
 {
     while (signals_next(signal)) {
@@ -161,7 +196,7 @@ bool signals_end(struct signal *signal)
 
 int signal_status(const struct signal *signal)
 {
-    if (signal->origin == FROM_KERNEL) {
+    if (signal->origin == FROM_KERNEL || signal->number == SIGINT) {
         signal_take(getpid(), signal->number);
     }
     return STATUS_SIGNALLED + signal->number;

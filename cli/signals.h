@@ -9,7 +9,12 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-enum origin { FROM_PROCESS, FROM_SELF, FROM_KERNEL /* such as Ctrl-C */ };
+enum origin {
+    FROM_PROCESS,
+    FROM_SELF,
+    FROM_KERNEL,    /* such as Ctrl-C                                   */
+    FROM_LISTENER   /* it was sent to the command's group: listener.h   */
+};
 
 struct signal {
     int number;
@@ -27,6 +32,10 @@ bool signals_open_queue(void);
 /* Gives this signal its inherited action again, and unblocks it. */
 void signals_exclude(int number);
 
+/* For a forked process: adds the terminal's signals to the parent's queue, and exits when the pipe
+ * `lifeline` ends. TERM ends it too. */
+void signals_listen(int lifeline) __attribute__((noreturn));
+
 /* Sleeps until a signal is pending, one of two descriptors (or -1) is readable, or clock_ms() has
  * reached `until`. It may return early. */
 void signals_wait(int one, int other, int64_t until);
@@ -43,11 +52,17 @@ int signal_that_stopped(pid_t child);
 /* Is it HUP, INT, QUIT or TERM, and was it not inherited as ignored? */
 bool signal_ends(int number);
 
+/* Was it inherited as ignored or blocked? */
+bool signal_is_off(int number);
+
+/* Sends the signal to the other processes of this process's group. */
+void signal_others(int number);
+
 /* For use while no command runs: has such a signal arrived? Ctrl-Z stops dlock in this call.
  * Also reaps the orphans that dlock inherits as process 1. */
 bool signals_end(struct signal *signal);
 
-/* The exit status after that signal. Does not return after Ctrl-C: a shell continues its loop or
+/* The exit status after that signal. Does not return after Ctrl-C or INT: a shell continues its loop or
  * script unless it sees that the signal has killed its child. */
 int signal_status(const struct signal *signal);
 

@@ -54,7 +54,7 @@ void system_run_first(void)
     (void)syscall(SYS_sched_setscheduler, 0, SCHED_RR, &urgent);
 }
 
-void system_close_from(int first)
+static void close_from(int first)
 {
 #ifdef SYS_close_range
     if (syscall(SYS_close_range, first, ~0U, 0) == 0) {
@@ -129,7 +129,7 @@ void system_run_first(void)
 {
 }
 
-void system_close_from(int first)
+static void close_from(int first)
 {
     close_each_from(first);
 }
@@ -178,3 +178,22 @@ void system_wait(const int fds[SYSTEM_WAIT_FDS], int64_t until)
     (void)select(count, &readable, NULL, NULL, until != NEVER ? &tick : NULL);
 }
 #endif
+
+/* --------------------------------------------------------------------------------- all systems */
+
+void system_close_all_but(const int *own, size_t count)
+{
+    int fd = 0;
+    for (size_t kept = 0; kept < count; fd++) {
+        bool is_own = false;
+        for (size_t i = 0; i < count; i++) {
+            is_own = is_own || own[i] == fd;
+        }
+        if (is_own) {
+            kept++;
+        } else {
+            close(fd);
+        }
+    }
+    close_from(fd);
+}

@@ -6,6 +6,8 @@
 
 #include "signals.h"
 
+#include <stddef.h>
+
 /* Makes this process the parent of its descendants' orphans. False: the system cannot. */
 bool system_adopt_orphans(void);
 
@@ -15,8 +17,8 @@ void system_set_name(const char *name);
 /* Asks to be scheduled ahead of ordinary processes. Only root on Linux gets that. */
 void system_run_first(void);
 
-/* Closes this descriptor and all higher ones. */
-void system_close_from(int first);
+/* The server, or the reader of a pipe, sees the end only when every copy has been closed. */
+void system_close_all_but(const int *own, size_t count);
 
 /* Makes the kernel send TERM to the group when the last process that holds both ends of this pipe
  * has died. Group 0 turns that off. False: the system cannot. */

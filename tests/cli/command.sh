@@ -64,9 +64,9 @@ told=$work/told
 last_tick() { tail -n 1 "$ticks"; }
 # Has the command ended, with all its descendants? Each of them holds this file's lock.
 silent() { flock -n "$work/alive" true; }
-# The command leaves no mark after the next holder has started.
+# next_is_alone OPTION...: the command leaves no mark after the next holder has started.
 next_is_alone() {
-    timeout 20 "$dlock" "$key" sh -c 'date +%s%N >"$work/next"' && { silent || sleep 0.3; } &&
+    timeout 20 "$dlock" "$@" "$key" sh -c 'date +%s%N >"$work/next"' && { silent || sleep 0.3; } &&
         [ "$(cat "$work/next")" -gt "$(last_tick)" ]
 }
 # A stopped dlock cannot renew its lock, so the guard must end the command.
@@ -78,6 +78,12 @@ check_stopped_dlock() {
     kill -s CONT "$running"
     ends
     check 'dlock stopped: status 75' is "$status" 75
+}
+# check_killed_dlock OPTION...: the guard releases the lock long before its lease ends.
+check_killed_dlock() {
+    tick : --lease 3000 --grace 0.2 "$@"
+    end KILL
+    check "$key: dlock is killed, and the next command soon runs alone" next_is_alone "$@"
 }
 # The same as `run`, while a program from `start` is still running.
 run_beside() {

@@ -41,4 +41,5 @@ check_actions() {
     check 'its fence is larger' [ "$(fence_of second)" -gt "$(fence_of first)" ]
     run 60 "$dlock" break "$key"
     check 'break: ends its command' exits second 75
+    check_killed_dlock
 }

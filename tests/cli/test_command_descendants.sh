@@ -41,9 +41,10 @@ check 'the command exits without a signal to dlock: its descendants go on' \
 family session "$dlock" --on-lost ignore
 guard=$(guard)
 end KILL
-check '--on-lost ignore, dlock killed: the guard exits' until_true 20 has_exited "$guard"
 check '--on-lost ignore, dlock killed: the command goes on' \
-    eval '! none_is_left && [ ! -e "$home/terms" ]'
+    eval 'sleep 0.3 && ! none_is_left && [ ! -e "$home/terms" ]'
+rm "$home/go"
+check '--on-lost ignore, dlock killed: the guard exits after it' until_true 20 has_exited "$guard"
 family session sh -c 'sleep 600 & echo $! >"$work/older"; exec "$@"' sh "$dlock"
 check 'a child that dlock had before the command goes on' \
     eval 'guard_killed && lock_broken && ! has_exited "$(cat "$work/older")"'

@@ -48,7 +48,10 @@ check 'the command exits: its status passes, and its children go on' \
     eval 'is "$status" 3 && sleep 0.2 && ! has_exited "$(cat "$work/left")"'
 kill "$(cat "$work/left")"
 
+check 'the command exits: dlock names what it has left' says "process $(cat "$work/left") ("
+
 check_stopped_dlock
+check_killed_dlock
 
 run 20 bash -c 'ulimit -n 1100 && for fd in {3..1030}; do eval "exec $fd</dev/null"; done &&
     exec "$dlock" high true'

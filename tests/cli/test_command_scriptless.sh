@@ -23,6 +23,7 @@ check_plain_lock() {
     client "second$1" --no-scripts -v
     until_true 20 grep -q waiting "$work/client.second$1.out"
     check "scripts $1: a waiter is next" eval "leaves first$1 && holds second$1 && leaves second$1"
+    check_killed_dlock --no-scripts
     run 20 "$dlock" --no-scripts --keep 6000 "$key" true
     check "scripts $1: --keep works" [ "$(redis pttl "$key")" -gt 600000 ]
     redis del "$key" >/dev/null

@@ -135,6 +135,43 @@ check 'the lock of an interactive shell is lost: its jobs end' eval 'shows "^sta
 keys 'typed\n'
 check 'then the calling script has the terminal again' shows '^read typed$'
 
+# The caller traps INT, and the command exits with a status of its own, so only the signal itself
+# can stop the loop. Each command has the terminal by then, because it has read a line.
+cat >"$work/loop" <<'END'
+trap 'echo caller heard; exit' INT QUIT
+for turn in 1 2; do "$@" sh "$work/asks" "$turn"; done
+END
+cat >"$work/asks" <<'END'
+trap 'exit 20' INT QUIT
+echo "asks $1"
+read -r line && echo "got $line" && read -r line
+END
+# caller_hears KEY WRAPPER
+caller_hears() {
+    keys "sh \$work/loop $2; echo e\"\"nd\n"
+    shows '^asks 1$' && keys 'line\n' && shows '^got line$' && keys "$1" &&
+        shows 'caller heard$' && until_true 20 free && is_shown && ! says 'asks 2'
+}
+check 'Ctrl-C reaches a script whose command has the terminal' caller_hears '\003' '$dlock $key'
+check 'so does Ctrl-\' caller_hears '\034' '$dlock $key'
+check 'also through two locks' caller_hears '\003' '$dlock $key $dlock inner'
+check 'also under timeout, which hides that the terminal is needed' \
+    caller_hears '\003' '$dlock $key timeout 60'
+echo 'PS1=; echo inner shell' >"$work/rc"
+keys 'sh -c '"'"'$dlock $key bash --rcfile $work/rc --noediting -i; echo went"" on'"'"'\n'
+shows '^inner shell$'
+keys '\003'
+keys 'echo a""b\n'
+shows '^ab$'
+keys 'exit 0\n'
+check "Ctrl-C at an inner shell's prompt does not reach the script" shows '^went on$'
+keys 'sh -c '"'"'$dlock $key timeout -s INT 0.1 sleep 60; echo went"" on'"'"'\n'
+check 'an INT that the command sends to its group is not typed' shows '^went on$'
+keys 'echo "<$($dlock $key head -n 1)>"\n'
+until_true 20 held
+keys 'typed\n'
+check 'a command in $(...) can read the terminal' shows '^<typed>$'
+
 # What ignores TERM would go on if somebody let it.
 for case in 'the job is stopped for longer than the lease' \
     'the lock is broken while it is stopped'; do
