@@ -1,6 +1,8 @@
 /* Reads the arguments and the environment. */
 #include "command.h"
 
+#include "url_file.h"
+
 #include <ctype.h>
 #include <getopt.h>
 #include <stdarg.h>
@@ -26,7 +28,9 @@ enum {
     OPTION_PROMETHEUS,
     OPTION_MAX_LOCKS,
     OPTION_FORCE,
-    OPTION_MAX_HOLD
+    OPTION_MAX_HOLD,
+    OPTION_LABEL,
+    OPTION_URL_FILE
 };
 
 /* '+' stops at the first word that is not an option. ':' reports a missing value differently from
@@ -42,6 +46,10 @@ static const struct option names[] = {
     {"conflict-exit-code", required_argument, NULL, 'E'},
     {"command", required_argument, NULL, 'c'},
     {"url", required_argument, NULL, 'u'},
+    {"u", required_argument, NULL, 'u'},   /* these two are older than --url-file */
+    {"ur", required_argument, NULL, 'u'},
+    {"url-file", required_argument, NULL, OPTION_URL_FILE},
+    {"label", required_argument, NULL, OPTION_LABEL},
     {"verbose", no_argument, NULL, 'v'},
     {"help", no_argument, NULL, 'h'},
     {"h", no_argument, NULL, 'h'},   /* this abbreviation is older than --holders */
@@ -52,6 +60,7 @@ static const struct option names[] = {
     {"no-fork", no_argument, NULL, 'F'},
     {"holders", required_argument, NULL, OPTION_HOLDERS},
     {"lease", required_argument, NULL, OPTION_LEASE},
+    {"l", required_argument, NULL, OPTION_LEASE},   /* older than --label */
     {"ttl", required_argument, NULL, OPTION_LEASE},
     {"keep", required_argument, NULL, OPTION_KEEP},
     {"grace", required_argument, NULL, OPTION_GRACE},
@@ -64,35 +73,13 @@ static const struct option names[] = {
     {"watch", no_argument, NULL, OPTION_WATCH},
     {"prometheus", no_argument, NULL, OPTION_PROMETHEUS},
     {"max-locks", required_argument, NULL, OPTION_MAX_LOCKS},
+    {"max", required_argument, NULL, OPTION_MAX_LOCKS},   /* these two are older than --max-hold */
+    {"max-", required_argument, NULL, OPTION_MAX_LOCKS},
     {"force", no_argument, NULL, OPTION_FORCE},
     {NULL, 0, NULL, 0},
 };
 
-static const char help[] =
-    "usage: dlock [OPTION...] [--] KEY COMMAND [ARG...]   or   KEY -c 'SHELL LINE'\n"
-    "       dlock [OPTION...] hold KEY | status [KEY] | break KEY | doctor [PREFIX]\n"
-    "Runs COMMAND while holding the lock KEY, shared by all hosts that use one Redis.\n"
-    "  -u, --url URL       the Redis servers (default: $DLOCK_URL, then $REDIS_URL)\n"
-    "  -w, --wait SECONDS  wait at most this long;  -n, --nonblock: do not wait\n"
-    "  -s, --shared        lock for reading;  -x, --exclusive: for writing (default)\n"
-    "      --holders N     allow N holders at a time, each with a seat from 0 to N-1\n"
-    "      --lease SECONDS the lock expires this soon if the host dies (default: 30)\n"
-    "      --keep SECONDS  for cron on many hosts: implies -n; if COMMAND succeeds,\n"
-    "                      the lock stays held until SECONDS after it was acquired\n"
-    "      --on-lost WHAT  if the lock is lost: term (default), kill or ignore\n"
-    "      --grace SECONDS time from TERM to KILL (default: 1/4 lease, at most 5)\n"
-    "      --no-scripts    if the server has no Lua;  --insecure: skip TLS checks\n"
-    "  -v, --verbose;  -h, --help;  -V, --version;  --json (for status and doctor)\n"
-    "hold    holds the lock until standard input (a pipe or terminal) ends\n"
-    "status  shows holders and waiters; exit status 0 if KEY is held, 1 if it is free\n"
-    "        without KEY: all locks, or --match PATTERN;  also --watch, --prometheus\n"
-    "break   takes the lock from its holders, or exits with 1;  --force: even data\n"
-    "doctor  checks the server; exit status 0 if fine, 1 for warnings, 2 for problems\n"
-    "COMMAND gets $DLOCK_KEY, $DLOCK_FENCE, $DLOCK_OWNER and $DLOCK_SEAT.\n"
-    "Exit status: COMMAND's, or 1 lock is held (or -E CODE), 64 usage, 69 no server,\n"
-    "71 system error, 75 lock lost, 77 refused, 126/127 cannot run, 128+n signal n.\n"
-    "If the lock is lost or dlock is killed, COMMAND and its descendants are ended.\n"
-    "See man dlock for the limits: other users' processes, suspend, a killed guard.\n";
+static const char digits[] = "0123456789";
 
 static void usage(const char *format, ...) __attribute__((format(printf, 1, 2), noreturn));
 
@@ -107,35 +94,66 @@ static void usage(const char *format, ...)
     exit(STATUS_USAGE);
 }
 
+static bool is_number(const char *word)
+{
+    return word != NULL && *word != '\0' && word[strspn(word, digits)] == '\0';
+}
+
+/* For `flock 9` and `flock -u 9`, which lock and unlock a file that the shell has opened. */
+static void refuse_descriptor(void)
+{
+    usage("dlock cannot lock or unlock a file descriptor; to lock several steps of a script, use "
+          "dlock hold KEY, as in the example of man dlock");
+}
+
 /* Names the option without its value, which may be a URL with a password. */
 static void refuse_option(int problem, char **argv)
 {
     const char *word = argv[optind - 1];
     char letter[] = {'-', (char)optopt, '\0'};
     bool is_letter = optopt > 0 && optopt < OPTION_LEASE;
+    if (!is_letter && strcmp(word, "--unlock") == 0) {
+        refuse_descriptor();
+    }
     usage("%.*s %s", is_letter ? 2 : (int)strcspn(word, "="), is_letter ? letter : word,
           problem == ':'             ? "needs a value"
           : optopt == 0 || is_letter ? "is not an option"
                                      : "takes no value");
 }
 
-/* Returns milliseconds, rounded up. A double would make 2008 ms of "2.007". */
-static int64_t read_seconds(const char *option, const char *text, int64_t least_ms)
+/* Returns 0 if the text is not a unit. */
+static int64_t unit_ms(const char *text)
 {
-    static const char digits[] = "0123456789";
+    static const char units[] = "smhd";
+    static const int64_t lengths[] = {1000, 60000, 3600000, 86400000};
+    const char *unit = strchr(units, *text != '\0' ? *text : 's');
+    return unit != NULL && strlen(text) <= 1 ? lengths[unit - units] : 0;
+}
+
+/* Returns milliseconds, rounded up. A double would make 2008 ms of "2.007". */
+static int64_t read_time(const char *option, const char *text, int64_t least_ms)
+{
     size_t whole = strspn(text, digits);
     const char *fraction = text + whole + (text[whole] == '.');
     size_t decimals = strspn(fraction, digits);
+    int64_t unit = unit_ms(fraction + decimals);
+    if (whole + decimals == 0 || unit == 0) {
+        usage("%s needs a time, such as 10, 0.5, 90s, 5m, 2h or 1d", option);
+    }
     int64_t ms = 0;
     for (size_t i = 0; i < whole && ms <= MS_MAX; i++) {
-        ms = 10 * ms + (text[i] - '0');
+        ms = 10 * ms + (text[i] - '0') * unit;
     }
-    for (size_t i = 0; i < 3; i++) {
-        ms = 10 * ms + (i < decimals ? fraction[i] - '0' : 0);
+    int64_t fraction_ms = 0;
+    bool has_rest = false;
+    for (size_t i = decimals; i > 0; i--) {
+        fraction_ms += (fraction[i - 1] - '0') * unit;
+        has_rest = has_rest || fraction_ms % 10 != 0;
+        fraction_ms /= 10;
     }
-    bool has_rest = decimals > 3 && strspn(fraction + 3, "0") < decimals - 3;
-    if (whole + decimals == 0 || fraction[decimals] != '\0' || ms + has_rest > MS_MAX) {
-        usage("%s needs a number of seconds, such as 10 or 0.5", option);
+    ms += fraction_ms;
+    if (ms + has_rest > MS_MAX) {
+        usage("the time of %s is too long", option);
     }
     if (ms < least_ms) {
         usage("%s must be at least %g seconds", option, (double)least_ms / 1000);
@@ -182,16 +200,22 @@ static void read_long_option(struct settings *settings, int option, char **argv)
         settings->seats = read_number("--holders needs a number", optarg, 1, DLOCK_HOLDERS_MAX);
         break;
     case OPTION_LEASE:
-        settings->lease_ms = read_seconds("--lease", optarg, LEASE_MIN_MS);
+        settings->lease_ms = read_time("--lease", optarg, LEASE_MIN_MS);
         break;
     case OPTION_KEEP:
-        settings->keep_ms = read_seconds("--keep", optarg, 1);
+        settings->keep_ms = read_time("--keep", optarg, 1);
         break;
     case OPTION_GRACE:
-        settings->grace_ms = read_seconds("--grace", optarg, 0);
+        settings->grace_ms = read_time("--grace", optarg, 0);
         break;
     case OPTION_MAX_HOLD:
-        settings->max_hold_ms = read_seconds("--max-hold", optarg, 1);
+        settings->max_hold_ms = read_time("--max-hold", optarg, 1);
+        break;
+    case OPTION_LABEL:
+        settings->label = *optarg != '\0' ? optarg : NULL;
+        break;
+    case OPTION_URL_FILE:
+        settings->url_file = optarg;
         break;
     case OPTION_ON_LOST:
         settings->on_lost = read_on_lost(optarg);
@@ -232,7 +256,7 @@ static void read_option(struct settings *settings, int option, char **argv, char
         settings->wait_ms = 0;
         break;
     case 'w':
-        settings->wait_ms = read_seconds("-w", optarg, 0);
+        settings->wait_ms = read_time("-w", optarg, 0);
         break;
     case 'E':
         settings->busy_status = read_number("-E needs an exit status", optarg, 0, 255);
@@ -243,13 +267,13 @@ static void read_option(struct settings *settings, int option, char **argv, char
     case 'u':
         free(settings->url);
         settings->url = move_secret(optarg);
+        settings->url_file = NULL;
         break;
     case 'v':
         settings->verbose = true;
         break;
     case 'h':
-        fputs(help, stdout);
-        exit(STATUS_FINE);
+        show_help();
     case 'V':
         printf("dlock %d.%d.%d\n", DLOCK_VERSION_MAJOR, DLOCK_VERSION_MINOR, DLOCK_VERSION_PATCH);
         exit(STATUS_FINE);
@@ -337,8 +361,7 @@ static bool read_alias(struct settings *settings, int argc, char **argv, char **
         return false;
     }
     if (strcmp(word, "help") == 0 && optind == argc) {
-        fputs(help, stdout);
-        exit(STATUS_FINE);
+        show_help();
     }
     if (strcmp(word, "list") != 0) {
         return false;
@@ -378,6 +401,9 @@ static void read_command(struct settings *settings, char **rest, char *line)
         rest++;
     } else if (*rest != NULL && **rest == '-') {
         usage("put options before the key, and put -- before a command that begins with -");
+    }
+    if (*rest == NULL && is_number(settings->key)) {
+        refuse_descriptor();
     }
     if (*rest == NULL) {
         usage("the command to run is missing");
@@ -422,22 +448,30 @@ static void check_status(const struct settings *settings)
     }
 }
 
-/* A host that waited for a kept lock would run the job again. */
-static void check_keep(struct settings *settings)
+static void check_job(const struct settings *settings)
 {
-    if (settings->keep_ms == 0) {
-        return;
-    }
-    if (settings->action != ACTION_RUN) {
-        usage("--keep works only with a command");
-    }
-    if (settings->wait_ms > 0) {
-        usage("--keep never waits, so it cannot be combined with -w");
+    if (settings->action != ACTION_RUN && (settings->keep_ms > 0 || settings->max_hold_ms > 0)) {
+        usage("%s works only with a command", settings->keep_ms > 0 ? "--keep" : "--max-hold");
     }
     if (settings->keep_ms > DLOCK_EXPIRY_MAX_MS) {
         usage("--keep must be at most 30 days");
     }
-    settings->wait_ms = 0;
+    if (settings->label != NULL && settings->action != ACTION_RUN &&
+        settings->action != ACTION_HOLD) {
+        usage("--label works only with a command, or with hold");
+    }
+}
+
+/* The error does not name the file, because that argument may be the URL itself. */
+static void read_url_file(struct settings *settings)
+{
+    static char url[URL_FILE_MAX + 1];
+    const char *error = url_file_read(settings->url_file, url);
+    if (error != NULL) {
+        usage("the file of --url-file %s", error);
+    }
+    free(settings->url);
+    settings->url = move_secret(url);
 }
 
 /* An empty variable is an error. Falling back to the next one could make this host use a different
@@ -445,6 +479,9 @@ static void check_keep(struct settings *settings)
 static void find_url(struct settings *settings)
 {
     static const char *const variables[] = {"DLOCK_URL", "REDIS_URL"};
+    if (settings->url_file != NULL) {
+        read_url_file(settings);
+    }
     for (size_t i = 0; settings->url == NULL && i < 2; i++) {
         const char *value = getenv(variables[i]);
         if (value != NULL && *value == '\0') {
@@ -488,6 +525,9 @@ void read_arguments(struct settings *settings, int argc, char **argv)
         settings->title_size += strlen(argv[i]) + 1;
     }
     const char *word = next_word(settings, argc, argv, &line, &is_plain);
+    if (word == NULL && is_number(settings->url)) {
+        refuse_descriptor();
+    }
     if (word != NULL && !is_plain && read_action(settings, word)) {
         settings->key = next_word(settings, argc, argv, &line, &is_plain);
         /* After "--", getopt would go back to the key. */
@@ -508,7 +548,7 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     }
     check_holders(settings);
     check_status(settings);
-    check_keep(settings);
+    check_job(settings);
     if (settings->grace_ms < 0) {
         settings->grace_ms = settings->lease_ms / 4 < GRACE_MS ? settings->lease_ms / 4 : GRACE_MS;
     } else if (settings->grace_ms > settings->lease_ms / 2) {

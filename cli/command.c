@@ -1,6 +1,8 @@
 /* The functions that all actions share: messages, exit statuses and opening a factory. */
 #include "command.h"
 
+#include "line.h"
+
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -20,6 +22,7 @@ void complain(const char *format, ...)
             *c = '?';
         }
     }
+    line_clear();
     fprintf(stderr, "dlock: %s\n", text);
 }
 

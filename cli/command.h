@@ -13,7 +13,11 @@
  *   table        prints locks as a table        metrics    prints them for Prometheus
  *   watch        repeats status                 changes    prints what has changed
  *   screen       draws on a terminal            text       escapes keys, formats times
- *   slips        refuses a guessed action    proc_text  parses the files of /proc */
+ *   waiting      says why nothing happens       look       reads a busy lock's holder
+ *   line         draws one line of progress     label      describes this holder
+ *   url_file     reads the file of --url-file   url_text   finds the URL in that file
+ *   help         has the text of --help
+ *   slips        refuses a guessed action       proc_text  parses the files of /proc */
 #ifndef COMMAND_H
 #define COMMAND_H
 
@@ -49,11 +53,13 @@ struct settings {
     enum action action;
     enum on_lost on_lost;
     char *url;            /* allocated; never printed, because it may hold a password           */
+    const char *url_file; /* --url-file, unless a later -u has replaced it; or NULL             */
+    const char *label;    /* --label; NULL = not given                                          */
     const char *key;      /* ACTION_DOCTOR: the prefix of its test key, or NULL                 */
                        /* ACTION_STATUS: NULL = all locks                                    */
     const char *match;    /* --match; NULL = not given                                          */
     char **command;       /* ends with NULL                                                     */
-    int64_t wait_ms;      /* 0 = one attempt; DLOCK_FOREVER                                     */
+    int64_t wait_ms;      /* 0 = one attempt; DLOCK_FOREVER. With --keep: only for the server   */
     int64_t lease_ms;
     int64_t keep_ms;      /* --keep; 0 = release the lock when the command ends                 */
     int64_t grace_ms;     /* from TERM to KILL                                                  */
@@ -112,6 +118,9 @@ void set_private(const int ends[2], int flags);
 
 /* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
 void read_arguments(struct settings *settings, int argc, char **argv);
+
+/* Prints the help, and exits. */
+void show_help(void) __attribute__((noreturn));
 
 /* Exits if a user at a terminal has mistaken a key for an action, as in `dlock unlock backup`. */
 void refuse_slip(const struct settings *settings);

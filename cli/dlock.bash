@@ -15,8 +15,8 @@ _dlock()
     local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} first
     local options='--url --nonblock --wait --conflict-exit-code --command --lease --keep --on-lost
         --grace --shared --exclusive --holders --no-scripts --insecure --json --verbose --help
-        --version --match --watch --prometheus --max-locks --force
-        -u -n -w -E -c -s -x -v -h -V'
+        --version --match --watch --prometheus --max-locks --force --url-file --label --max-hold
+        --close -o -u -n -w -E -c -s -x -v -h -V'
     [[ $word != = ]] || word=
     [[ $before != = ]] || before=${COMP_WORDS[COMP_CWORD - 2]}
     if [[ $word == --*=* ]]; then # before version 4, bash does not split words at "="
@@ -26,7 +26,8 @@ _dlock()
     for ((first = 1; first < COMP_CWORD; first++)); do
         case ${COMP_WORDS[first]} in
         -[uwEc] | -[nsvx][uwEc] | --url | --wait | --conflict-exit-code | --command | --lease | \
-            --keep | --on-lost | --grace | --holders | --match | --max-locks)
+            --keep | --on-lost | --grace | --holders | --match | --max-locks | --url-file | \
+            --label | --max-hold)
             [[ ${COMP_WORDS[first + 1]} != = ]] || ((first++))
             ((first++))
             ;;
@@ -48,6 +49,8 @@ _dlock()
         fi
     elif [[ $before == --on-lost ]]; then
         _dlock_offer -W 'term kill ignore' -- "$word"
+    elif [[ $before == --url-file ]]; then
+        COMPREPLY=() # bash then offers files
     elif [[ $word == -* ]]; then
         _dlock_offer -W "$options" -- "$word"
     elif ((first == COMP_CWORD)) && [[ ${COMP_WORDS[first]} != --*=* ]]; then

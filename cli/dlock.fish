@@ -7,7 +7,8 @@ function __dlock_operands
     while set -q words[1]
         switch $words[1]
             case -{,n,s,v,x}{u,w,E,c} --url --wait --conflict-exit-code --command --lease \
-                --keep --on-lost --grace --holders --match --max-locks
+                --keep --on-lost --grace --holders --match --max-locks --url-file --label \
+                --max-hold
                 set -e words[1]
             case --
                 break
@@ -53,8 +54,9 @@ complete $action -a help -d 'Print the help'
 
 set -l option -c dlock -n __dlock_takes_options
 complete $option -s u -l url -x -d 'The Redis servers'
+complete $option -l url-file -rF -d 'Read the URL from a file'
 complete $option -s n -l nonblock -d 'Do not wait for the lock'
-complete $option -s w -l wait -x -d 'Wait at most this many seconds'
+complete $option -s w -l wait -x -d 'Wait at most this long'
 complete $option -s E -l conflict-exit-code -x -d 'Exit status if the lock is held'
 complete $option -s c -l command -x -d 'Run a line with the shell'
 complete $option -s s -l shared -d 'Lock for reading'
@@ -63,7 +65,10 @@ complete $option -l holders -x -d 'Allow this number of holders at a time'
 complete $option -l lease -x -d 'The lock expires this soon if the host dies'
 complete $option -l keep -x -d 'Keep the lock after the command has succeeded'
 complete $option -l on-lost -x -a 'term kill ignore' -d 'If the lock is lost'
-complete $option -l grace -x -d 'Seconds from TERM to KILL'
+complete $option -l grace -x -d 'Time from TERM to KILL'
+complete $option -l max-hold -x -d 'End the command after this time'
+complete $option -l label -x -d 'Describe this holder'
+complete $option -s o -l close -d 'No message about processes that are left running'
 complete $option -l no-scripts -d 'For a server without Lua'
 complete $option -l insecure -d 'Skip TLS checks'
 complete $option -l json -d 'status, doctor: print JSON'

@@ -3,17 +3,21 @@
 
 local -a options_of_dlock=(
     {-u+,--url=}'[the Redis servers]:URL:'
+    '--url-file=[read the URL from a file]:file:_files'
     {-n,--nonblock}'[do not wait for the lock]'
-    {-w+,--wait=}'[wait at most this long]:seconds:'
+    {-w+,--wait=}'[wait at most this long]:time:'
     {-E+,--conflict-exit-code=}'[exit status if the lock is held]:exit status:'
     {-c+,--command=}'[run a line with the shell]:shell line:_cmdstring'
     {-s,--shared}'[lock for reading]'
     {-x,--exclusive}'[lock for writing]'
     '--holders=[allow this number of holders at a time]:number:'
-    '--lease=[the lock expires this soon if the host dies]:seconds:'
-    '--keep=[keep the lock after the command has succeeded]:seconds:'
+    '--lease=[the lock expires this soon if the host dies]:time:'
+    '--keep=[keep the lock after the command has succeeded]:time:'
     '--on-lost=[what happens to the command if the lock is lost]:signal:(term kill ignore)'
-    '--grace=[time from TERM to KILL]:seconds:'
+    '--grace=[time from TERM to KILL]:time:'
+    '--max-hold=[end the command after this time]:time:'
+    '--label=[describe this holder]:text:'
+    {-o,--close}'[no message about processes that are left running]'
     '--no-scripts[for a server without Lua]'
     '--insecure[skip TLS checks]'
     '--json[status, doctor: print JSON]'
@@ -40,7 +44,7 @@ local -i first
 for ((first = 2; first < CURRENT; first++)); do
     case $words[first] in
     --) ((first++)); break ;;
-    -(|[nsvx])[uwEc] | \
+    -(|[nsvx])[uwEc] | --(url-file|label|max-hold) | \
         --(url|wait|conflict-exit-code|command|lease|keep|on-lost|grace|holders|match|max-locks))
         ((first++))
         ;;

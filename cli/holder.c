@@ -1,7 +1,9 @@
 #include "holder.h"
 
 #include "describe.h"
+#include "label.h"
 #include "library.h"
+#include "line.h"
 #include "snapshot.h"
 #include "system.h"
 #include "text.h"
@@ -30,6 +32,7 @@ static void on_event(const dlock_event *event, void *user)
             complain("%s", event->text);
         }
         snprintf(holder->trouble, sizeof holder->trouble, "%s", event->text);
+        holder->was_late = holder->was_late || library_is_late(event->text);
     }
 }
 
@@ -64,37 +67,14 @@ static void done(dlock_lock *lock, bool answer, void *user)
     (void)user;
 }
 
-enum { LABEL_MAX = 64, RETRY_MS = 200 };
+enum {
+    RETRY_MS = 200,
+    LATE_SERVER_MS = 10000,   /* for all attempts, if neither -w nor -n is given */
+    LATE_REPLY_MS = 4000      /* for each reply, once the server has been late   */
+};
 
-static const char *program_of(const struct settings *settings)
-{
-    const char *command = settings->command != NULL ? settings->command[0] : "dlock hold";
-    const char *slash = strrchr(command, '/');
-    return slash != NULL ? slash + 1 : command;
-}
-
-/* "HOST:PID COMMAND", for `dlock status`. Arguments are left out, because they may be secret. A
- * label that is too long loses the command first: host and pid are enough to find the holder. */
-static void write_label(char label[LABEL_MAX + 1], const struct settings *settings,
-                        const char *suffix)
-{
-    int room = LABEL_MAX - (int)strlen(suffix);
-    char host[LABEL_MAX + 1] = "";
-    char process[24];
-    int length = snprintf(process, sizeof process, ":%ld", (long)getpid());
-    gethostname(host, sizeof host - 1);
-    snprintf(label, (size_t)room + 1, "%.*s%s %s", room - length, host, process,
-             program_of(settings));
-    memcpy(label + strlen(label), suffix, strlen(suffix) + 1);
-    for (char *c = label; *c != '\0'; c++) {
-        if (*c < ' ' || *c > '~') {
-            *c = '?';
-        }
-    }
-}
-
-/* One acquire. False: `signal` interrupted it. */
-static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signal)
+/* One acquire, which is cancelled at the time `until`. False: `signal` interrupted it. */
+static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struct signal *signal)
 {
     char label[LABEL_MAX + 1];
     write_label(label, holder->settings, "");
@@ -109,17 +89,13 @@ static bool acquire(struct holder *holder, int64_t wait_ms, struct signal *signa
                              .label = no_scripts ? NULL : label,
                              .holders = holders_of(holder->settings)};
     holder->asked_at = clock_ms();
-    if (!library_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options,
-                               done, &holder->cause)) {
-        return true;
+    holder->was_late = false;
+    if (library_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options, done,
+                              &holder->cause) &&
+        !waiting_for_acquire(&holder->waiting, &holder->lock, until, signal)) {
+        return false;
     }
-    while (dlock_is_pending(&holder->lock)) {
-        signals_wait(dlock_fd(holder->factory), -1, NEVER);
-        if (signals_end(signal)) {
-            return false;
-        }
-        dlock_process(holder->factory);
-    }
+    waiting_note_failure(&holder->waiting, dlock_why(&holder->lock), holder->cause);
     return true;
 }
 
@@ -149,23 +125,73 @@ static void tell_waiting(const struct holder *holder, const dlock_error *error)
         tell_holders(holder);
     }
     if (settings->wait_ms == DLOCK_FOREVER) {
-        complain("there is no time limit; -w SECONDS sets one, and -n does not wait");
+        complain("there is no time limit; -w TIME sets one, and -n does not wait");
     }
 }
 
+/* A single attempt gives TIMEOUT only if the lease was over before its reply came. */
+static bool is_late(const struct holder *holder, const dlock_error *error)
+{
+    return error->code == DLOCK_TIMEOUT ||
+           (error->code == DLOCK_UNREACHABLE && (holder->was_late || library_is_late(error->text)));
+}
+
+/* For how long single attempts are repeated after this error. With -w but without --keep, the
+ * library repeats them itself. */
+static int64_t patience_ms(const struct holder *holder, const dlock_error *error)
+{
+    const struct settings *settings = holder->settings;
+    if (settings->wait_ms == DLOCK_FOREVER) {
+        return is_late(holder, error) ? LATE_SERVER_MS : 0;
+    }
+    bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error);
+    return settings->keep_ms > 0 && is_away ? settings->wait_ms : 0;
+}
+
+/* Makes single attempts until the server replies, so it never waits for the lock. One long timeout
+ * would not do: a lease counts from the request, and a dead connection would use up all the time. */
+static bool reach_server(struct holder *holder, struct signal *signal, dlock_error *error)
+{
+    const struct settings *settings = holder->settings;
+    const dlock_error *why = dlock_why(&holder->lock);
+    int64_t began = clock_ms();
+    for (int64_t until = NEVER; until == NEVER || clock_ms() < until;) {
+        if (!acquire(holder, 0, until, signal)) {
+            return false;
+        }
+        if (why->code == DLOCK_CANCELLED) {   /* the time is up, and the last error stays */
+            return true;
+        }
+        *error = *why;
+        if (settings->wait_ms != 0 && is_late(holder, error)) {
+            library_allow_late_replies(holder->factory,
+                                       earlier(LATE_REPLY_MS, settings->lease_ms / 4));
+        }
+        int64_t limit_ms = patience_ms(holder, error);
+        if (limit_ms > 0 && until == NEVER && settings->verbose) {
+            complain("waiting up to %s for the server: %s", text_duration(limit_ms).text,
+                     error->text);
+        }
+        until = began + limit_ms;
+        if (!waiting_pause(&holder->waiting, earlier(until, clock_ms() + RETRY_MS), signal)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The first attempt shows whether the server is reachable, so that dlock does not wait forever for
- * a mistyped host name. With -w, dlock waits for the server too. `error` receives the result, and
- * holder->cause its cause. */
+ * a mistyped host name. With -w, dlock waits for the server too. A host that waited for a kept lock
+ * would run the job again. `error` receives the result, and holder->cause its cause. */
 static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_error *error)
 {
     const struct settings *settings = holder->settings;
     const dlock_error *why = dlock_why(&holder->lock);
     int64_t began = clock_ms();
-    int64_t wait_ms = settings->wait_ms;
-    if (!acquire(holder, 0, signal)) {
+    int64_t wait_ms = settings->keep_ms > 0 ? 0 : settings->wait_ms;
+    if (!reach_server(holder, signal, error)) {
         return false;
     }
-    *error = *why;
     struct cause first_cause = holder->cause;
     if (wait_ms == 0 ||
         (why->code != DLOCK_BUSY && (why->code != DLOCK_UNREACHABLE || wait_ms == DLOCK_FOREVER))) {
@@ -180,7 +206,7 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
             return true;
         }
     }
-    if (!acquire(holder, wait_ms, signal)) {
+    if (!acquire(holder, wait_ms, NEVER, signal)) {
         return false;
     }
     /* If no server failed, but the time left was too short for a reply, the first result stays. */
@@ -208,18 +234,23 @@ static void tell_gave_up(const struct holder *holder)
     const struct settings *settings = holder->settings;
     tell_holders(holder);
     if (settings->keep_ms > 0) {
-        complain("--keep does not wait");
+        complain("--keep does not wait for the lock");
     } else if (settings->wait_ms == 0) {
-        complain("-n does not wait; -w SECONDS does");
+        complain("-n does not wait; -w TIME does");
     } else if (settings->wait_ms != DLOCK_FOREVER) {
         complain("the %.3f s of -w have passed", (double)settings->wait_ms / 1000);
     }
 }
 
+static bool is_busy(const dlock_error *error)
+{
+    return error->code == DLOCK_BUSY || error->code == DLOCK_TIMEOUT;
+}
+
 static void tell_not_acquired(const struct holder *holder, const dlock_error *error)
 {
     const struct settings *settings = holder->settings;
-    bool is_held = error->code == DLOCK_BUSY || error->code == DLOCK_TIMEOUT;
+    bool is_held = is_busy(error);
     if (settings->verbose || !is_held) {
         complain("%s", error->text);
         words_tell(settings, holder->factory);
@@ -248,7 +279,7 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         *status = status_of(settings, error.code);
         return false;
     }
-    library_rename(holder->factory, program_of(settings));   /* readers and waiters have no label */
+    library_rename(holder->factory, job_name(settings));   /* readers and waiters have no label */
     library_omit_advice(holder->factory);
     if (dlock_fd(holder->factory) < 0 || !signals_open()) {
         complain("cannot wait for events: %s", strerror(errno));
@@ -256,7 +287,10 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         *status = STATUS_SYSTEM;
         return false;
     }
-    bool ended = !acquire_in_time(holder, &signal, &error);
+    waiting_open(&holder->waiting, settings, holder->factory);
+    bool ended = !acquire_in_time(holder, &signal, &error) ||
+                 (is_busy(&error) && !waiting_explain_skip(&holder->waiting, &signal));
+    line_clear();
     if (!ended && dlock_is_acquired(&holder->lock)) {
         if (settings->verbose) {
             tell_acquired(holder, clock_ms() - began);

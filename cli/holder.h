@@ -5,6 +5,7 @@
 #include "command.h"
 #include "library.h"
 #include "signals.h"
+#include "waiting.h"
 
 struct holder {
     const struct settings *settings;
@@ -12,6 +13,8 @@ struct holder {
     dlock_lock lock;
     int64_t asked_at;    /* on clock_ms(): when the acquire was started */
     struct cause cause;  /* of its failure */
+    bool was_late;       /* a server has accepted a connection, but has not replied in time */
+    struct waiting waiting;
     bool lost;
     bool told;           /* the loss has been printed */
     char trouble[256];   /* why the last connection ended; "": none did */

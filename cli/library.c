@@ -90,6 +90,108 @@ bool library_lacks_time(struct cause cause)
     return cause.number == DLOCKI_CAUSE_NO_TIME;
 }
 
+bool library_lacks_expiry(struct cause cause)
+{
+    return cause.number == DLOCKI_CAUSE_DATA;
+}
+
+/* Events have only a text, and so has an error in a connection's first commands. */
+bool library_is_late(const char *text)
+{
+    const char *const signs[] = {"did not reply in time", "TLS handshake in time",
+                                 dlocki_cause_says(DLOCKI_CAUSE_LOADING),
+                                 dlocki_cause_says(DLOCKI_CAUSE_BUSY)};
+    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++) {
+        if (strstr(text, signs[i]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* command_timeout_ms stays, because it also limits how long dlock_close() delays a Ctrl-C. */
+void library_allow_late_replies(dlock_factory *factory, int64_t timeout_ms)
+{
+    dlocki_factory_lock(factory);
+    if (factory->command_timeout_ms == DLOCK_DEFAULT_COMMAND_TIMEOUT_MS) {
+        factory->reply_timeout_ms = dlocki_most(factory->reply_timeout_ms, timeout_ms);
+    }
+    dlocki_factory_unlock(factory);
+}
+
+struct progress library_progress(const dlock_lock *lock)
+{
+    struct progress progress = {.why.code = DLOCK_OK};
+    int names;
+    dlocki_record *record = dlocki_record_lock(lock, &names);
+    if (record != NULL) {
+        progress = (struct progress){record->_why, {dlocki_origin_of(record).cause}, record->_place};
+        dlocki_factory_unlock(record->_factory);
+    }
+    return progress;
+}
+
+static void ignore_answer(dlock_lock *request, bool answer, void *user)
+{
+    (void)request;
+    (void)answer;
+    (void)user;
+}
+
+bool library_inspect_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                           dlock_info *info)
+{
+    dlocki_request call = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, NULL);
+    const dlocki_subject subject = {.info = info, .seat = -1};
+    call.subject = &subject;
+    return dlocki_start(request, &call, ignore_answer, NULL);
+}
+
+bool library_question_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                            enum question question, int server, struct buffer reply)
+{
+    static const dlocki_query queries[] = {
+        [QUESTION_EXPIRY] = {.command = "PTTL"},
+        [QUESTION_CLIENTS] = {.command = "EVAL", .script = DLOCKI_SCRIPT_CLIENTS, .by_key = true},
+        [QUESTION_NAMES] = {.command = "CLIENT LIST", .reply.only_names = true, .by_key = true},
+    };
+    static dlocki_query query;
+    dlocki_request call = dlocki_key_request(DLOCKI_EVENT_QUERY, factory, key, NULL);
+    const dlocki_subject subject = {.query = &query};
+    query = queries[question];
+    query.server = server;
+    query.reply.bytes = reply.bytes;
+    query.reply.size = reply.size;
+    reply.bytes[0] = '\0';
+    call.subject = &subject;
+    return dlocki_start(request, &call, ignore_answer, NULL);
+}
+
+/* The time is in the first line, and the sharers follow. */
+int64_t library_read_clients(const char *reply, dlock_client *first)
+{
+    dlocki_part rest = {reply, reply + strlen(reply)};
+    dlocki_part time = dlocki_part_next(&rest, '\n');
+    dlocki_part sharer = dlocki_part_next(&rest, '\n');
+    int64_t now_us = 0;
+    if (dlocki_strip(&sharer, "s ", "")) {
+        (void)dlocki_client_read(sharer, false, first);
+    }
+    bool has_time = dlocki_strip(&time, "t ", "") && dlocki_number(time, DLOCKI_NUMBER_MAX, &now_us);
+    return has_time ? now_us : 0;
+}
+
+void library_read_name(const char *reply, dlock_client *client)
+{
+    dlocki_client_name(reply, client);
+}
+
+int64_t library_granted_us(const dlock_info *info)
+{
+    int64_t fence = (int64_t)info->fence;
+    return info->held && !info->foreign && fence >= DLOCKI_FENCE_MIN ? fence : 0;
+}
+
 void library_omit_advice(dlock_factory *factory)
 {
     factory->omits_advice = true;

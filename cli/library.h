@@ -49,6 +49,53 @@ struct cause library_try_inspect(dlock_factory *factory, const char *key, dlock_
 bool library_lacks_scripts(const dlock_error *error, struct cause cause);
 bool library_lacks_time(struct cause cause);
 
+/* Was the lock busy because of another program's value that has no expiry? */
+bool library_lacks_expiry(struct cause cause);
+
+/* Does this error's text say that a server has accepted the connection, but is slow or not ready? */
+bool library_is_late(const char *text);
+
+/* Waits this long for each reply from now on, unless the URL has set command_timeout_ms. */
+void library_allow_late_replies(dlock_factory *factory, int64_t timeout_ms);
+
+/* The state of a pending acquire. */
+struct progress {
+    dlock_error why;   /* of the last attempt; OK = none has failed */
+    struct cause cause;
+    int64_t place;     /* in the queue, from 1; 0 = none            */
+};
+
+struct progress library_progress(const dlock_lock *lock);
+
+/* As dlock_inspect, but without blocking. `info` is valid once `request` is no longer pending. */
+bool library_inspect_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                           dlock_info *info);
+
+enum question {
+    QUESTION_EXPIRY,    /* PTTL                       */
+    QUESTION_CLIENTS,   /* for library_read_clients() */
+    QUESTION_NAMES      /* for library_read_name()    */
+};
+
+struct buffer {
+    char *bytes;
+    size_t size;
+};
+
+/* Asks the key's server without blocking; in a quorum, the server with this number, from 1. Only
+ * one question may be pending at a time. */
+bool library_question_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                            enum question question, int server, struct buffer reply);
+
+/* Returns the server's time in microseconds, or 0. If the lock is shared, fills in `first`. */
+int64_t library_read_clients(const char *reply, dlock_client *first);
+
+/* Fills in the name of the client's owner, if the reply has it. */
+void library_read_name(const char *reply, dlock_client *client);
+
+/* The server's time in microseconds at which the lock was granted; 0 = unknown. */
+int64_t library_granted_us(const dlock_info *info);
+
 /* Keeps the advice that names the options of C programs out of the factory's errors. */
 void library_omit_advice(dlock_factory *factory);
 

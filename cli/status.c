@@ -196,6 +196,18 @@ static void print_waiters(FILE *out, const dlock_listing *lock)
     }
 }
 
+/* The value may be another program's data, so this advises no break without a check. */
+static void print_no_expiry(FILE *out, const dlock_info *lock)
+{
+    fputs("  for      ever, unless it is released\n"
+          "  warning  The key has no expiry, so clients may wait or skip their job for ever.\n",
+          out);
+    fputs(lock->foreign ? "           If it is a program's data, choose another key for the lock.\n"
+                          "           If it is a lock whose holder is gone, use dlock break.\n"
+                        : "           If its holder is gone, use dlock break.\n",
+          out);
+}
+
 void status_print(FILE *out, const char *key, const struct status *status)
 {
     const dlock_info *lock = &status->lock;
@@ -210,7 +222,7 @@ void status_print(FILE *out, const char *key, const struct status *status)
                     text_duration(held_ms).text);
         }
         if (lock->remaining_ms < 0) {
-            fprintf(out, "  for      ever, unless it is released\n");
+            print_no_expiry(out, lock);
         } else {
             fprintf(out, "  for      %.3f s, unless it is renewed\n",
                     (double)lock->remaining_ms / 1000);

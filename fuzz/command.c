@@ -5,6 +5,7 @@
  *     nodes       the reply to CLUSTER NODES
  *     key         any bytes, to be shown in each format
  *     words       a password on one line, and then a server's error
+ *     url         the file of --url-file
  *     process     a file of /proc, or the name of a process
  *
  * What was accepted is written again, and must be read as the same. No output may hold a password
@@ -127,6 +128,7 @@ static void settings_write(const struct settings *is, struct arguments *to)
       times[] = {{is->wait_ms >= 0, "wait", is->wait_ms},
                  {true, "lease", is->lease_ms},
                  {is->keep_ms > 0, "keep", is->keep_ms},
+                 {is->max_hold_ms > 0, "max-hold", is->max_hold_ms},
                  {true, "grace", is->grace_ms}};
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (flags[i].is_given) {
@@ -142,6 +144,9 @@ static void settings_write(const struct settings *is, struct arguments *to)
     }
     argument_add(to, "--on-lost=%s", on_lost[is->on_lost]);
     argument_add(to, "--url=%s", is->url);
+    if (is->label != NULL) {
+        argument_add(to, "--label=%s", is->label);
+    }
     if (is->match != NULL) {
         argument_add(to, "--match=%s", is->match);
     }
@@ -169,7 +174,7 @@ static void settings_check(const struct settings *is)
     const struct settings *other = &again.settings;
     FUZZ_CHECK(is->url != NULL && is->lease_ms >= 100 && 2 * is->grace_ms <= is->lease_ms);
     FUZZ_CHECK(is->grace_ms >= 0 && is->wait_ms >= DLOCK_FOREVER);
-    FUZZ_CHECK(is->keep_ms == 0 || (is->wait_ms == 0 && is->action == ACTION_RUN));
+    FUZZ_CHECK((is->keep_ms == 0 && is->max_hold_ms == 0) || is->action == ACTION_RUN);
     FUZZ_CHECK(is->key != NULL ? is->key[0] != 0
                                : is->action == ACTION_STATUS || is->action == ACTION_DOCTOR);
     FUZZ_CHECK((is->action == ACTION_RUN) == (is->command != NULL && is->command[0] != NULL));
@@ -182,6 +187,7 @@ static void settings_check(const struct settings *is)
     FUZZ_CHECK(holders_of(is) == holders_of(other) && is->busy_status == other->busy_status);
     FUZZ_CHECK(is_same_text(is->url, other->url) && is_same_text(is->key, other->key));
     FUZZ_CHECK(is_same_text(is->match, other->match) && is->max_locks == other->max_locks);
+    FUZZ_CHECK(is_same_text(is->label, other->label) && is->max_hold_ms == other->max_hold_ms);
     arguments_free(&again);
 }
 
@@ -213,6 +219,23 @@ static void arguments_try(const char *text)
         FUZZ_CHECK(may_show || strstr(complaint, SECRET) == NULL);
     }
     arguments_free(&arguments);
+}
+
+/* A URL that was found is written again in quotes, and must be read as the same. */
+static void url_file_try(const char *text, size_t length)
+{
+    static char url[URL_FILE_MAX + 1];
+    static char again[URL_FILE_MAX + 1];
+    if (length > URL_FILE_MAX / 2 || url_text_parse(text, length, url) != NULL) {
+        return;
+    }
+    FUZZ_CHECK(url[0] != 0 && strlen(url) <= length);
+    if (strchr(url, '\'') == NULL) {
+        printf("# a comment\r\nexport DLOCK_URL='%s'\r\nREDIS_URL=other", url);
+        FUZZ_CHECK(fflush(stdout) == 0);
+        FUZZ_CHECK(url_text_parse(world.out.text, world.out.length, again) == NULL);
+        FUZZ_CHECK(strcmp(url, again) == 0);
+    }
 }
 
 /* --- doctor */
@@ -435,6 +458,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         nodes_try(text);
     } else if (how[0] == 'w') {
         words_try(text);
+    } else if (how[0] == 'u') {
+        url_file_try(text, input.left);
     } else if (how[0] == 'p') {
         process_try(text);
     } else {   /* a number in the first line is a width, and a time */

@@ -69,10 +69,13 @@ static __attribute__((noreturn)) void world_exit(int status)
 #include "cli/doctor_nodes.c"
 #include "cli/doctor_report.c"
 #include "cli/doctor_server.c"
+#include "cli/help.c"
+#include "cli/line.c"
 #include "cli/metrics.c"
 #include "cli/proc_text.c"
 #include "cli/server.c"
 #include "cli/text.c"
+#include "cli/url_text.c"
 #include "cli/words.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
@@ -133,6 +136,15 @@ bool library_secret(const dlock_factory *factory, int i, struct secret *secret)
     (void)factory;
     *secret = (struct secret){world.password, strlen(world.password)};
     return i == 0;
+}
+
+/* No real file is opened: every path has the section "@file". */
+const char *url_file_read(const char *path, char url[URL_FILE_MAX + 1])
+{
+    char text[256];
+    (void)path;
+    return world_section("file", text, sizeof text) ? url_text_parse(text, strlen(text), url)
+                                                    : "cannot be read";
 }
 
 int64_t clock_ms(void)

@@ -146,7 +146,7 @@ check 'a user without rights: status 77' is "$status" 77
 for arguments in '' 'k' '-n' '-w' '-w x k true' '-w -1 k true' '-w 1e3 k true' '-E 256 k true' \
     '-E x k true' '-z k true' '--what k true' '--json=1 k true' 'k -n true' 'k -c' 'k -c a b' \
     '-c a k b' '--on-lost x k true' '--lease 0 k true' '--lease 10 --grace 6 k true' '-F k true' \
-    'hold' 'status k true' 'break' '--keep 0 k true' '--keep 9 -w 1 k true' \
+    'hold' 'status k true' 'break' '--keep 0 k true' '--keep 9x k true' \
     '--keep 9 hold k' '--keep 2592001 k true' '--holders 0 k true' '--holders -1 k true' \
     '--holders 2.5 k true' '--holders 1048577 k true' '--holders k true' '-s --holders 2 k true' \
     '--holders 2 -x k true' '-s break k' '--holders 2 status k' '--no-scripts -s k true' \
@@ -249,7 +249,7 @@ done
 
 run 20 "$dlock" --help
 check '--help: status 0' is "$status" 0
-check '--help: fits on a screen' [ -z "$(awk 'length > 80 || NR > 24' "$out")" ]
+check '--help: fits in 80 columns' [ -z "$(awk 'length > 80' "$out")" ]
 options=$(grep -oE '(^|[ ,])-(-[a-z-]+|[a-zA-Z]\>)' "$out" | tr -d ' ,' | sort -u)
 check '--help: names options' [ "$(echo "$options" | wc -l)" -gt 15 ]
 for option in $options; do

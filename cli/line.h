@@ -1,0 +1,19 @@
+/* One line of progress on standard error, which is redrawn in place and then cleared. */
+#ifndef LINE_H
+#define LINE_H
+
+#include <stddef.h>
+
+enum { LINE_COLUMNS_MAX = 240, LINE_BYTES = 4 * LINE_COLUMNS_MAX };
+
+/* The number of columns that the line may use now. */
+size_t line_columns(void);
+
+/* Shows an escaped text that fits. Does nothing in a background job, while another dlock uses the
+ * terminal's line, or while the terminal accepts no output. */
+void line_draw(const char *text);
+
+/* Does nothing if no line is shown. */
+void line_clear(void);
+
+#endif /* LINE_H */

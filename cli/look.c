@@ -1,0 +1,130 @@
+/* See look.h. A look is one inspect. Only a new holder can need more requests. */
+#include "look.h"
+
+#include "library.h"
+#include "words.h"
+
+#include <string.h>
+
+/* CLIENT LIST is slow on a server with many clients, so it is rare even if holders change often. */
+enum { NAMES_PAUSE_MS = 10000, REPLY_MAX = 256 * 1024 };
+
+static char reply_text[REPLY_MAX];
+
+static void ask(struct look *look, enum look_step step, enum question question)
+{
+    int quorum = library_setup(look->factory).quorum;
+    bool started = library_question_start(look->factory, &look->request, look->settings->key,
+                                          question, quorum > 0 ? look->server % quorum + 1 : 0,
+                                          (struct buffer){reply_text, sizeof reply_text});
+    look->step = started ? step : LOOK_IDLE;
+}
+
+void look_start(struct look *look, bool wants_holder)
+{
+    if (look->step != LOOK_IDLE || look->is_refused) {
+        return;
+    }
+    look->wants_holder = wants_holder;
+    if (look->settings->no_scripts) {
+        look->server = 0;
+        look->without_expiry = 0;
+        ask(look, LOOK_EXPIRY, QUESTION_EXPIRY);
+    } else if (library_inspect_start(look->factory, &look->request, look->settings->key,
+                                     &look->reply)) {
+        look->step = LOOK_LOCK;
+    }
+}
+
+/* A quorum's lock never becomes free if the other servers are no majority. */
+static void note_expiry(struct look *look, bool has_reply)
+{
+    int quorum = library_setup(look->factory).quorum;
+    look->without_expiry += has_reply && strcmp(reply_text, "-1") == 0;
+    look->never_expires = look->without_expiry > 0 && 2 * look->without_expiry >= quorum;
+    if (++look->server < quorum && !look->never_expires) {
+        ask(look, LOOK_EXPIRY, QUESTION_EXPIRY);
+    }
+}
+
+static void note_lock(struct look *look)
+{
+    const dlock_info *now = &look->reply;
+    if (now->fence != look->info.fence || now->holders != look->info.holders ||
+        strcmp(now->owner, look->info.owner) != 0 || strcmp(now->label, look->info.label) != 0) {
+        memset(&look->first, 0, sizeof look->first);
+        memcpy(look->first.label, now->label, sizeof now->label);
+        memcpy(look->first.owner, now->owner, now->foreign ? 0 : sizeof look->first.owner - 1);
+        look->has_read_clients = now->owner[0] != '\0' && look->offset_ms != 0;
+        look->has_read_names = false;
+    }
+    look->info = *now;
+    look->never_expires = now->held && now->remaining_ms < 0;
+}
+
+static void note_clients(struct look *look)
+{
+    int64_t server_us = library_read_clients(reply_text, &look->first);
+    look->offset_ms = server_us > 0 ? server_us / 1000 - clock_ms() : 0;
+    look->has_read_clients = true;
+}
+
+static void ask_about_holder(struct look *look)
+{
+    if (!look->wants_holder || !look->info.held || look->info.foreign) {
+        return;
+    }
+    if (!look->has_read_clients) {
+        ask(look, LOOK_CLIENTS, QUESTION_CLIENTS);
+    } else if (look->first.label[0] == '\0' && !look->has_read_names &&
+               clock_ms() >= look->names_due_at) {
+        look->has_read_names = true;
+        look->names_due_at = clock_ms() + NAMES_PAUSE_MS;
+        ask(look, LOOK_NAMES, QUESTION_NAMES);
+    }
+}
+
+static void note_failure(struct look *look, enum look_step step, int code)
+{
+    look->server++;
+    if (code == DLOCK_REFUSED && step == LOOK_NAMES) {
+        look->names_due_at = NEVER;
+    } else if (code == DLOCK_REFUSED) {
+        look->is_refused = true;
+    }
+}
+
+bool look_continue(struct look *look)
+{
+    enum look_step step = look->step;
+    if (step == LOOK_IDLE || dlock_is_pending(&look->request)) {
+        return step != LOOK_IDLE;
+    }
+    int code = dlock_why(&look->request)->code;
+    look->step = LOOK_IDLE;
+    if (code != DLOCK_OK) {
+        (void)words_take(look->factory);   /* they explain no later failure */
+    }
+    if (step == LOOK_EXPIRY) {
+        look->is_refused = code == DLOCK_REFUSED;
+        note_expiry(look, code == DLOCK_OK);
+    } else if (code != DLOCK_OK) {
+        note_failure(look, step, code);
+    } else if (step == LOOK_NAMES) {
+        library_read_name(reply_text, &look->first);
+    } else {
+        (step == LOOK_LOCK ? note_lock : note_clients)(look);
+        ask_about_holder(look);
+    }
+    return look->step != LOOK_IDLE;
+}
+
+int64_t look_held_ms(const struct look *look)
+{
+    int64_t granted_us = library_granted_us(&look->info);
+    if (granted_us == 0 || look->offset_ms == 0) {
+        return -1;
+    }
+    int64_t held_ms = clock_ms() + look->offset_ms - granted_us / 1000;
+    return held_ms > 0 ? held_ms : 0;
+}

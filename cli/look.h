@@ -1,0 +1,41 @@
+/* Finds out who holds a busy lock, and whether it expires. It never blocks, so a stalled server
+ * delays neither a hand-off nor a signal. */
+#ifndef LOOK_H
+#define LOOK_H
+
+#include "command.h"
+
+enum look_step { LOOK_IDLE, LOOK_EXPIRY, LOOK_LOCK, LOOK_CLIENTS, LOOK_NAMES };
+
+/* Set the first two members, and all others to zero. It must live until dlock_close(). */
+struct look {
+    const struct settings *settings;
+    dlock_factory *factory;
+    /* The results so far. */
+    dlock_info info;
+    dlock_client first;    /* the first holder; its label and its name may both be ""       */
+    bool never_expires;
+    /* The rest is private. */
+    enum look_step step;   /* the request that is under way                                 */
+    dlock_lock request;
+    dlock_info reply;
+    bool wants_holder;
+    bool is_refused;       /* asking again would only fill the server's ACL log             */
+    bool has_read_clients; /* for this holder                                               */
+    bool has_read_names;   /* for this holder                                               */
+    int64_t names_due_at;
+    int64_t offset_ms;     /* from clock_ms() to the server's clock; 0 = unknown            */
+    int server;            /* of a quorum, from 0                                           */
+    int without_expiry;    /* the number of servers that have said so                       */
+};
+
+/* Does nothing while a look is under way. Without `wants_holder` it reads only the expiry. */
+void look_start(struct look *look, bool wants_holder);
+
+/* Call after each dlock_process(). True: the look is still under way. */
+bool look_continue(struct look *look);
+
+/* For how long the lock has been held; -1 = unknown. */
+int64_t look_held_ms(const struct look *look);
+
+#endif /* LOOK_H */

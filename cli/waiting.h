@@ -1,0 +1,38 @@
+/* Waits for an acquire, and says why nothing happens: at a terminal in a line that is updated, and
+ * everywhere if the lock never expires. */
+#ifndef WAITING_H
+#define WAITING_H
+
+#include "library.h"
+#include "look.h"
+#include "signals.h"
+
+/* It must live until dlock_close(). */
+struct waiting {
+    struct look look;
+    bool is_at_terminal;
+    bool has_told_expiry;
+    int64_t began;
+    int64_t draws_at;
+    int64_t looks_at;
+    dlock_error why;   /* of the last attempt that has failed; OK = none has */
+    int64_t place;     /* in the queue, from 1; 0 = none                     */
+};
+
+void waiting_open(struct waiting *waiting, const struct settings *settings, dlock_factory *factory);
+
+/* Each of the next three functions returns false if `signal` has ended the wait. */
+
+/* Runs until the acquire on `lock` has ended. Cancels it at the time `until`. */
+bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t until,
+                         struct signal *signal);
+
+bool waiting_pause(struct waiting *waiting, int64_t until, struct signal *signal);
+
+/* Call if dlock gives up because the lock is held. */
+bool waiting_explain_skip(struct waiting *waiting, struct signal *signal);
+
+/* Call after each acquire that has failed. */
+void waiting_note_failure(struct waiting *waiting, const dlock_error *why, struct cause cause);
+
+#endif /* WAITING_H */
