@@ -56,7 +56,7 @@ struct settings {
     const char *url_file; /* --url-file, unless a later -u has replaced it; or NULL             */
     const char *label;    /* --label; NULL = not given                                          */
     const char *key;      /* ACTION_DOCTOR: the prefix of its test key, or NULL                 */
-                       /* ACTION_STATUS: NULL = all locks                                    */
+                          /* ACTION_STATUS: NULL = all locks                                    */
     const char *match;    /* --match; NULL = not given                                          */
     char **command;       /* ends with NULL                                                     */
     int64_t wait_ms;      /* 0 = one attempt; DLOCK_FOREVER. With --keep: only for the server   */

@@ -148,8 +148,8 @@ static int64_t patience_ms(const struct holder *holder, const dlock_error *error
     return settings->keep_ms > 0 && is_away ? settings->wait_ms : 0;
 }
 
-/* Makes single attempts until the server replies, so it never waits for the lock. One long timeout
- * would not do: a lease counts from the request, and a dead connection would use up all the time. */
+/* Makes single attempts until the server replies, so it never waits for the lock. With one long
+ * timeout, a late reply would use up the lease, and a dead connection all the time. */
 static bool reach_server(struct holder *holder, struct signal *signal, dlock_error *error)
 {
     const struct settings *settings = holder->settings;

@@ -125,7 +125,8 @@ struct progress library_progress(const dlock_lock *lock)
     int names;
     dlocki_record *record = dlocki_record_lock(lock, &names);
     if (record != NULL) {
-        progress = (struct progress){record->_why, {dlocki_origin_of(record).cause}, record->_place};
+        progress =
+            (struct progress){record->_why, {dlocki_origin_of(record).cause}, record->_place};
         dlocki_factory_unlock(record->_factory);
     }
     return progress;
@@ -177,7 +178,8 @@ int64_t library_read_clients(const char *reply, dlock_client *first)
     if (dlocki_strip(&sharer, "s ", "")) {
         (void)dlocki_client_read(sharer, false, first);
     }
-    bool has_time = dlocki_strip(&time, "t ", "") && dlocki_number(time, DLOCKI_NUMBER_MAX, &now_us);
+    bool has_time =
+        dlocki_strip(&time, "t ", "") && dlocki_number(time, DLOCKI_NUMBER_MAX, &now_us);
     return has_time ? now_us : 0;
 }
 

@@ -52,10 +52,10 @@ bool library_lacks_time(struct cause cause);
 /* Was the lock busy because of another program's value that has no expiry? */
 bool library_lacks_expiry(struct cause cause);
 
-/* Does this error's text say that a server has accepted the connection, but is slow or not ready? */
+/* Does this error say that a server has accepted the connection, but is slow or not ready? */
 bool library_is_late(const char *text);
 
-/* Waits this long for each reply from now on, unless the URL has set command_timeout_ms. */
+/* Waits this long for each reply from now on, unless the URL has changed command_timeout_ms. */
 void library_allow_late_replies(dlock_factory *factory, int64_t timeout_ms);
 
 /* The state of a pending acquire. */

@@ -129,8 +129,9 @@ static void tell_no_expiry(struct waiting *waiting)
     const struct settings *settings = waiting->look.settings;
     if (!waiting->has_told_expiry) {
         waiting->has_told_expiry = true;
-        complain("%s has no expiry, so it may never become free%s", settings->key,
-                 settings->no_scripts ? "" : "; dlock status with this key says more");
+        complain("%s has no expiry, so it may never become free%s%s", settings->key,
+                 settings->no_scripts ? "" : "; see dlock status ",
+                 settings->no_scripts ? "" : settings->key);
     }
 }
 

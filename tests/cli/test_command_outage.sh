@@ -3,7 +3,7 @@
 #
 #     sh tests/cli/test_command_outage.sh build/debug/dlock
 #
-# Needs redis-server and redis-cli; uses only its own servers.
+# Needs redis-server, redis-cli and python3; uses only its own servers.
 # shellcheck disable=SC2016 # many strings are for eval
 set -u
 
@@ -111,6 +111,24 @@ check 'late: the lock is then kept' [ "$(redis pttl kept)" -gt 400000 ]
 check 'late in a quorum: the same' survives both -u "$quorum"
 redis acl setuser app on '>hunter2' '~*' '&*' +@all >/dev/null
 check 'late at the login: the same' survives login -u "unix://app:hunter2@$socket?db=1"
+
+python3 tests/cli/slow.py "$work/slow.sock" "$socket" >"$work/port" 2>/dev/null &
+children="$children $!"
+printf 'EVAL -LOADING please wait\r\n' >"$work/rules"
+python3 tests/cli/front.py "$work/front.sock" "$socket" "$work/rules" 2>/dev/null &
+children="$children $!"
+until_true 30 eval '[ -s "$work/port" ] && [ -S "$work/front.sock" ]'
+key=loading
+redis script flush >/dev/null
+client loading -v -u "unix://$work/front.sock"
+check 'a server that is loading counts as late' has_said loading '10s for the server'
+printf 'NONE -' 1<>"$work/rules"
+check 'the server has loaded its data: the job runs' eval 'holds loading && leaves loading'
+key=slow
+client slow -u "unix://$work/slow.sock" --keep 600 -w 10m
+client tls -v -u "rediss://127.0.0.1:$(cat "$work/port")" --insecure
+check 'a TLS handshake that stalls counts as late' has_said tls '10s for the server'
+check 'every reply is late: the job runs' eval 'holds slow && leaves slow'
 
 check 'a server that stays late: status 69' eval 'exits stalled 69 && says "in time"'
 check 'a server that stays late: it had 10 s' \

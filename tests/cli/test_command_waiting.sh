@@ -4,7 +4,7 @@
 #     sh tests/cli/test_command_waiting.sh build/debug/dlock
 #
 # Needs tmux, bash, redis-server and redis-cli; uses only its own servers.
-# shellcheck disable=SC2016 # many strings are for eval
+# shellcheck disable=SC2016,SC2034 # many strings are for eval
 set -u
 
 dlock=$(realpath "${1:?usage: sh tests/cli/test_command_waiting.sh PROGRAM}")

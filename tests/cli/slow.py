@@ -1,0 +1,32 @@
+"""Stands in front of a server, and delays each of its replies by 1.2 seconds.
+
+    slow.py SOCKET SERVER_SOCKET
+
+It also prints a TCP port that accepts connections, and never replies.
+"""
+import asyncio
+import socket
+import sys
+
+listen_path, server_path = sys.argv[1:]
+
+
+async def copy(source, target, delay):
+    while data := await source.read(65536):
+        asyncio.get_running_loop().call_later(delay, target.write, data)
+
+
+async def serve(from_client, to_client):
+    from_server, to_server = await asyncio.open_unix_connection(server_path)
+    await asyncio.gather(copy(from_client, to_server, 0), copy(from_server, to_client, 1.2),
+                         return_exceptions=True)
+
+
+async def main():
+    server = await asyncio.start_unix_server(serve, listen_path)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        print(silent.getsockname()[1], flush=True)
+        await server.serve_forever()
+
+
+asyncio.run(main())
