@@ -32,7 +32,6 @@ static void on_event(const dlock_event *event, void *user)
             complain("%s", event->text);
         }
         snprintf(holder->trouble, sizeof holder->trouble, "%s", event->text);
-        holder->was_late = holder->was_late || library_is_late(event->text);
     }
 }
 
@@ -89,12 +88,12 @@ static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struc
                              .label = no_scripts ? NULL : label,
                              .holders = holders_of(holder->settings)};
     holder->asked_at = clock_ms();
-    holder->was_late = false;
     if (library_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options, done,
                               &holder->cause) &&
         !waiting_for_acquire(&holder->waiting, &holder->lock, until, signal)) {
         return false;
     }
+    holder->was_late = library_take_delay(holder->factory);
     waiting_note_failure(&holder->waiting, dlock_why(&holder->lock), holder->cause);
     return true;
 }
@@ -132,8 +131,7 @@ static void tell_waiting(const struct holder *holder, const dlock_error *error)
 /* A single attempt gives TIMEOUT only if the lease was over before its reply came. */
 static bool is_late(const struct holder *holder, const dlock_error *error)
 {
-    return error->code == DLOCK_TIMEOUT ||
-           (error->code == DLOCK_UNREACHABLE && (holder->was_late || library_is_late(error->text)));
+    return error->code == DLOCK_TIMEOUT || (error->code == DLOCK_UNREACHABLE && holder->was_late);
 }
 
 /* For how long single attempts are repeated after this error. With -w but without --keep, the

@@ -98,18 +98,11 @@ bool library_lacks_expiry(struct cause cause)
     return cause.number == DLOCKI_CAUSE_DATA;
 }
 
-/* Events have only a text, and so has an error in a connection's first commands. */
-bool library_is_late(const char *text)
+bool library_take_delay(dlock_factory *factory)
 {
-    const char *const signs[] = {"did not reply in time", "TLS handshake in time",
-                                 dlocki_cause_says(DLOCKI_CAUSE_LOADING),
-                                 dlocki_cause_says(DLOCKI_CAUSE_BUSY)};
-    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++) {
-        if (strstr(text, signs[i]) != NULL) {
-            return true;
-        }
-    }
-    return false;
+    bool saw_delay = factory->saw_delay;
+    factory->saw_delay = false;
+    return saw_delay;
 }
 
 /* command_timeout_ms stays, because it also limits how long dlock_close() delays a Ctrl-C. */

@@ -72,8 +72,8 @@ bool library_lacks_time(struct cause cause);
 /* Was the lock busy because of another program's value that has no expiry? */
 bool library_lacks_expiry(struct cause cause);
 
-/* Does this error say that a server has accepted the connection, but is slow or not ready? */
-bool library_is_late(const char *text);
+/* Since the last call, has a server accepted a connection, but been slow or not ready? */
+bool library_take_delay(dlock_factory *factory);
 
 /* Waits this long for each reply from now on, unless the URL has changed command_timeout_ms. */
 void library_allow_late_replies(dlock_factory *factory, int64_t timeout_ms);

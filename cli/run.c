@@ -325,7 +325,8 @@ static bool is_copy(struct run *run, const struct signal *signal)
         return true;
     }
     struct request *last = &run->last_request;
-    if (signal->origin == FROM_PROCESS && signal->number != SIGTERM && signal_ends(signal->number)) {
+    if (signal->origin == FROM_PROCESS && signal->number != SIGTERM &&
+        signal_ends(signal->number)) {
         if (signal->number == last->signal.number && signal->sender == last->signal.sender &&
             clock_ms() < last->until) {
             return true;

@@ -45,6 +45,9 @@ static void dlocki_connect_fail(dlocki_link *link, int os_errno)
     const dlocki_host *name = dlocki_name_find(link->node->factory, link->place);
     dlock_error why;
     int code = os_errno == ENOMEM ? DLOCK_MEMORY : DLOCK_UNREACHABLE;
+    if (os_errno == DLOCKI_ETIME) {   /* it has accepted the connection */
+        link->node->factory->saw_delay = true;
+    }
     dlocki_say_link(link, &why, code, os_errno, dlocki_errno_says(os_errno));
     if (name != NULL && name->os_errno != 0) {
         dlocki_append(&why, " The lookup of its name failed%s.",
