@@ -94,8 +94,8 @@ static bool is_in_pipeline(void)
 
 /* The terminal belongs to dlock's whole group: a calling script, make, or the less of
  * `dlock KEY COMMAND | less`. So unless dlock is alone there, the command gets the terminal only
- * when it tries to use it. It cannot try if TTIN is off, as in an interactive shell's $(...). If INT
- * is off too, a script has put dlock in the background. */
+ * when it tries to use it. It cannot try if TTIN is off, as in an interactive shell's $(...). If
+ * INT is off too, a script has put dlock in the background. */
 static bool offers_terminal(void)
 {
     return (getpgrp() == getpid() && !is_in_pipeline()) ||
@@ -128,9 +128,10 @@ static bool start(struct run *run)
 
 /* ------------------------------------------------------------------- the guard and the command */
 
-/* The signal that has caused the command's exit; 0 if it has exited by itself. TERM and INT to dlock
- * always mean "end". Other signals may mean "reload", so they count only if the exit status names
- * them. A command that has the terminal may be interactive, so Ctrl-C counts only if it fails. */
+/* The signal that has caused the command's exit; 0 if it has exited by itself. TERM and INT to
+ * dlock always mean "end". Other signals may mean "reload", so they count only if the exit status
+ * names them. A command that has the terminal may be interactive, so there Ctrl-C counts only if
+ * the command fails. */
 static int interrupting_signal(const struct run *run)
 {
     if (WIFSIGNALED(run->wait_status)) {
@@ -390,7 +391,7 @@ static void hear(struct run *run, const struct signal *signal)
     bool has_terminal = terminal_is_of(run->terminal, getpgrp());
     if (number == SIGTTIN || number == SIGTTOU) {
         run->controls_jobs = run->controls_jobs || is_sent;
-        /* The process that has stopped need not be the command: timeout(1) ignores these signals. */
+        /* The command itself need not have stopped: timeout(1) ignores these signals. */
         if (has_terminal && !run->stopped && !run->guard.orders.finished && !is_being_ended(run)) {
             lend_terminal(run);
             let_command_go_on(run);

@@ -62,8 +62,8 @@ void signal_others(int number);
  * Also reaps the orphans that dlock inherits as process 1. */
 bool signals_end(struct signal *signal);
 
-/* The exit status after that signal. Does not return after Ctrl-C or INT: a shell continues its loop or
- * script unless it sees that the signal has killed its child. */
+/* The exit status after that signal. Does not return after Ctrl-C or INT: a shell continues its
+ * loop or script unless it sees that the signal has killed its child. */
 int signal_status(const struct signal *signal);
 
 /* Sends the signal to `target` (this process, or 0 for its group), and lets the default action

@@ -154,7 +154,7 @@ exec 7>"$work/orders"
 until_true 60 [ -s "$work/servers" ]
 DLOCK_URL=$(sed -n 1p "$work/servers")
 key=sentinel
-check_killed_dlock
+check_killed_dlock --exclusive
 exec 7>&-
 
 echo "$passed passed, $failed failed"
