@@ -157,10 +157,10 @@ static const struct process *find_command(const struct descendants *all)
 
 static unsigned bit_of(int number)
 {
-    return number > 0 && signal_ends(number) ? 1U << (unsigned)(number - 1) : 0;
+    return number > 0 && signal_ends(number) ? SIGNAL_BIT(number) : 0;
 }
 
-struct some descendants_detached(struct descendants *all, int fatal, pid_t own)
+struct some descendants_detached(struct descendants *all, int fatal)
 {
     struct some some = {.count = 0};
     scan(all, true);
@@ -169,7 +169,9 @@ struct some descendants_detached(struct descendants *all, int fatal, pid_t own)
     unsigned telling = (bit_of(SIGHUP) | bit_of(fatal)) & ~(command != NULL ? command->ignores : 0);
     for (size_t i = 0; i < all->count; i++) {
         const struct process *process = &all->table[i];
-        pid_t session = is_running(process) && process->pid != own ? getsid(process->pid) : -1;
+        /* Only a witness (relay.h) ignores ILL. An inner dlock has one too. */
+        bool is_witness = (process->ignores & SIGNAL_BIT(SIGILL)) != 0;
+        pid_t session = is_running(process) && !is_witness ? getsid(process->pid) : -1;
         if (session >= 0 && (session != getsid(0) || (process->ignores & telling) != 0)) {
             add(&some, process);
         }

@@ -35,9 +35,9 @@ bool descendants_remain(struct descendants *all);
 /* Those that are running. The caller must have reaped its own children. */
 struct some descendants_running(struct descendants *all);
 
-/* Those that were meant to outlive the command, apart from the process `own`: they have left the
- * session, as under setsid, or ignore HUP, as under nohup, or ignore the signal `fatal` (or 0). */
-struct some descendants_detached(struct descendants *all, int fatal, pid_t own);
+/* Those that were meant to outlive the command: they have left the session, as under setsid, or
+ * ignore HUP, as under nohup, or ignore the signal `fatal` (or 0). */
+struct some descendants_detached(struct descendants *all, int fatal);
 
 /* For a guard that is not the command's parent: is the command itself still running? */
 bool descendants_has_command(struct descendants *all);

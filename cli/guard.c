@@ -4,6 +4,7 @@
 #include "relay.h"
 #include "system.h"
 #include "takeover.h"
+#include "terminal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -65,6 +66,18 @@ static void send_news(const struct watch *watch, int kind, int value)
     (void)!write(watch->guard.socket, &news, sizeof news);
 }
 
+/* dlock has died, so its caller goes on, and may want to read the terminal. */
+static void return_terminal(const struct guard *guard)
+{
+    int terminal = terminal_open();
+    if (terminal_is_of(terminal, guard->descendants.command)) {
+        terminal_give(terminal, guard->callers_group);
+    }
+    if (terminal >= 0) {
+        close(terminal);
+    }
+}
+
 static void read_orders(struct watch *watch)
 {
     struct guard *guard = &watch->guard;
@@ -74,6 +87,7 @@ static void read_orders(struct watch *watch)
     } while (size > 0);
     if (size == 0 && !watch->alone) {
         watch->alone = true;
+        return_terminal(guard);
         takeover_start(&watch->takeover, guard->settings, &guard->orders.tenure,
                        guard->orders.valid_until);
     }
@@ -83,8 +97,7 @@ static void read_orders(struct watch *watch)
 static void note_detached(struct watch *watch, int fatal)
 {
     if (watch->detached.count == 0) {
-        watch->detached =
-            descendants_detached(&watch->guard.descendants, fatal, watch->relay.witness);
+        watch->detached = descendants_detached(&watch->guard.descendants, fatal);
     }
 }
 
@@ -191,7 +204,11 @@ static bool watch_command(struct watch *watch)
         descendants_remember(&guard->descendants);
         wait_for_events(watch, earlier(end_due(watch), clock_ms() + watch->pause_ms));
     }
-    send_news(watch, clock_ms() >= guard->overdue_at ? NEWS_OVERDUE : NEWS_ENDING, 0);
+    bool is_overdue = clock_ms() >= guard->overdue_at;
+    send_news(watch, is_overdue ? NEWS_OVERDUE : NEWS_ENDING, 0);
+    if (is_overdue && getppid() == guard->descendants.dlock) {
+        kill(getppid(), SIGCONT);   /* after Ctrl-Z it could not release the lock */
+    }
     return true;
 }
 
@@ -397,6 +414,7 @@ pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user)
 {
     struct news news;
     guard->descendants = (struct descendants){.dlock = getpid(), .started_at = processes_clock()};
+    guard->callers_group = getpgrp();
     (void)system_adopt_orphans();
     if (pipe(guard->tripwire) != 0) {
         return -1;

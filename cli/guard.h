@@ -52,6 +52,7 @@ struct guard {
     struct descendants descendants;
     int64_t overdue_at;    /* on clock_ms(): the time of --max-hold, or NEVER           */
     int64_t keep_until;    /* the same for --keep; without it, that time has passed     */
+    pid_t callers_group;   /* dlock's process group                                     */
     pid_t pid;
     int socket;            /* between dlock and the guard; each sees the other's death on it */
     int tripwire[2];       /* a pipe that signals the command when both have died            */

@@ -10,13 +10,15 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#define SIGNAL_BIT(number) (1U << (unsigned)((number)-1))
+
 struct process {
     int id;
     int parent_id;
     pid_t pid;
     pid_t group;
     long long started;    /* on processes_clock(); tells a reused id from the earlier process */
-    unsigned ignores;     /* bit N-1 is set if it ignores signal N                            */
+    unsigned ignores;     /* a SIGNAL_BIT for each ignored signal                             */
     char name[16];        /* any bytes, which its user chose                                  */
     bool is_dead;
     bool is_descendant;   /* this field and the next are for the caller                       */

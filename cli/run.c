@@ -24,7 +24,10 @@ struct run {
     int terminal;
     bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
     bool lent_terminal;    /* the command has had it                                     */
-    bool controls_jobs;    /* the command is a shell with job control, or another dlock  */
+    bool is_nested;        /* this dlock is part of another one's job                    */
+    pid_t inner_dlock;     /* 0 = none has announced itself                              */
+    bool typed_stop;       /* the terminal has sent TSTP to dlock's whole group          */
+    int64_t unserved_since;   /* see wait_for_terminal(); 0 = the command is not waiting */
     pid_t command;         /* the process, and its group                                 */
     int stop_signal;       /* has stopped the command, and is not handled yet            */
     bool stopped;          /* stays true until we know whether the lock is still held    */
@@ -60,6 +63,9 @@ static void become_command(void *user)
     }
     listener_await(&run->listener);
     signals_restore();
+    if (terminal_is_of(run->terminal, run->guard.callers_group)) {
+        signal(SIGTTIN, SIG_DFL);   /* to ask for it; an interactive shell ignores it in $(...) */
+    }
     execvp(words[0], words);
     bool is_missing = errno == ENOENT;
     complain("%s: %s%s", words[0], strerror(errno),
@@ -92,14 +98,28 @@ static bool is_in_pipeline(void)
            (fstat(STDOUT_FILENO, &output) == 0 && S_ISFIFO(output.st_mode));
 }
 
-/* The terminal belongs to dlock's whole group: a calling script, make, or the less of
- * `dlock KEY COMMAND | less`. So unless dlock is alone there, the command gets the terminal only
- * when it tries to use it. It cannot try if TTIN is off, as in an interactive shell's $(...). If
- * INT is off too, a script has put dlock in the background. */
+/* A shell without job control gives a background job /dev/null as its input, and turns INT off. */
+static bool is_in_background_of_script(void)
+{
+    struct stat input = {.st_mode = 0};
+    return getpgrp() != getpid() && !isatty(STDIN_FILENO) &&
+           (!signal_ends(SIGINT) || (fstat(STDIN_FILENO, &input) == 0 && S_ISCHR(input.st_mode)));
+}
+
+/* The less of `dlock KEY COMMAND | less`, and a script beside `dlock KEY COMMAND &`, need the
+ * terminal too. There the command gets it only when it tries to use it. That is not good enough
+ * for all commands: top, and the password prompt of openssl, fail if they have to wait for it. */
 static bool offers_terminal(void)
 {
-    return (getpgrp() == getpid() && !is_in_pipeline()) ||
-           (signal_is_off(SIGTTIN) && !signal_is_off(SIGINT));
+    return !is_in_pipeline() && !is_in_background_of_script();
+}
+
+/* Tells an outer dlock that this one will pass typed signals on to it: see hear(). */
+static void announce(const struct run *run)
+{
+    if (run->is_nested) {
+        signal_others(SIGWINCH);
+    }
 }
 
 static bool start(struct run *run)
@@ -108,6 +128,10 @@ static bool start(struct run *run)
     struct guard *guard = &run->guard;
     run->offers_terminal = offers_terminal();
     run->lent_terminal = run->offers_terminal && terminal_is_of(run->terminal, getpgrp());
+    run->is_nested = getenv("DLOCK_OWNER") != NULL;
+    if (run->lent_terminal) {
+        announce(run);
+    }
     guard->settings = settings;
     guard->overdue_at = settings->max_hold_ms > 0 ? clock_ms() + settings->max_hold_ms : NEVER;
     guard->keep_until = run->holder.asked_at + settings->keep_ms;
@@ -248,6 +272,8 @@ static void lend_terminal(struct run *run)
 {
     terminal_give(run->terminal, run->command);
     run->lent_terminal = true;
+    run->unserved_since = 0;
+    announce(run);
 }
 
 /* The shell that continued dlock may also have given it the terminal. */
@@ -291,6 +317,25 @@ static void go_on(struct run *run)
     }
 }
 
+/* The command needs the terminal, and dlock's group is orphaned, so no shell will bring it to the
+ * foreground. Unless another dlock of the group returns the terminal soon, the job is ended.
+ * Without dlock, its read would fail. */
+static void wait_for_terminal(struct run *run)
+{
+    enum { PAUSE_MS = 100, PATIENCE_MS = 1000 };
+    run->unserved_since = run->unserved_since != 0 ? run->unserved_since : clock_ms();
+    int64_t overdue_ms = clock_ms() - run->unserved_since - PATIENCE_MS;
+    if (overdue_ms >= 0 && sigismember(&run->received, SIGTERM) != 1) {
+        complain("ending the command: it needs the terminal, which its caller has given up");
+        sigaddset(&run->received, SIGTERM);
+        kill(-run->command, SIGTERM);
+    } else if (overdue_ms >= run->holder.settings->grace_ms) {
+        kill(-run->command, SIGKILL);
+    } else {
+        signals_wait(-1, -1, clock_ms() + PAUSE_MS);
+    }
+}
+
 /* The command has stopped. dlock stops too, so that the shell sees a stopped job. */
 static void stop(struct run *run, int number)
 {
@@ -307,7 +352,12 @@ static void stop(struct run *run, int number)
         terminal_give(run->terminal, getpgrp());
     }
     run->stopped = true;
-    signal_take(0, number == SIGSTOP ? SIGTSTP : number);
+    if (signal_stop(run->typed_stop ? getpid() : 0, number == SIGSTOP ? SIGTSTP : number)) {
+        run->unserved_since = 0;
+    } else if (number == SIGTTIN || number == SIGTTOU) {
+        wait_for_terminal(run);
+    }
+    run->typed_stop = false;
     read_news(run);
     go_on(run);
 }
@@ -343,6 +393,9 @@ static void pass_on(struct run *run, const struct signal *signal)
     int number = signal->number;
     if (signal->origin == FROM_KERNEL && (number == SIGINT || number == SIGQUIT)) {
         run->typed = number;
+    }
+    if (number == SIGTSTP || number == SIGCONT) {
+        run->typed_stop = number == SIGTSTP && signal->origin == FROM_KERNEL;
     }
     sigaddset(&run->received, number);
     switch (number) {
@@ -381,22 +434,21 @@ static void pass_on(struct run *run, const struct signal *signal)
 }
 
 /* A signal that the command's group has got. If it was typed, it would also have reached dlock's
- * group, had the command stayed there. A shell with job control would have left that group anyway;
- * it asks for the terminal by sending TTIN itself. So does an inner dlock, which then passes the
- * typed signals on to its own group. */
+ * group, had the command stayed there. A shell with job control would have left that group anyway.
+ * An inner dlock announces itself with WINCH, and what it sends after that was typed. */
 static void hear(struct run *run, const struct signal *signal)
 {
     int number = signal->number;
-    bool is_sent = signal->sender != 0;
     bool has_terminal = terminal_is_of(run->terminal, getpgrp());
     if (number == SIGTTIN || number == SIGTTOU) {
-        run->controls_jobs = run->controls_jobs || is_sent;
         /* The command itself need not have stopped: timeout(1) ignores these signals. */
         if (has_terminal && !run->stopped && !run->guard.orders.finished && !is_being_ended(run)) {
             lend_terminal(run);
             let_command_go_on(run);
         }
-    } else if (!has_terminal && run->lent_terminal && is_sent == run->controls_jobs) {
+    } else if (signal->sender != 0 && signal->sender != run->inner_dlock) {
+        run->inner_dlock = number == SIGWINCH ? signal->sender : run->inner_dlock;
+    } else if (!has_terminal && run->lent_terminal && !terminal_controls_jobs(run->command)) {
         run->typed = number == SIGWINCH ? run->typed : number;
         signal_others(number);
     }

@@ -167,9 +167,11 @@ bool signal_ends(int number)
            inherited[number].sa_handler != SIG_IGN;
 }
 
-bool signal_is_off(int number)
+bool signal_stop(pid_t target, int number)
 {
-    return inherited[number].sa_handler == SIG_IGN || sigismember(&inherited_mask, number) == 1;
+    sigset_t pending;
+    signal_take(target, number);
+    return sigpending(&pending) == 0 && sigismember(&pending, SIGCONT) == 1;
 }
 
 void signal_others(int number)

@@ -52,9 +52,6 @@ int signal_that_stopped(pid_t child);
 /* Is it HUP, INT, QUIT or TERM, and was it not inherited as ignored? */
 bool signal_ends(int number);
 
-/* Was it inherited as ignored or blocked? */
-bool signal_is_off(int number);
-
 /* Sends the signal to the other processes of this process's group. */
 void signal_others(int number);
 
@@ -70,5 +67,8 @@ int signal_status(const struct signal *signal);
  * happen here. After a stop signal it returns when the process is continued, or at once if the
  * process group is orphaned. */
 void signal_take(pid_t target, int number);
+
+/* The same for a stop signal. False: this process did not stop. */
+bool signal_stop(pid_t target, int number);
 
 #endif /* SIGNALS_H */

@@ -10,6 +10,9 @@
 
 enum { RENEWALS_PER_LEASE = 3, RETRY_MS = 200 };
 
+/* A caller that reads standard error waits for the guard, so the guard retries only briefly. */
+enum { PATIENCE_MS = 5000 };
+
 static dlock_factory *open_server(const struct takeover *takeover, int server, dlock_error *error)
 {
     const struct settings *settings = takeover->settings;
@@ -42,6 +45,20 @@ static void renew(const struct takeover *takeover, dlock_lock *lock)
     }
 }
 
+static void release(const struct takeover *takeover, dlock_lock *lock)
+{
+    const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
+    int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
+    while (true) {
+        int64_t keep_ms = takeover->keep_until - clock_ms();
+        if ((keep_ms > 0 ? dlock_release_after(lock, keep_ms) : dlock_release(lock)) ||
+            dlock_why(lock)->code != DLOCK_UNREACHABLE || clock_ms() >= gives_up_at) {
+            return;
+        }
+        system_wait(no_fds, clock_ms() + RETRY_MS);
+    }
+}
+
 static void *hold_on(void *user)
 {
     struct taken_lock *taken = user;
@@ -59,8 +76,7 @@ static void *hold_on(void *user)
     if (library_take_over(factory, &lock, settings->key, &options, &takeover->tenure, taken->server,
                           takeover->valid_until - clock_ms())) {
         renew(takeover, &lock);
-        int64_t keep_ms = takeover->keep_until - clock_ms();
-        (void)(keep_ms > 0 ? dlock_release_after(&lock, keep_ms) : dlock_release(&lock));
+        release(takeover, &lock);
     }
     taken->error = *dlock_why(&lock);
     if (takeover->keep_until > clock_ms()) {

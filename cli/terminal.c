@@ -40,6 +40,18 @@ bool terminal_is_abandoned(int terminal)
     return group > 1 && (has_only_zombies(group) || (kill(-group, 0) != 0 && errno == ESRCH));
 }
 
+bool terminal_controls_jobs(pid_t pid)
+{
+    struct process *table;
+    size_t count = processes_list(&table);
+    unsigned ignores = 0;
+    for (size_t i = 0; i < count; i++) {
+        ignores |= table[i].pid == pid ? table[i].ignores : 0;
+    }
+    free(table);
+    return (ignores & SIGNAL_BIT(SIGTSTP)) != 0 && (ignores & SIGNAL_BIT(SIGTTOU)) != 0;
+}
+
 /* The caller blocks SIGTTOU, which would otherwise stop it if it is in the background. */
 void terminal_give(int terminal, pid_t group)
 {

@@ -13,4 +13,7 @@ void terminal_give(int terminal, pid_t group);
 /* Has every process of the foreground group exited? */
 bool terminal_is_abandoned(int terminal);
 
+/* Is this process a shell with job control? Such a shell ignores both TSTP and TTOU. */
+bool terminal_controls_jobs(pid_t pid);
+
 #endif /* TERMINAL_H */

@@ -43,6 +43,8 @@ ended() {
 names_it() { says "detached process $(cat "$work/pid") ("; }
 check 'a process under nohup is detached, also with -o' eval 'ended TERM nohup -o && names_it'
 check 'so is one that ignores the Ctrl-C' eval 'ended INT "" && names_it'
+check "an inner dlock's own processes are not detached" \
+    eval 'ended TERM "$dlock inner" && says_nothing'
 check 'an ordinary child is ended without a word' eval 'ended TERM "" && says_nothing'
 
 # ----------------------------------------------------------------- the command exits by itself
@@ -70,6 +72,11 @@ tick : --lease 3000 --grace 0.2
 guard_killed
 end KILL
 check 'a second guard releases the lock too' next_is_alone
+key=paused
+tick exit --lease 3000
+redis client pause 2500 write >/dev/null
+end KILL
+check 'the guard repeats a release that gets no reply' next_is_alone -w 15
 key=failed
 tick exit --lease 3000 --keep 3000
 end KILL

@@ -146,6 +146,12 @@ trap 'exit 20' INT QUIT
 echo "asks $1"
 read -r line && echo "got $line" && read -r line
 END
+cat >"$work/no-input" <<'END'
+#!/bin/sh
+exec "$dlock" "$key" timeout 60 sh -c 'exec "$@" </dev/tty' sh "$@" </dev/null
+END
+chmod +x "$work/no-input"
+echo 'until [ -e "$work/go" ]; do sleep 0.1; done; read -r line </dev/tty' >"$work/asks-late"
 # caller_hears KEY WRAPPER
 caller_hears() {
     keys "sh \$work/loop $2; echo e\"\"nd\n"
@@ -155,16 +161,30 @@ caller_hears() {
 check 'Ctrl-C reaches a script whose command has the terminal' caller_hears '\003' '$dlock $key'
 check 'so does Ctrl-\' caller_hears '\034' '$dlock $key'
 check 'also through two locks' caller_hears '\003' '$dlock $key $dlock inner'
-check 'also under timeout, which hides that the terminal is needed' \
-    caller_hears '\003' '$dlock $key timeout 60'
-echo 'PS1=; echo inner shell' >"$work/rc"
-keys 'sh -c '"'"'$dlock $key bash --rcfile $work/rc --noediting -i; echo went"" on'"'"'\n'
-shows '^inner shell$'
-keys '\003'
-keys 'echo a""b\n'
-shows '^ab$'
-keys 'exit 0\n'
-check "Ctrl-C at an inner shell's prompt does not reach the script" shows '^went on$'
+check 'also if the job has had to ask for the terminal, under timeout' \
+    caller_hears '\003' '$work/no-input'
+for shell in 'bash --norc --noediting' dash; do
+    keys "sh -c '\$dlock \$key $shell -i; echo went\"\" on'\n"
+    until_true 20 held
+    keys 'echo a""b\n'
+    shows 'ab$'
+    keys '\003'
+    keys 'echo c""d\n'
+    shows 'cd$'
+    keys 'exit 0\n'
+    check "Ctrl-C at the prompt of $shell does not reach the script" shows 'went on$'
+done
+keys 'sh -c '"'"'$dlock $key sh -c "trap \\"\\" TTIN; head -n 1"; echo status=$?'"'"'\n'
+until_true 20 held
+keys 'typed\n'
+check 'in a script, a command that cannot wait for the terminal has it' shows '^status=0$'
+keys 'sh -c '"'"'$dlock $key sh $work/asks-late &'"'"'; : >$work/go\n'
+check 'a job that needs the terminal after its script has exited is ended' \
+    eval 'shows "it needs the terminal" && until_true 20 free'
+keys '$dlock --max-hold 2 $key sleep 60\n'
+until_true 20 held
+keys '\032'
+check '--max-hold releases the lock of a stopped job' eval 'shows "Exit 75" && free'
 keys 'sh -c '"'"'$dlock $key timeout -s INT 0.1 sleep 60; echo went"" on'"'"'\n'
 check 'an INT that the command sends to its group is not typed' shows '^went on$'
 keys 'echo "<$($dlock $key head -n 1)>"\n'
