@@ -14,6 +14,10 @@
 /* descendants_kill() gives up after this number of rounds that found no new process to kill. */
 enum { IDLE_ROUNDS = 64 };
 
+/* The guard of an inner dlock is spared for this number of rounds, up to a second, so that it can
+ * release its lock. */
+enum { SPARING_ROUNDS = 45 };
+
 /* --------------------------------------------------------------------- finding the descendants */
 
 static int compare_ids(const void *one, const void *other)
@@ -227,18 +231,28 @@ static bool kill_with_group(pid_t pid)
     return kill(pid, SIGKILL) == 0;
 }
 
+static bool is_inner_guard(const struct process *process)
+{
+    return is_running(process) && strcmp(process->name, GUARD_NAME) == 0;
+}
+
 /* True: a process was killed that no earlier round had killed. */
-static bool kill_round(struct descendants *all)
+static bool kill_round(struct descendants *all, bool may_spare)
 {
     bool killed_more = false;
-    if (all->is_ancestor) {
+    bool spares = false;
+    for (size_t i = 0; may_spare && i < all->count; i++) {
+        spares = spares || is_inner_guard(&all->table[i]);
+    }
+    if (all->is_ancestor && !spares) {
         /* Much quicker than a scan, so it also catches a process that keeps forking and exiting. */
         processes_visit_children(kill_with_group);
     }
     scan(all, true);
     for (size_t i = 0; i < all->count; i++) {
         struct process *process = &all->table[i];
-        if (process->is_descendant && !process->is_killed && kill_with_group(process->pid)) {
+        if (process->is_descendant && !process->is_killed && !(spares && is_inner_guard(process)) &&
+            kill_with_group(process->pid)) {
             process->is_killed = killed_more = true;
         }
     }
@@ -247,7 +261,7 @@ static bool kill_round(struct descendants *all)
 
 void descendants_kill_new(struct descendants *all)
 {
-    (void)kill_round(all);
+    (void)kill_round(all, false);
 }
 
 bool descendants_kill(struct descendants *all)
@@ -258,8 +272,8 @@ bool descendants_kill(struct descendants *all)
         scan(all, true);
     }
     kill(group_target(all), SIGKILL);
-    for (int idle = 0; remain && idle < IDLE_ROUNDS;) {
-        idle = kill_round(all) ? 0 : idle + 1;
+    for (int idle = 0, round = 0; remain && idle < IDLE_ROUNDS; round++) {
+        idle = kill_round(all, round < SPARING_ROUNDS) ? 0 : idle + 1;
         (void)poll(NULL, 0, 1 + idle);   /* two seconds for all idle rounds */
         while (waitpid(-1, NULL, WNOHANG) > 0) {
         }

@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#define GUARD_NAME "lock-guard"
+
 struct descendants {
     pid_t command;           /* the process, and its group                                 */
     pid_t dlock;             /* adopts the descendants if the first guard is killed        */

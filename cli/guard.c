@@ -275,7 +275,7 @@ static bool await_survivors(struct watch *watch)
             return survivors.count == 0;
         }
         if (!is_told) {
-            complain("cannot end %s of the command, so %s stays held until then",
+            complain("cannot end %s of the command, so %s stays held until it has exited",
                      name_some(survivors).text, watch->settings.key);
         }
         descendants_kill_new(all);
@@ -311,7 +311,7 @@ static bool see_job_through(struct watch *watch)
     aim_tripwire(&watch->guard, 0);
     read_orders(watch);
     takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0);
-    if (must_end && watch->detached.count > 0) {
+    if (must_end && !survivors && watch->detached.count > 0) {
         complain("the command was interrupted, so dlock has also ended its detached %s",
                  name_some(watch->detached).text);
     }
@@ -355,7 +355,7 @@ static void become_guard(struct watch *watch, void (*execute)(void *), void *use
     if (!is_first) {
         descendants_remember(&watch->guard.descendants);   /* while dlock is their ancestor */
     }
-    system_set_name("lock-guard");
+    system_set_name(GUARD_NAME);
     if (is_first) {
         start_command(watch, execute, user);
     }
@@ -363,7 +363,7 @@ static void become_guard(struct watch *watch, void (*execute)(void *), void *use
     watch->settings = *settings;
     watch->settings.key = allocated(strdup(settings->key));
     watch->guard.settings = &watch->settings;
-    set_title(settings, "lock-guard");
+    set_title(settings, GUARD_NAME);
     const int own[] = {STDERR_FILENO, watch->guard.socket, watch->guard.tripwire[0],
                        watch->guard.tripwire[1]};
     system_close_all_but(own, sizeof own / sizeof own[0]);

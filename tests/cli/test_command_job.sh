@@ -100,11 +100,15 @@ check '--on-lost ignore: and keeps it after a success, as --keep says' \
 # ------------------------------------------------------------------------------------ --max-hold
 
 key=overdue
-tick : --max-hold 2 --grace 0.2 --keep 3000
+tick : --max-hold 2 --grace 2 --keep 3000
 ends
 check '--max-hold: TERM, KILL, status 75, and a release' \
     eval 'is "$status" 75 && [ -s "$told" ] && silent && free'
 check '--max-hold: says why' says "it has held $key for the 2"
+run 60 "$dlock" --max-hold 2 --grace 0.1 $key "$dlock" --lease 3000 nested sh -c \
+    'trap "" TERM; echo began; sleep 600'
+check 'an inner dlock that has to be killed releases its lock too' \
+    eval 'says began && is "$(redis exists nested)" 0'
 for what in kill ignore; do
     run 60 "$dlock" --max-hold 0.5 --on-lost $what $key sleep 600
     check "--max-hold with --on-lost $what" eval 'is "$status" 75 && free'
