@@ -58,10 +58,10 @@ static void become_command(void *user)
 {
     const struct run *run = user;
     char **words = run->holder.settings->command;
+    listener_await(&run->listener);   /* first, or it could miss a Ctrl-C */
     if (run->lent_terminal) {
         terminal_give(run->terminal, getpid());
     }
-    listener_await(&run->listener);
     signals_restore();
     if (terminal_is_of(run->terminal, run->guard.callers_group)) {
         signal(SIGTTIN, SIG_DFL);   /* to ask for it; an interactive shell ignores it in $(...) */

@@ -12,6 +12,9 @@ dlock=$(realpath "${1:?usage: sh tests/cli/test_command_terminal.sh PROGRAM}")
 cd "$(dirname "$0")/../.." || exit 1
 . tests/cli/command.sh
 
+run 100 python3 tests/cli/early_key.py "$dlock"
+check 'Ctrl-C just as the command starts ends a script' is "$status" 0
+
 # -------------------------------------------------------------- a terminal with a shell in it
 
 mkfifo "$work/keys"
