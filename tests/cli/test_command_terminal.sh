@@ -172,8 +172,8 @@ for shell in 'bash --norc --noediting' dash; do
     keys 'echo a""b\n'
     shows 'ab$'
     keys '\003'
-    keys 'echo c""d\n'
-    shows 'cd$'
+    wanted='cd$'   # a shell may drop the line that it reads while it handles Ctrl-C
+    until_true 20 eval 'keys "echo c\"\"d\n" && sleep 0.2 && is_shown'
     keys 'exit 0\n'
     check "Ctrl-C at the prompt of $shell does not reach the script" shows 'went on$'
 done
