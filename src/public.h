@@ -226,7 +226,6 @@ typedef void dlock_done(dlock_lock *lock, bool answer, void *user);
  * while it holds a lock with on_lost (but see dlock_move). The members are private. */
 struct dlock_lock {
     int _claim;                       /* atomic: enum dlocki_claim                                */
-    int _wake_fd;                     /* atomic: what dlock_cancel writes to                      */
     /* Which lock it names; all atomic. */
     int64_t _seal;                    /* a checksum of the next four; 0 = it names none           */
     int64_t _epoch;                   /* of _gate                                                 */
@@ -367,8 +366,8 @@ DLOCK_DEF bool dlock_move(dlock_lock *to, dlock_lock *from);
 
 /* Ends a pending acquire on this handle with CANCELLED.
  * If none is pending it has no effect, now or later. A token or dlock_stop stays in effect.
- * Safe in any thread or signal handler while the handle and the factory exist: it does one atomic
- * store and one write to a descriptor, and preserves errno.
+ * Safe in any thread or signal handler while the handle exists: it uses only atomic operations and
+ * one write to a descriptor, and preserves errno.
  * In a signal handler use only this function and the next three: any other can hang forever. */
 DLOCK_DEF void dlock_cancel(dlock_lock *lock);
 

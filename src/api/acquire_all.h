@@ -84,7 +84,6 @@ static void dlocki_batch_release(dlock_factory *factory, const dlocki_batch *bat
         if (DLOCKI_HOLDS(lock->_phase)) {
             (void)dlocki_release_later(factory, lock);
         }
-        lock->_batch = NULL;
         dlocki_phase_enter(factory, lock, DLOCKI_PHASE_UNUSED);
     }
     dlocki_pump(factory);
@@ -320,6 +319,7 @@ static void dlocki_batch_perform(dlock_factory *factory, dlocki_batch *batch,
                 failed = &batch->locks[i];
                 break;
             }
+            batch->locks[i]._record->_batch = batch;   /* a cancel may name it before its turn */
         }
         if (failed == NULL) {
             const dlocki_record *lock = dlocki_batch_run(factory, batch);

@@ -166,7 +166,6 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
         return dlocki_say(why, DLOCK_ARGUMENT, 0, "The key is empty or longer than %d bytes.",
                           DLOCK_KEY_MAX);
     }
-    dlocki_store(&handle->_wake_fd, dlocki_load(&factory->cancel_fd));
     if (options->cancel_token != NULL) {
         dlocki_token_join(options->cancel_token, factory->life);
     }
@@ -198,6 +197,9 @@ static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
         dlocki_say_memory(&handle->_result);
         return NULL;
     }
+    /* A write, unlike a read, orders this with dlock_cancel: either that finds the record, or
+     * dlocki_begin finds the claim cancelled. */
+    (void)dlocki_swap(&handle->_claim, DLOCKI_CLAIM_CANCELLABLE, DLOCKI_CLAIM_CANCELLABLE);
     dlocki_handle_start(request->factory, lock,
                         request->options != NULL ? request->options : &dlocki_no_options);
     lock->_address = lock->_options.on_lost != NULL ? handle : NULL;

@@ -121,7 +121,7 @@ DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
 DLOCK_DEF void dlock_stats_get(const dlock_factory *factory, dlock_stats *stats)
 {
     dlock_factory *open = (dlock_factory *)(uintptr_t)factory;   /* only the mutex is modified */
-    dlocki_item *item;
+    int phase;
     if (stats == NULL) {
         return;
     }
@@ -131,11 +131,10 @@ DLOCK_DEF void dlock_stats_get(const dlock_factory *factory, dlock_stats *stats)
     }
     dlocki_factory_lock(open);
     *stats = open->stats;
-    for (item = open->handles.held.first; item != NULL; item = item->next) {
-        stats->held++;
-    }
-    for (item = open->handles.pending.first; item != NULL; item = item->next) {
-        stats->pending += !DLOCKI_LOCK(item, _in_phase)->_is_part;
+    for (phase = 0; phase < DLOCKI_PHASES; phase++) {
+        int listing = dlocki_phases[phase].listing;
+        stats->held += listing == DLOCKI_IN_HELD ? open->handles.in_phase[phase] : 0;
+        stats->pending += listing == DLOCKI_IN_PENDING ? open->handles.in_phase[phase] : 0;
     }
     stats->debts = dlocki_debt_count(open);
     dlocki_factory_unlock(open);

@@ -7,6 +7,8 @@
 #include "machine/phases.h"
 #include "machine/rules.h"
 #include "factory/state.h"
+#include "factory/lives.h"
+#include "factory/tokens.h"
 #include "factory/events.h"
 #include "factory/calls.h"
 #include "factory/binding.h"
@@ -216,9 +218,12 @@ DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms)
 
 DLOCK_DEF void dlock_cancel(dlock_lock *lock)
 {
+    dlocki_visit visit;
     if (lock != NULL &&
-        dlocki_swap(&lock->_claim, DLOCKI_CLAIM_CANCELLABLE, DLOCKI_CLAIM_CANCELLED)) {
-        dlocki_wake(dlocki_load(&lock->_wake_fd));
+        dlocki_swap(&lock->_claim, DLOCKI_CLAIM_CANCELLABLE, DLOCKI_CLAIM_CANCELLED) &&
+        dlocki_visit_begin(lock, &visit) == DLOCKI_NAMES_RECORD) {
+        dlocki_bucket_mark(visit.gate->life->factory, visit.lock->_bucket);
+        dlocki_gate_leave(visit.gate);
     }
 }
 

@@ -31,6 +31,9 @@ static bool dlocki_records_grow(dlock_factory *factory, size_t count)
         if (lock == NULL) {
             return false;
         }
+        lock->_bucket = records->count % DLOCKI_CHAINS;
+        lock->_bucket_next = factory->cancels.records[lock->_bucket];
+        factory->cancels.records[lock->_bucket] = lock;
         lock->_gate = &factory->life->gates[records->count++ % DLOCKI_GATES];
         dlocki_record_free(records, lock);
     }

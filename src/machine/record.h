@@ -43,6 +43,9 @@ struct dlocki_record {
     int64_t _generation;              /* atomic: grows before the record is reused                */
     int64_t _reclaimed;               /* atomic: the last generation that expired while held      */
     struct dlocki_gate *_gate;
+    size_t _bucket;                   /* these two never change: see factory/tokens.h             */
+    dlocki_record *_bucket_next;
+    struct dlocki_item _in_tokens;    /* in the bucket of the last token that its calls have had  */
     /* In a spare record the rest must not be used. */
     dlock_lock *_caller;              /* the handle of the call under way; NULL between calls     */
     dlock_lock *_address;             /* for on_lost; the library never follows this pointer      */

@@ -78,6 +78,10 @@ static void dlocki_begin(dlock_factory *factory, dlocki_record *lock, int call, 
     if (call <= DLOCKI_EVENT_ADOPT && dlocki_is_fenced(lock)) {
         dlocki_fence_budget_draw(factory, lock);
     }
+    if (lock->_options.cancel_token != NULL) {
+        size_t bucket = dlocki_token_bucket(lock->_options.cancel_token);
+        dlocki_list_append(&factory->cancels.tokens[bucket], &lock->_in_tokens);
+    }
     lock->_call = call;
     lock->_arrival = ++factory->handles.arrivals;
     dlocki_feed(factory, lock, &in);

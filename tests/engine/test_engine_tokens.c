@@ -102,6 +102,66 @@ static void a_token_may_outlive_its_factory_or_be_garbage(void **state)
     assert_false(dlock_token_is_cancelled(NULL));
 }
 
+/* The bystander's handle says "cancelled" without dlock_cancel, so a look at it would end its call.
+ * The token is one that does not happen to share a bucket with the first records. */
+static void a_wake_up_looks_only_at_the_calls_that_were_cancelled(void **state)
+{
+    static dlock_token tokens[DLOCKI_CHAINS];
+    const dlock_options plain = {.wait_ms = AGES};
+    dlock_options own = plain;
+    struct call *bystander = scene_waiter(&plain);
+    struct call *by_handle = start(&plain);
+    struct call *by_token;
+    (void)state;
+    for (own.cancel_token = tokens; dlocki_token_bucket(own.cancel_token) < DLOCKI_RECORDS;) {
+        own.cancel_token++;
+    }
+    by_token = start(&own);
+    run(SETTLE);
+    bystander->lock._claim = DLOCKI_CLAIM_CANCELLED;
+    the_world.woken = true;
+    dlock_cancel(&by_handle->lock);
+    dlock_token_cancel(own.cancel_token);
+    run(SETTLE);
+    assert_no(by_handle->answer, &by_handle->lock, DLOCK_CANCELLED);
+    assert_no(by_token->answer, &by_token->lock, DLOCK_CANCELLED);
+    assert_int_equal(bystander->told, 0);
+    scene_end();
+}
+
+static void ignore(dlock_lock *lock, bool answer, void *user)
+{
+    (void)lock;
+    (void)answer;
+    (void)user;
+}
+
+/* The last waiters share their buckets with the first ones. */
+static void a_cancel_finds_its_call_among_more_calls_than_buckets(void **state)
+{
+    static dlock_lock locks[DLOCKI_CHAINS + 8];
+    const dlock_options polls = {.wait_ms = AGES, .no_queue = true, .retry_delay_ms = 60000};
+    dlock_factory *factory = scene_holder(&waits)->factory;
+    size_t count = sizeof locks / sizeof locks[0];
+    dlock_stats stats;
+    (void)state;
+    for (size_t i = 0; i < count; i++) {
+        assert_true(dlock_acquire_start(factory, &locks[i], "k", &polls, ignore, NULL));
+    }
+    the_world.woken = true;
+    for (size_t i = 1; i < count; i += 2) {
+        dlock_cancel(&locks[i]);
+    }
+    dlock_process(factory);
+    for (size_t i = 0; i < count; i++) {
+        assert_int_equal(dlock_is_pending(&locks[i]), i % 2 == 0);
+    }
+    dlock_stats_get(factory, &stats);
+    assert_int_equal(stats.held, 1);
+    assert_int_equal(stats.pending, count / 2);
+    scene_end();
+}
+
 #define TEST(test) cmocka_unit_test_setup(test, token_reset)
 
 int main(void)
@@ -113,6 +173,8 @@ int main(void)
         TEST(a_held_lock_no_longer_looks_at_its_token),
         TEST(an_outage_does_not_turn_a_cancel_into_a_degraded_lock),
         TEST(a_token_may_outlive_its_factory_or_be_garbage),
+        TEST(a_wake_up_looks_only_at_the_calls_that_were_cancelled),
+        TEST(a_cancel_finds_its_call_among_more_calls_than_buckets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
