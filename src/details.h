@@ -176,6 +176,8 @@ THREADS
     A factory belongs to the process that opened it. After fork(), the child holds no locks, and its
     calls fail with ARGUMENT. The child should call dlock_close(), which sends nothing there, and
     open its own factory. The parent's dlock_close() ends the connections even if a child has them.
+    A child may close or reuse any descriptor: dlock closes only those that are still its own. It
+    never keeps descriptor 0, 1 or 2.
 
     A program may exit without dlock_close(), or call it from an exit handler. For that, DLOCK_TLS
     turns OpenSSL's own exit handler off before main(). If OpenSSL is in use earlier (this code is

@@ -1,6 +1,7 @@
 /* The files and the authorities of TLS, as the system provides them. */
 #pragma once
 #include "base/config.h"
+#include "base/descriptors.h"
 
 #if defined(DLOCK_TLS) && defined(_WIN32)
 #include "windows/files.h"
@@ -8,12 +9,18 @@
 #define dlocki_path_read(fd, bytes, count) read(fd, bytes, count)
 #define dlocki_path_is_stream(fd) (lseek(fd, 0, SEEK_CUR) < 0)
 #define dlocki_path_close(fd) (void)close(fd)
-#define dlocki_authorities_default(context) (void)SSL_CTX_set_default_verify_paths(context)
+
+static void dlocki_authorities_default(SSL_CTX *context)
+{
+    const unsigned plugs = dlocki_plug();
+    (void)SSL_CTX_set_default_verify_paths(context);
+    dlocki_unplug(plugs);
+}
 
 /* `again`: the file was read before, and must not block if it has become a pipe. */
 static int dlocki_path_open(const char *path, bool again)
 {
-    return open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | (again ? O_NONBLOCK : 0));
+    return dlocki_open_to_read(path, O_NOCTTY | (again ? O_NONBLOCK : 0));
 }
 
 /* Stores the absolute path, because the program may call chdir(). Symbolic links stay unresolved:
@@ -37,7 +44,7 @@ static void dlocki_path_locate(const char *name, char *path, size_t size)
  * errno. */
 static int dlocki_directory_locate(const char *name, char *path, size_t size)
 {
-    int directory = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int directory = dlocki_open_to_read(name, O_DIRECTORY);
     if (directory < 0) {
         return errno;
     }

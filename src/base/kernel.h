@@ -39,7 +39,7 @@ typedef struct dlocki_kernel {
     void (*abort)(void *context, int fd);  /* resets a connection, dropping undelivered bytes */
     int (*wake_pair)(void *context, int fds[2]);   /* replaces wake_fd where that is unavailable */
     void (*set_refresh)(void *context, int set);   /* drops events that are no longer true       */
-    bool fork_closes_sets;
+    bool (*is_inherited)(int fd, long opener);     /* in a child: is it still dlock's own?       */
     /* `resolve` in the background. Returns NULL if that is needless or impossible. */
     void *(*lookup_begin)(void *context, const char *host, int port);
     bool (*lookup_collect)(void *context, void *lookup, dlocki_found *found);   /* false: it runs */

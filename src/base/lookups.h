@@ -5,6 +5,7 @@
 #include "base/kernel.h"
 #include "base/threads.h"
 #include "base/numbers.h"
+#include "base/descriptors.h"
 #include "base/system.h"
 #include "base/scan.h"
 
@@ -14,6 +15,7 @@ static int dlocki_resolve(void *context, const char *host, int port, dlocki_addr
     struct addrinfo hints;
     struct addrinfo *list = NULL;
     struct addrinfo *one;
+    const unsigned plugs = dlocki_plug();
     char service[21];
     int count = 0;
     int failed;
@@ -24,6 +26,7 @@ static int dlocki_resolve(void *context, const char *host, int port, dlocki_addr
     service[dlocki_digits(port, service)] = 0;
     errno = 0;
     failed = getaddrinfo(host, service, &hints, &list);
+    dlocki_unplug(plugs);
     if (failed != 0) {
         bool tells = dlocki_lookup_sets_errno(failed);
         return failed == EAI_MEMORY ? -ENOMEM : tells && errno != 0 ? -errno : -ENOENT;

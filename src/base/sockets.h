@@ -2,6 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/kernel.h"
+#include "base/descriptors.h"
 #include "base/system.h"
 #include "base/lookups.h"
 
@@ -22,10 +23,11 @@ static int dlocki_connect(void *context, const dlocki_address *address)
     const int tries = 3;
     const int piece = 1220;
     const int family = address->at.ss_family;
-    int fd = socket(family, DLOCKI_STREAM, 0);
+    const unsigned plugs = dlocki_plug();
+    int fd = dlocki_fd_keep(plugs, socket(family, DLOCKI_STREAM, 0));
     (void)context;
     if (fd < 0) {
-        return -errno;
+        return fd;
     }
     dlocki_socket_prepare(fd);
     if (family != AF_UNIX) {   /* best effort: the connection works without these options */
@@ -108,7 +110,7 @@ static const dlocki_kernel dlocki_system = {
     dlocki_abort,
     dlocki_wake_pair,
     dlocki_set_refresh,
-    DLOCKI_FORK_CLOSES_SETS,
+    dlocki_fd_is_inherited,
     dlocki_lookup_begin,
     dlocki_lookup_collect,
     dlocki_lookup_drop,

@@ -2,6 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
+#include "base/descriptors.h"
 
 #ifdef _WIN32
 #include "windows/system.h"
@@ -30,7 +31,7 @@ static bool dlocki_random_device(unsigned char *bytes, size_t count)
 {
     int fd;
     do {
-        fd = open("/dev/urandom", O_RDONLY | O_CLOEXEC);
+        fd = dlocki_open_to_read("/dev/urandom", 0);
     } while (fd < 0 && errno == EINTR);
     if (fd < 0) {
         return false;
@@ -167,7 +168,6 @@ static int dlocki_wait_fds(void *context, struct pollfd *fds, int count, int tim
 /* --- Linux */
 
 #define DLOCKI_STREAM (SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC)
-#define DLOCKI_FORK_CLOSES_SETS false
 #define dlocki_socket_prepare(fd) ((void)(fd))
 #define dlocki_set_refresh NULL
 
@@ -184,16 +184,16 @@ static void dlocki_abort(void *context, int fd)
 
 static int dlocki_wake_fd(void *context)
 {
-    int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    const unsigned plugs = dlocki_plug();
     (void)context;
-    return fd >= 0 ? fd : -errno;
+    return dlocki_fd_keep(plugs, eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
 }
 
 static int dlocki_set_open(void *context)
 {
-    int fd = epoll_create1(EPOLL_CLOEXEC);
+    const unsigned plugs = dlocki_plug();
     (void)context;
-    return fd >= 0 ? fd : -errno;
+    return dlocki_fd_keep(plugs, epoll_create1(EPOLL_CLOEXEC));
 }
 
 /* Adds, changes or removes a descriptor, whether or not it is in the set. */
@@ -216,12 +216,13 @@ static int dlocki_set_watch(void *context, int set, int fd, short events)
 
 static int dlocki_timer_open(void *context)
 {
+    const unsigned plugs = dlocki_plug();
     int fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     (void)context;
     if (fd < 0 && errno == EINVAL) {   /* an old kernel; the same choice as in dlocki_now */
         fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
     }
-    return fd >= 0 ? fd : -errno;
+    return dlocki_fd_keep(plugs, fd);
 }
 
 static void dlocki_timer_set(void *context, int timer, int64_t at)
@@ -240,7 +241,6 @@ static void dlocki_timer_set(void *context, int timer, int64_t at)
 /* --- macOS and FreeBSD */
 
 #define DLOCKI_STREAM SOCK_STREAM
-#define DLOCKI_FORK_CLOSES_SETS true
 /* A second kqueue for the timer would add a level of nesting. macOS then refuses to add dlock_fd to
  * a kqueue that is itself polled. */
 #define dlocki_timer_open NULL
@@ -281,12 +281,12 @@ static int dlocki_wake_fd(void *context)
 
 static int dlocki_set_open(void *context)
 {
-    int fd = kqueue();
+    const unsigned plugs = dlocki_plug();
+    int fd = dlocki_fd_keep(plugs, kqueue());
     (void)context;
-    if (fd < 0) {
-        return -errno;
+    if (fd >= 0) {
+        (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
     }
-    (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
     return fd;
 }
 
@@ -333,9 +333,14 @@ static void dlocki_set_refresh(void *context, int set)
 
 static int dlocki_wake_pair(void *context, int fds[2])
 {
+    const unsigned plugs = dlocki_plug();
+    const bool made = socketpair(AF_UNIX, DLOCKI_STREAM, 0, fds) == 0;
     (void)context;
-    if (socketpair(AF_UNIX, DLOCKI_STREAM, 0, fds) != 0) {
-        return -errno;
+    fds[0] = dlocki_fd_keep(0, made ? fds[0] : -1);
+    fds[1] = dlocki_fd_keep(plugs, made ? fds[1] : -1);
+    if (fds[0] < 0 || fds[1] < 0) {
+        (void)close((int)dlocki_most(fds[0], fds[1]));   /* the other one, if it is open */
+        return (int)dlocki_least(fds[0], fds[1]);
     }
     dlocki_socket_prepare(fds[0]);
     dlocki_socket_prepare(fds[1]);

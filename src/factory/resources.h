@@ -31,10 +31,13 @@ static void dlocki_deallocate(dlock_factory *factory, void *memory, size_t size)
     }
 }
 
+/* The only thing that a forked child does with a descriptor, and only if it is still dlock's. */
 static void dlocki_fd_close(dlock_factory *factory, int fd)
 {
-    if (fd >= 0) {
-        factory->kernel->close(factory->context, fd);
+    const dlocki_kernel *kernel = factory->kernel;
+    if (fd >= 0 && (!factory->forked || kernel->is_inherited == NULL ||
+                    kernel->is_inherited(fd, factory->pid))) {
+        (kernel->close)(factory->context, fd);
     }
 }
 

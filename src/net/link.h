@@ -54,16 +54,16 @@ static void dlocki_link_hang_up(dlocki_link *link)
     link->state = DLOCKI_LINK_DOWN;
     /* Clear link->fd before close(), or a child forked in between could close a reused number. */
     dlocki_fork_fence();
-    if (fd >= 0) {
+    if (fd >= 0 && !factory->forked) {
         dlocki_link_unwatch(link, fd);   /* a forked child may keep it open */
         if (aborts && factory->kernel->abort != NULL) {
             factory->kernel->abort(factory->context, fd);
         }
-        if (factory->kernel->end != NULL && !factory->forked) {
+        if (factory->kernel->end != NULL) {
             factory->kernel->end(factory->context, fd);
         }
-        factory->kernel->close(factory->context, fd);
     }
+    dlocki_fd_close(factory, fd);
 }
 
 static void dlocki_generation_next(dlocki_link *link)

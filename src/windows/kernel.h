@@ -58,7 +58,7 @@ static const dlocki_kernel dlocki_system = {
     dlocki_abort,
     dlocki_wake_pair,
     dlocki_set_refresh,
-    false,
+    NULL,   /* is_inherited */
     dlocki_lookup_begin,
     dlocki_lookup_collect,
     dlocki_lookup_drop,

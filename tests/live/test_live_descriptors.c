@@ -2,6 +2,8 @@
  * tests on the code for macOS, too. */
 #include "tests/support/library.h"
 
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 
 enum { FDS_MAX = 256 };
@@ -61,6 +63,98 @@ static void a_child_closes_all_descriptors_of_the_factory_and_none_of_its_own(vo
     assert_int_equal(child_wait(child_start(fill_the_gaps_and_close, live->factory)), without);
     live_end(live);
 }
+
+/* What a child puts on the numbers that it has closed. */
+enum { FILES, SOCKETS, EVENTFDS, SETS, FACTORIES, KINDS };
+
+struct parent {
+    struct live *live;
+    int kind;
+};
+
+static int make(int kind)
+{
+    return kind == FILES      ? open("/dev/null", O_RDONLY)
+           : kind == SOCKETS  ? socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)
+           : kind == EVENTFDS ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)
+                              : epoll_create1(EPOLL_CLOEXEC);
+}
+
+static int reuse_all_numbers_and_close(void *argument)
+{
+    const struct parent *parent = argument;
+    static dlock_lock lock;
+    for (int fd = 3; fd < FDS_MAX; fd++) {
+        (void)close(fd);
+    }
+    while (descriptors() < 48) {
+        if (parent->kind == FACTORIES) {
+            dlock_factory *own = dlock_open(parent->live->server.url, NULL, NULL);
+            child_check(dlock_acquire(own, &lock, "own", NULL) && dlock_release(&lock));
+            child_check(dlock_fd(own) >= 0);
+        } else {
+            child_check(make(parent->kind) >= 0);
+        }
+    }
+    int before = descriptors();
+    dlock_close(parent->live->factory);
+    return before - descriptors();
+}
+
+static void a_child_keeps_whatever_it_has_opened_on_the_same_numbers(void **state)
+{
+    struct live *live = live_of(state);
+    FRESH(dlock_lock, lock);
+    assert_true(dlock_fd(live->factory) >= 0);
+    assert_yes(dlock_acquire(live->factory, &lock, "k", NULL), &lock);
+    assert_true(dlock_release(&lock));
+    for (struct parent parent = {live, FILES}; parent.kind < KINDS; parent.kind++) {
+        assert_int_equal(child_wait(child_start(reuse_all_numbers_and_close, &parent)), 0);
+    }
+    live_end(live);
+}
+
+#ifndef DLOCKI_BSD
+/* Forks as daemon() does. The daemon writes to `left` how many descriptors it has too many. */
+static struct {
+    const char *url;
+    int left[2];
+} detach;
+
+static int open_and_detach(void *unused)
+{
+    static dlock_lock lock;
+    const int before = descriptors();
+    const pid_t opener = getpid();
+    dlock_factory *factory = dlock_open(detach.url, NULL, NULL);
+    (void)unused;
+    child_check(dlock_fd(factory) >= 0);
+    child_check(dlock_acquire(factory, &lock, "k", NULL) && dlock_release(&lock));
+    if (fork() == 0) {
+        for (int i = 0; i < 6000 && kill(opener, 0) == 0; i++) {
+            pause_ms(5);
+        }
+        dlock_close(factory);
+        const char left = (char)(descriptors() - before);
+        _exit(write(detach.left[1], &left, 1) != 1);
+    }
+    return 0;
+}
+
+static void a_daemon_closes_the_descriptors_after_its_parent_has_exited(void **state)
+{
+    struct live *live = live_of(state);
+    char left = -1;
+    detach.url = live->server.url;
+    assert_int_equal(pipe(detach.left), 0);
+    assert_int_equal(child_wait(child_start(open_and_detach, NULL)), 0);
+    (void)close(detach.left[1]);
+    assert_int_equal(read(detach.left[0], &left, 1), 1);
+    (void)close(detach.left[0]);
+    assert_int_equal(left, 0);
+    live_end(live);
+}
+#endif
 
 static void every_descriptor_is_closed_on_exec(void **state)
 {
@@ -123,6 +217,10 @@ int main(void)
         LIVE_CLOSED(the_descriptor_is_quiet_after_the_reply_was_processed),
         LIVE_CLOSED(a_timer_that_has_fired_stays_due_until_it_is_processed),
         LIVE_CLOSED(a_child_closes_all_descriptors_of_the_factory_and_none_of_its_own),
+        LIVE_CLOSED(a_child_keeps_whatever_it_has_opened_on_the_same_numbers),
+#ifndef DLOCKI_BSD
+        LIVE_CLOSED(a_daemon_closes_the_descriptors_after_its_parent_has_exited),
+#endif
         LIVE_CLOSED(every_descriptor_is_closed_on_exec),
         cmocka_unit_test(a_full_socket_pair_does_not_block_and_is_drained_at_once),
         cmocka_unit_test(random_bytes_need_no_descriptor),

@@ -1,0 +1,87 @@
+/* Keeps dlock's descriptors apart from the program's. */
+#pragma once
+#include "base/config.h"
+
+#ifdef _WIN32   /* sockets have their own numbers, and there is no fork() */
+#define dlocki_plug() 0u
+#define dlocki_unplug(plugs) ((void)(plugs))
+#else
+/* A program may close 0, 1 or 2 and still print. So while dlock or the resolver creates a
+ * descriptor, a directory, which can be neither read nor written, occupies each of these numbers
+ * that is free. Returns a bit for each such plug. */
+static unsigned dlocki_plug(void)
+{
+    unsigned plugs = 0;
+    for (int i = 0; i <= STDERR_FILENO; i++) {
+        int fd = fcntl(i, F_GETFD) < 0 && errno == EBADF ? open("/", O_RDONLY | O_CLOEXEC) : -1;
+        if (fd > STDERR_FILENO) {
+            (void)close(fd);
+        } else if (fd >= 0) {
+            plugs |= 1u << fd;
+        }
+    }
+    return plugs;
+}
+
+/* Frees the numbers again, unless the program has replaced a plug with dup2(). Preserves errno. */
+static void dlocki_unplug(unsigned plugs)
+{
+    const int kept = errno;
+    struct stat file;
+    for (int fd = 0; fd <= STDERR_FILENO; fd++) {
+        if ((plugs >> fd & 1) != 0 && fstat(fd, &file) == 0 && S_ISDIR(file.st_mode)) {
+            (void)close(fd);
+        }
+    }
+    errno = kept;
+}
+
+/* Takes the result of a call that creates a descriptor, and returns one above 2, or -1 and errno.
+ * A sandbox may have refused the plugs, or another thread may have freed a number since. */
+static int dlocki_fd_raise(unsigned plugs, int fd)
+{
+    if (fd >= 0 && fd <= STDERR_FILENO) {
+        const int low = fd;
+        fd = fcntl(low, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+        (void)close(low);
+        errno = EMFILE;
+    }
+    dlocki_unplug(plugs);
+    return fd;
+}
+
+static int dlocki_open_to_read(const char *path, int flags)
+{
+    const unsigned plugs = dlocki_plug();
+    return dlocki_fd_raise(plugs, open(path, O_RDONLY | O_CLOEXEC | flags));
+}
+
+/* A forked child may have reused any number, and fstat() cannot tell two eventfds or epoll sets
+ * apart. So dlock signs the open file itself, with two settings for O_ASYNC, which it never uses:
+ * the process as the owner, and on Linux a signal that the C library allows no program to use. */
+#define DLOCKI_SIGNATURE 32
+
+/* The same as dlocki_fd_raise, for a descriptor that a factory keeps. Returns it, or -errno. */
+static int dlocki_fd_keep(unsigned plugs, int made)
+{
+    const int fd = dlocki_fd_raise(plugs, made);
+    if (fd >= 0 && fcntl(fd, F_SETOWN, getpid()) == 0) {
+#ifndef DLOCKI_BSD
+        (void)fcntl(fd, DLOCKI_SETSIG, DLOCKI_SIGNATURE);
+#endif
+    }
+    return fd >= 0 ? fd : -errno;
+}
+
+/* Has dlock signed this descriptor in an ancestor? On Linux the opener's id is not needed, which
+ * matters because F_GETOWN returns 0 for a process that has exited or is in another namespace. */
+static bool dlocki_fd_is_inherited(int fd, long opener)
+{
+#ifdef DLOCKI_BSD
+    return fcntl(fd, F_GETOWN) == opener;
+#else
+    (void)opener;
+    return fcntl(fd, DLOCKI_GETSIG) == DLOCKI_SIGNATURE && fcntl(fd, F_GETOWN) != getpid();
+#endif
+}
+#endif
