@@ -114,6 +114,37 @@ static void a_child_keeps_whatever_it_has_opened_on_the_same_numbers(void **stat
     live_end(live);
 }
 
+static dlock_lock pending;
+static dlock_token token;
+
+static void ignore_result(dlock_lock *lock, bool answer, void *user)
+{
+    (void)lock, (void)answer, (void)user;
+}
+
+static int cancel_with_a_file_on_every_number(void *factory)
+{
+    int file = fileno(tmpfile());
+    for (int fd = 3; fd < FDS_MAX; fd++) {
+        (void)dup2(file, fd);
+    }
+    dlock_cancel(&pending);
+    dlock_token_cancel(&token);
+    dlock_stop(factory);
+    dlock_process(factory);
+    dlock_close(factory);
+    return lseek(file, 0, SEEK_END) != 0;
+}
+
+static void a_child_that_cancels_its_parents_call_writes_nothing(void **state)
+{
+    struct live *live = live_of(state);
+    dlock_options options = {.cancel_token = &token};
+    assert_true(dlock_acquire_start(live->factory, &pending, "k", &options, ignore_result, NULL));
+    assert_int_equal(child_wait(child_start(cancel_with_a_file_on_every_number, live->factory)), 0);
+    live_end(live);
+}
+
 #ifndef DLOCKI_BSD
 /* Forks as daemon() does. The daemon writes to `left` how many descriptors it has too many. */
 static struct {
@@ -218,6 +249,7 @@ int main(void)
         LIVE_CLOSED(a_timer_that_has_fired_stays_due_until_it_is_processed),
         LIVE_CLOSED(a_child_closes_all_descriptors_of_the_factory_and_none_of_its_own),
         LIVE_CLOSED(a_child_keeps_whatever_it_has_opened_on_the_same_numbers),
+        LIVE_CLOSED(a_child_that_cancels_its_parents_call_writes_nothing),
 #ifndef DLOCKI_BSD
         LIVE_CLOSED(a_daemon_closes_the_descriptors_after_its_parent_has_exited),
 #endif
