@@ -31,7 +31,7 @@ $(call PROGRAM,guard,tests/building/compile/calls.cc)
 $(call PROGRAM,neighbour,tests/live/neighbours/neighbour.c,$(NEEDS_neighbours))
 
 # test_make.sh says when a suite is missing from one of the next three lists.
-# Suites that define a DLOCK_ macro, and so compile their own copy of the implementation.
+# Suites that define a DLOCK_ macro, and so need another copy of the implementation.
 OWN_COPY := $(addprefix test_engine_,debts tls told) test_no_threads test_books test_platform \
     test_transport $(addprefix test_live_,cluster lookups quorum sentinel tls tls_exit tls_files)
 # Suites in which a process has several threads.
@@ -42,14 +42,18 @@ SEEDED := $(addprefix test_engine_,handles random told)
 
 # Compiling the implementation takes longer than most suites run, so the others share one copy.
 LINKED := $(filter-out $(OWN_COPY),$(call TESTS_IN,unit engine live))
-LINKED_OBJECTS := $(foreach name,$(LINKED),$(SOURCES_$(name):.c=.o))
 LINKED_LIBRARY := tests/support/linked/library.o
+# Those whose only macro is DLOCK_TLS share a second one.
+LINKED_TLS := test_engine_tls $(addprefix test_live_,cluster quorum sentinel tls tls_exit tls_files)
+TLS_LIBRARY := tests/support/linked/with_tls.o
+LINKED_OBJECTS := $(foreach name,$(LINKED) $(LINKED_TLS),$(SOURCES_$(name):.c=.o))
 define LINKED_IN
 $(LINKED:%=build/$(1)/%): build/$(1)/$(LINKED_LIBRARY)
+$(LINKED_TLS:%=build/$(1)/%): build/$(1)/$(TLS_LIBRARY)
 $(LINKED_OBJECTS:%=build/$(1)/%): $(DECLARED)/dlock.h
 $(LINKED_OBJECTS:%=build/$(1)/%): OUR_FLAGS += -iquote $(DECLARED)
-build/$(1)/$(LINKED_LIBRARY): build/split/defined/dlock.h
-build/$(1)/$(LINKED_LIBRARY): OUR_FLAGS += -iquote build/split/defined
+build/$(1)/$(LINKED_LIBRARY) build/$(1)/$(TLS_LIBRARY): build/split/defined/dlock.h
+build/$(1)/$(LINKED_LIBRARY) build/$(1)/$(TLS_LIBRARY): OUR_FLAGS += -iquote build/split/defined
 endef
 # Coverage is measured on the real header.
 $(foreach name,debug release asan tsan hiredis check-asan,$(eval $(call LINKED_IN,$(name))))
