@@ -65,10 +65,24 @@ build_shared_objects() {
     done
 }
 
+# As in tests/tests.mk, the library's suites share one copy, unless they define a macro for it.
+build_implementation() {
+    mkdir -p "$directory/declared" "$directory/defined" &&
+        awk -f tools/split.awk >"$directory/declared/dlock.h" &&
+        awk -v keep=. -f tools/split.awk >"$directory/defined/dlock.h" || exit 1
+    build -iquote "$directory/defined" -c -o "$directory/library.o" tests/support/linked/library.c
+}
+
 # build_suite SOURCE: the program, and a script that runs it.
 build_suite() {
     name=$(basename "$1" .c)
-    build -o "$directory/$name" "$1" $objects $rpath -Wl,--wrap=_cmocka_run_group_tests -lm -pthread
+    shared=
+    case $1 in tests/unit/* | tests/engine/* | tests/live/*)
+        grep -q '^#define DLOCK_' "$1" || shared="-iquote $directory/declared $directory/library.o"
+        ;;
+    esac
+    build -o "$directory/$name" "$1" $shared $objects $rpath -Wl,--wrap=_cmocka_run_group_tests \
+        -lm -pthread
     left_out=
     [ -z "$emulator" ] || while read -r where suite test reason; do
         [ "$where" = all ] || [ "$where" = "$system" ] || continue
@@ -103,6 +117,7 @@ missing=$(sh tools/deps.sh missing $needs redis-server=redis-server)
 directory=build/ports/$system
 mkdir -p $directory || exit 1
 build_shared_objects
+build_implementation
 suites=
 for source; do
     build_suite "$source"
