@@ -15,10 +15,15 @@ if [ "$file" = --together ]; then
     shift
     file=/dev/null
     options='--config-file=.clang-tidy --header-filter=(^|/)src/'
+    # As src/windows/.clang-tidy says, which clang-tidy does not look for in this run.
+    case $list in src/windows/*) options="$options --checks=-readability-duplicate-include" ;; esac
     for header in $list; do
         set -- "$@" -include "$header"
     done
     set -- "$@" -Xclang -analyzer-opt-analyze-headers
+elif ! grep -qw template "$file"; then
+    # Only this file is checked, so the templates that it does not use need not be read.
+    set -- "$@" -fdelayed-template-parsing
 fi
 # With the default of 225,000 nodes, each test that calls the library takes seconds.
 # shellcheck disable=SC2086 # words

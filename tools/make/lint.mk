@@ -91,11 +91,12 @@ lint/tools/lint-exempt.txt:
 	@$(if $(GONE),echo 'tools/lint-exempt.txt lists files that do not exist: $(GONE)' >&2; exit 1)
 
 # Alone, each header of src/ would make clang-tidy read the lower layers again. So `make lint`
-# checks them in one run for C and one for C++. A run is named after a header, and gets its flags.
-# The headers for Windows stay alone, because they have their own .clang-tidy.
+# checks them in one run each for C, C++ and Windows. A run is named after a header, and gets its
+# flags. msvc.h stays alone: it replaces what the other headers use.
 TOGETHER_src/tls/link.h := $(filter-out src/cxx/% src/windows/%,$(wildcard src/*/*.h))
 TOGETHER_src/cxx/lock.h := $(wildcard src/cxx/*.h)
-TOGETHER := lint/together/src/tls/link.h lint/together/src/cxx/lock.h
+TOGETHER_src/windows/system.h := $(filter-out %/msvc.h,$(wildcard src/windows/*.h))
+TOGETHER := $(addprefix lint/together/src/,tls/link.h cxx/lock.h windows/system.h)
 .PHONY: $(TOGETHER)
 $(TOGETHER): lint/together/%: | deps
 	$(Q)sh tools/tidy.sh --together '$(filter-out $(EXEMPT),$(TOGETHER_$*))' $(ALONE)
