@@ -29,6 +29,9 @@ check-fuzz_FLAGS := $(fuzz_FLAGS) -O0 -g1
 BY_CLANG := build/fuzz/% build/coverage/% build/check-asan/% build/check-fuzz/%
 $(BY_CLANG): override CC := clang
 $(BY_CLANG): override CXX := clang++
+# lld links the runtime of the sanitizers in less than half the time.
+check-asan_LINKER = $(if $(shell command -v ld.lld),-fuse-ld=lld)
+check-fuzz_LINKER = $(check-asan_LINKER)
 # The hiredis of `make matrix`. It is searched for when it is needed, for it has to be fetched.
 hiredis_FLAGS := $(debug_FLAGS) -Ibuild/matrix/hiredis/usr/include
 hiredis_LIBS = $(wildcard build/matrix/hiredis/usr/lib/*/libhiredis.so)
@@ -47,7 +50,7 @@ OBJECTS = $(call OBJECT,$(1),$(call SOURCES_OF,$(2)))
 LIBS_OF = $(strip $(call GATHER,LIBS,$(2)) $(or $($(1)_LIBS),$(HIREDIS_LIBS)) -lpthread $(LDLIBS))
 # $(call LINK,configuration,program) makes $@ of the objects $^.
 LINK = $(if $(filter %.cc,$(SOURCES_$(2))),$(CXX) $(CXXFLAGS),$(CC) $(CFLAGS)) $($(1)_FLAGS) \
-    $(LDFLAGS) -o $@ $^ $(call LIBS_OF,$(1),$(2))
+    $($(1)_LINKER) $(LDFLAGS) -o $@ $^ $(call LIBS_OF,$(1),$(2))
 
 # Of two sources with one name, calls.c and calls.cc, the first rule takes its own.
 define COMPILE_RULES

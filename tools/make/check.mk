@@ -31,6 +31,9 @@ LATELY := $(if $(filter check,$(MAKECMDGOALS)),$(shell git rev-parse -q --verify
 CHECK_MUTANTS := --quick $(LATELY:%=--since=%) $(MUTANTS_FLAGS)
 SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels
 
+# The queue ends with the engine's suites, and a processor would idle beside a slow one.
+SLOW_ENGINE := $(addprefix test_engine_,patience tls told replies awake random renew)
+
 CHECK_COMPUTING := \
     --computing 'lint MAKEFLAGS=' 'lint: $(MAKE) --no-print-directory lint' \
     --computing mutants 'quick: tools/mutants.sh $(CHECK_MUTANTS)' \
@@ -42,7 +45,8 @@ CHECK_COMPUTING := \
     --computing 'fuzz FUZZ_SECONDS=10' \
     $(foreach target,$(TARGETS),'$(target): fuzz/run.sh build/check-fuzz $(target)') \
     --computing '$(CHECK_ASAN)' 'tests/stress/test_sim_short.sh build/check-asan/sim 60' \
-    $(addprefix build/check-asan/,$(call TESTS_IN,engine))
+    $(addprefix build/check-asan/,$(SLOW_ENGINE) \
+    $(filter-out $(SLOW_ENGINE),$(call TESTS_IN,engine)))
 
 CHECK_QUEUE := $(CHECK_WAITING) $(CHECK_COMPUTING) --alone bench 'quick: $(BENCH_QUICK)'
 
@@ -51,11 +55,17 @@ $(call TARGET,check,build/matrix/ready \
     $(filter-out build/matrix build/check-fuzz,$(call BUILT_FOR,$(CHECK_QUEUE))) \
     $(call UNNAMED,debug) $(call UNNAMED,check-asan,no examples) $(TARGETS:%=build/check-fuzz/%) \
     $(call MATRIX_USES,$(QUICK_PARSING),$(CHECK_PORTS)) $(NEEDS_rest) \
-    $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint))
+    $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint) ld.lld=lld)
 CHECK_BEGAN := $(shell date +%s)
 check: FATAL := -Werror
 # Full debug information is slow to make, and a report needs only line numbers.
-$(foreach name,release tsan hiredis,$(eval check: $(name)_FLAGS += -g1))
+$(foreach name,debug release asan tsan hiredis,$(eval check: $(name)_FLAGS += -g1))
+# Each example contains the implementation, which takes gcc three times as long. `lint` shows what
+# gcc has to say about them.
+ifneq ($(filter check,$(MAKECMDGOALS)),)
+build/debug/examples/%.o: override CC := clang
+build/debug/examples/%.o: override CXX := clang++
+endif
 check: header-is-fresh  ## run everything that CI runs after make test, and show the times
 	@rm -rf build/check-fuzz/corpus
 	@FUZZ_FLAGS='$(CHECK_FUZZ_FLAGS)' $(call MATRIX_LISTS,$(QUICK_PARSING)) \
