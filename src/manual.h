@@ -38,8 +38,8 @@ USE IT
 
     In other files, include the header without DLOCK_IMPLEMENTATION. You need gcc or clang, and at
     least C99 or C++11. For systems other than Linux, see LIMITS OF THIS VERSION. Link with
-    -lhiredis (0.14.1 or later) -lpthread. On Linux with -std=c99, c11 or c17, add
-    -D_POSIX_C_SOURCE=200809L. Only the implementation file needs the hiredis headers. For TLS,
+    -lhiredis (0.14.1 or later) -lpthread. With -std=c99, c11 or c17, the implementation file must
+    include dlock.h before any other header. Only that file needs the hiredis headers. For TLS,
     compile that file with -DDLOCK_TLS, and link with -lssl -lcrypto (OpenSSL 1.1.1 or later).
 
 WHAT IT GUARANTEES

@@ -41,8 +41,8 @@
 #endif
 
 #ifndef DLOCK_DEF
-#if defined(DLOCK_STATIC) && defined(DLOCKI_MSVC)
-#define DLOCK_DEF static
+#if defined(DLOCK_STATIC) && (defined(DLOCKI_MSVC) || !defined(DLOCKI_WARNINGS))
+#define DLOCK_DEF static   /* clang can warn of each call of a function that is marked as unused */
 #elif defined(DLOCK_STATIC)
 #define DLOCK_DEF static __attribute__((unused))
 #else

@@ -258,7 +258,7 @@ static void dlocki_debts_flush(dlock_factory *factory, const dlocki_node *silent
     dlocki_pollfd none = {-1, 0, 0};
     while (factory->now < until && dlocki_debts_are_stuck(factory, silent)) {
         dlocki_factory_unlock(factory);
-        (void)factory->kernel->wait(factory->context, &none, 1, 1);
+        (void)(factory->kernel->wait)(factory->context, &none, 1, 1);
         dlocki_factory_lock(factory);
         dlocki_look(factory);
     }

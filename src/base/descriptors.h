@@ -60,6 +60,11 @@ static int dlocki_open_to_read(const char *path, int flags)
  * apart. So dlock signs the open file itself, with two settings for O_ASYNC, which it never uses:
  * the process as the owner, and on Linux a signal that the C library allows no program to use. */
 #define DLOCKI_SIGNATURE 32
+#ifdef __F_SETSIG   /* glibc has the plain names only with _GNU_SOURCE */
+#define DLOCKI_F(name) __F_##name
+#else
+#define DLOCKI_F(name) F_##name
+#endif
 
 /* The same as dlocki_fd_raise, for a descriptor that a factory keeps. Returns it, or -errno. */
 static int dlocki_fd_keep(unsigned plugs, int made)
@@ -67,7 +72,7 @@ static int dlocki_fd_keep(unsigned plugs, int made)
     const int fd = dlocki_fd_raise(plugs, made);
     if (fd >= 0 && fcntl(fd, F_SETOWN, getpid()) == 0) {
 #ifndef DLOCKI_BSD
-        (void)fcntl(fd, DLOCKI_SETSIG, DLOCKI_SIGNATURE);
+        (void)fcntl(fd, DLOCKI_F(SETSIG), DLOCKI_SIGNATURE);
 #endif
     }
     return fd >= 0 ? fd : -errno;
@@ -81,7 +86,7 @@ static bool dlocki_fd_is_inherited(int fd, long opener)
     return fcntl(fd, F_GETOWN) == opener;
 #else
     (void)opener;
-    return fcntl(fd, DLOCKI_GETSIG) == DLOCKI_SIGNATURE && fcntl(fd, F_GETOWN) != getpid();
+    return fcntl(fd, DLOCKI_F(GETSIG)) == DLOCKI_SIGNATURE && fcntl(fd, F_GETOWN) != getpid();
 #endif
 }
 #endif

@@ -25,7 +25,7 @@ static void dlocki_deallocate(dlock_factory *factory, void *memory, size_t size)
     DLOCKI_UNPOISON(memory, size);
     dlocki_wipe(memory, size);
     if (factory->free != NULL) {
-        factory->free(memory, factory->user);
+        (factory->free)(memory, factory->user);
     } else {
         DLOCK_FREE(memory);
     }
@@ -70,7 +70,7 @@ static bool dlocki_random_draw(dlock_factory *factory, unsigned char *bytes)
 {
     unsigned char *from;
     if (factory->pool_left < 8) {
-        if (!factory->kernel->random(factory->context, factory->pool, sizeof factory->pool)) {
+        if (!(factory->kernel->random)(factory->context, factory->pool, sizeof factory->pool)) {
             return false;
         }
         factory->pool_left = (int)sizeof factory->pool;

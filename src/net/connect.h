@@ -91,7 +91,7 @@ static void dlocki_connect_next(dlocki_link *link, int os_errno)
     dlocki_link_hang_up(link);
     while (link->address_next < link->address_count && factory->now < link->connect_ends) {
         int left = link->address_count - link->address_next;
-        int fd = factory->kernel->connect(factory->context, &link->addresses[link->address_next]);
+        int fd = (factory->kernel->connect)(factory->context, &link->addresses[link->address_next]);
         if (fd == -EAGAIN) {   /* a unix socket's backlog is full; only TCP retries by itself */
             link->state = DLOCKI_LINK_CONNECTING;
             dlocki_generation_next(link);

@@ -132,8 +132,8 @@ static void dlocki_link_send_last(dlocki_node *node)
     link->flight_count = 0;
     dlocki_debts_recall(node, false);
     dlocki_pump_debts(node, 0);
-    (void)factory->kernel->send(factory->context, link->fd, link->out.bytes + link->out.from,
-                                link->out.to - link->out.from);
+    (void)(factory->kernel->send)(factory->context, link->fd, link->out.bytes + link->out.from,
+                                  link->out.to - link->out.from);
 }
 
 /* An inbox that ends right after subscribing gets a backoff, because each new subscription makes

@@ -57,7 +57,7 @@ static void dlocki_link_hang_up(dlocki_link *link)
     if (fd >= 0 && !factory->forked) {
         dlocki_link_unwatch(link, fd);   /* a forked child may keep it open */
         if (aborts && factory->kernel->abort != NULL) {
-            factory->kernel->abort(factory->context, fd);
+            (factory->kernel->abort)(factory->context, fd);
         }
         if (factory->kernel->end != NULL) {
             factory->kernel->end(factory->context, fd);

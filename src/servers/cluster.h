@@ -214,7 +214,7 @@ static void dlocki_cluster_stores(const dlock_factory *factory, bool of_all_keys
     bool is_master[DLOCKI_MEMBERS_MAX + 1] = {false};
     int i;
     for (i = 0; of_all_keys && cluster->mapped && i < DLOCKI_SLOTS; i++) {
-        int number = cluster->slots[i];
+        int number = cluster->masters[i];
         if (number > 0 && !is_master[number]) {
             is_master[number] = true;
             stores->numbers[stores->count++] = number;

@@ -10,7 +10,7 @@ static bool dlocki_is_seed(const dlocki_node *node)
 static bool dlocki_is_only_master(const dlocki_cluster *cluster, const dlocki_member *member)
 {
     int slot = 0;
-    while (slot < DLOCKI_SLOTS && cluster->slots[slot] == member - cluster->members + 1) {
+    while (slot < DLOCKI_SLOTS && cluster->masters[slot] == member - cluster->members + 1) {
         slot++;
     }
     return slot == DLOCKI_SLOTS;

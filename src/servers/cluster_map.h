@@ -45,7 +45,7 @@ static void dlocki_map_read(const dlocki_node *node)
         } else if (letter == 'p') {
             member = dlocki_member_parse(node, host, value, false);
             for (; slot <= last; slot++) {
-                cluster->slots[slot] =
+                cluster->masters[slot] =
                     (uint16_t)(member != NULL ? member - cluster->members + 1 : 0);
             }
         } else if (letter == 'i' && member != NULL && dlocki_length(value) == DLOCKI_ID_LENGTH) {
@@ -58,7 +58,7 @@ static void dlocki_map_forget(dlock_factory *factory)
 {
     dlocki_cluster *cluster = factory->cluster;
     int i;
-    memset(cluster->slots, 0, sizeof cluster->slots);
+    memset(cluster->masters, 0, sizeof cluster->masters);
     for (i = 0; i < cluster->count; i++) {
         dlocki_member *member = &cluster->members[i];
         member->listed = i < cluster->seeds || factory->now < member->named_until;
@@ -84,8 +84,8 @@ static dlocki_member *dlocki_redirection_read(dlocki_node *node, bool moved)
     }
     member->doubt = 0;
     member->named_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
-    if (moved && factory->cluster->slots[slot] != member - factory->cluster->members + 1) {
-        factory->cluster->slots[slot] = (uint16_t)(member - factory->cluster->members + 1);
+    if (moved && factory->cluster->masters[slot] != member - factory->cluster->members + 1) {
+        factory->cluster->masters[slot] = (uint16_t)(member - factory->cluster->members + 1);
         dlocki_cluster_stir(factory);
     }
     return member;

@@ -57,7 +57,7 @@ typedef struct dlocki_cluster {
     int64_t sweep_at;
     int64_t resend_at;         /* the earliest end of a pause in `paused`                  */
     dlocki_list paused;        /* commands, by _in_unsent                                  */
-    uint16_t slots[DLOCKI_SLOTS];   /* the index of the master, plus 1; 0 = unknown        */
+    uint16_t masters[DLOCKI_SLOTS];   /* of each slot: the index plus 1; 0 = unknown          */
     int64_t outages[DLOCKI_MEMBERS_MAX + 1];   /* outage_until, indexed by `slots`         */
     dlocki_member members[DLOCKI_MEMBERS_MAX];
 } dlocki_cluster;
@@ -97,8 +97,8 @@ static void dlocki_members_make_room(dlocki_cluster *cluster)
     cluster->members[last].listed = false;
     cluster->outages[last + 1] = 0;
     for (slot = 0; slot < DLOCKI_SLOTS; slot++) {
-        if (cluster->slots[slot] == last + 1) {
-            cluster->slots[slot] = 0;
+        if (cluster->masters[slot] == last + 1) {
+            cluster->masters[slot] = 0;
         }
     }
 }
@@ -208,7 +208,7 @@ static dlocki_node *dlocki_member_node(dlock_factory *factory, dlocki_member *me
 /* The master of a key. NULL: it is unknown, or in doubt. */
 static dlocki_member *dlocki_master_of(dlocki_cluster *cluster, const char *key, size_t length)
 {
-    int number = cluster->slots[dlocki_key_slot(key, length)];
+    int number = cluster->masters[dlocki_key_slot(key, length)];
     return number > 0 && cluster->members[number - 1].doubt == 0 ? &cluster->members[number - 1]
                                                                  : NULL;
 }
@@ -278,7 +278,7 @@ static dlocki_debt *dlocki_debt_move(dlocki_node *from, dlocki_debt *debt, dlock
 static int64_t *dlocki_outage_of(const dlocki_record *lock)
 {
     dlocki_cluster *cluster = lock->_factory->cluster;
-    return &cluster->outages[cluster->slots[dlocki_key_slot(lock->_key, lock->_key_length)]];
+    return &cluster->outages[cluster->masters[dlocki_key_slot(lock->_key, lock->_key_length)]];
 }
 
 static void dlocki_cluster_enter(dlocki_record *lock, const dlocki_event *in, int phase)
@@ -289,7 +289,7 @@ static void dlocki_cluster_enter(dlocki_record *lock, const dlocki_event *in, in
     }
     if (phase == DLOCKI_PHASE_ASK && lock->_options.fail_open) {   /* it may only get to a guide */
         const dlocki_cluster *cluster = lock->_factory->cluster;
-        int number = cluster->slots[dlocki_key_slot(lock->_key, lock->_key_length)];
+        int number = cluster->masters[dlocki_key_slot(lock->_key, lock->_key_length)];
         if (number > 0 && cluster->members[number - 1].node != NULL) {
             dlocki_stranger_meet(lock, cluster->members[number - 1].node);
         }

@@ -42,7 +42,7 @@ static int dlocki_bio_write(BIO *bio, const char *bytes, int count)
 {
     dlocki_link *link = (dlocki_link *)BIO_get_data(bio);
     const dlock_factory *factory = link->node->factory;
-    long sent = factory->kernel->send(factory->context, link->fd, bytes, (size_t)count);
+    long sent = (factory->kernel->send)(factory->context, link->fd, bytes, (size_t)count);
     BIO_clear_retry_flags(bio);
     if (sent == -EAGAIN) {
         BIO_set_retry_write(bio);

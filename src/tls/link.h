@@ -231,7 +231,7 @@ static long dlocki_link_send(dlocki_link *link, const void *bytes, size_t count)
 {
     const dlock_factory *factory = link->node->factory;
     return link->tls != NULL ? dlocki_tls_send(link, bytes, count)
-                             : factory->kernel->send(factory->context, link->fd, bytes, count);
+                             : (factory->kernel->send)(factory->context, link->fd, bytes, count);
 }
 
 static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)

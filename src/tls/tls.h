@@ -25,7 +25,7 @@ static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dl
 static long dlocki_link_send(dlocki_link *link, const void *bytes, size_t count)
 {
     const dlock_factory *factory = link->node->factory;
-    return factory->kernel->send(factory->context, link->fd, bytes, count);
+    return (factory->kernel->send)(factory->context, link->fd, bytes, count);
 }
 
 static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)

@@ -17,8 +17,8 @@ compile() {
     ! grep -qsxF -- "$2" "$place/$1.made" || return 0
     rm -f "$place/$1.made"
     # shellcheck disable=SC2086 # flags are words
-    $2 $HIREDIS_CFLAGS -I. -Wall -Wextra -Wpedantic -Werror -c -o "$place/$1.o" "$here/$1" &&
-        echo "$2" >"$place/$1.made"
+    $2 $HIREDIS_CFLAGS -I. -Wall -Wextra -Wpedantic -Werror -DDLOCKI_WARNINGS -c \
+        -o "$place/$1.o" "$here/$1" && echo "$2" >"$place/$1.made"
 }
 
 # parses WHAT FILE: the compiler has nothing to warn of. It makes no code, which takes far longer.

@@ -93,7 +93,8 @@ suite() {
     refuses "$c: $flags" '2 or more' calls.c
     flags=
     posix=
-    refuses "$c: -std=c99 without POSIX's names" _POSIX_C_SOURCE=200809L calls.c
+    works "$c: -std=c99 without a flag for POSIX" calls.c
+    refuses "$c: -std=c99, the implementation comes late" _POSIX_C_SOURCE=200809L twice.c
 }
 
 # Each pair of compilers has a directory, and a processor if there are two.

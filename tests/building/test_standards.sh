@@ -30,7 +30,7 @@ int main(void)
 END
 cp "$work/program.c" "$work/program.cc"
 for compiler in gcc clang; do
-    refuses $compiler -std=c99 'add -D_POSIX_C_SOURCE=200809L'
+    refuses $compiler '-std=c99 -include stdio.h' 'add -D_POSIX_C_SOURCE=200809L'
     refuses $compiler '-std=c17 -D_POSIX_C_SOURCE=200112L' 'add -D_POSIX_C_SOURCE=200809L'
     refuses $compiler -std=c89 'C99 or later'
 done
@@ -64,10 +64,10 @@ headers=$(echo '#include <hiredis/hiredis.h>' | gcc $HIREDIS_CFLAGS -M -E - | tr
 library=$(gcc -print-file-name=libhiredis.a)
 mkdir "$work/musl"
 ln -s "${headers%/*}" "$work/musl/hiredis"
-for flags in '' -D_GNU_SOURCE '-std=c99 -D_POSIX_C_SOURCE=200809L'; do
+for flags in '' -D_GNU_SOURCE -std=c99; do
     # shellcheck disable=SC2086 # flags are words
-    run 60 musl-gcc $flags -Wall -Wextra -Werror -I. -I"$work/musl" -static -o "$work/program" \
-        tests/building/compile/calls.c "$work/glibc.c" "$library"
+    run 60 musl-gcc $flags -Wall -Wextra -Werror -DDLOCKI_WARNINGS -I. -I"$work/musl" -static \
+        -o "$work/program" tests/building/compile/calls.c "$work/glibc.c" "$library"
     check "musl, '$flags': compiles" is "$status" 0
     run 60 "$work/program"
     check "musl, '$flags': works" is "$status" 0

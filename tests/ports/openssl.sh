@@ -8,7 +8,7 @@ compiles() {
     openssl=$(sh tools/conda.sh openssl 4.0.1) || return
     # shellcheck disable=SC2086 # flags are words
     ${CC:-cc} -std=gnu99 -DDLOCK_TLS -Wall -Wextra -Werror -fsyntax-only -I. ${HIREDIS_CFLAGS:-} \
-        -isystem "${openssl%/bin/*}/include" tests/building/compile/calls.c
+        -DDLOCKI_WARNINGS -isystem "${openssl%/bin/*}/include" tests/building/compile/calls.c
 }
 check 'the header compiles without a warning' compiles
 

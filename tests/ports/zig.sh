@@ -73,7 +73,7 @@ build() {
     driver=$1
     shift
     "$zig" "$driver" -target "$target" -O0 -g0 -fno-sanitize=all -Wall -Wextra -Werror -I. \
-        -isystem "$work/include" "$@"
+        -DDLOCKI_WARNINGS -isystem "$work/include" "$@"
 }
 compile() { build "$@" -c -o "$work/object.o"; }
 

@@ -10,7 +10,7 @@ out=build/windows
 gcc=x86_64-w64-mingw32-gcc-posix
 hiredis=build/matrix/sources/hiredis
 wine_headers=/usr/include/wine/wine
-strict="-Wall -Wextra -Werror -I. -isystem $out/include"
+strict="-Wall -Wextra -Werror -DDLOCKI_WARNINGS -I. -isystem $out/include"
 libraries="-static -L$out/lib -lhiredis -lws2_32 -lbcrypt"
 
 # The library needs only the parser of hiredis. OpenSSL is built with Microsoft's compiler.

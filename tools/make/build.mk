@@ -3,7 +3,7 @@
 # --- configurations: each has its flags, and its objects in build/NAME -------------------------
 
 FATAL := $(if $(WERROR),-Werror)
-OUR_FLAGS = -I. -Wall -Wextra $(FATAL) -MMD -MP
+OUR_FLAGS = -I. -Wall -Wextra -DDLOCKI_WARNINGS $(FATAL) -MMD -MP
 # Compiling takes longer than most tests run, and four times as long with -O1. So only code that
 # computes for long is optimized, and the library that the suites share. CFLAGS=-O0 overrides that.
 # With -iquote src, "dlock.h" is src/dlock.h, so that errors and debuggers name the real file.

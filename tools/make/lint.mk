@@ -25,7 +25,7 @@ OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter-out tests/cxx/%,$(filter %.cc,$
 # Less: OpenSSL's macros make these casts and calls.
 LINT_TLS := -DDLOCK_TLS -Wno-cast-qual -Wno-used-but-marked-unused
 STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*:%-tls=%) -I. \
-    -MMD -MP -MF $(@:.o=.d) -MT $@ $(HIREDIS_CFLAGS) $<
+    -DDLOCKI_WARNINGS -MMD -MP -MF $(@:.o=.d) -MT $@ $(HIREDIS_CFLAGS) $<
 # Some warnings of gcc come from its optimizer; those of clang do not. The optimizer is slow and is
 # the same for every standard, so it runs once for each language, with and without TLS.
 GCC_MODE = $(if $(filter c99 c17-tls c++11-tls c++20,$*),-c -o $@,-fsyntax-only)
@@ -76,7 +76,7 @@ FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc
     -idirafter /usr/include $(addprefix -idirafter ,$(wildcard /usr/include/*-linux-gnu))
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     $(if $(filter $@,$(LINT_SUITES)),-iquote $(DECLARED)) \
-    -I. -iquote src $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
+    -I. -iquote src -DDLOCKI_WARNINGS $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
     $(if $(filter src/tls/% src/base/files.h,$*),-DDLOCK_TLS) \
     $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
     $(if $(filter src/windows/% tests/windows/%.c tests/windows/strict.h,$*),$(FOR_WINDOWS)) \
