@@ -33,6 +33,10 @@ accepts 'clang with every warning, and C11 without a flag for POSIX' \
 accepts 'clang++ with every warning' \
     'clang++ -xc++ -std=c++17 -Weverything -Werror -Wno-c++98-compat-pedantic'
 
+# shellcheck disable=SC2086 # flags are words
+run 120 gcc -Waggregate-return -Werror -I. $HIREDIS_CFLAGS -S -o /dev/null "$here/guest.c"
+check 'gcc does not warn of code that it has inlined' is "$status" 0
+
 for compiler in gcc clang; do
     parse "$compiler -Wall -DOWN_FAULT"
     check "$compiler still warns of the program's own code" says 'unused variable'

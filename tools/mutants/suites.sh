@@ -16,7 +16,7 @@ model=
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
         sentinels sim_shared sim_cluster sim_quorum sim_healing "$here"/tests/live/*.c \
-        cxx lua54 unload kqueue replay mutex compile standards; do
+        cxx lua54 unload kqueue replay mutex compile standards guest; do
         suite=$(basename "$file" .c)
         echo "${suite#test_}"
     done
