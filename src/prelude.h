@@ -1,5 +1,5 @@
-/* A program's warning flags are meant for its own code, so gcc and clang treat the rest of this file
- * as a system header. dlock's own builds define DLOCKI_WARNINGS. */
+/* A program's warning flags are meant for its own code, so gcc and clang treat the rest of this
+ * file as a system header. dlock's own builds define DLOCKI_WARNINGS. */
 #if !defined(DLOCKI_WARNINGS) && defined(__INCLUDE_LEVEL__) && __INCLUDE_LEVEL__ > 0
 #pragma GCC system_header
 #endif

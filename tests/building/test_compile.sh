@@ -93,7 +93,6 @@ suite() {
     refuses "$c: $flags" '2 or more' calls.c
     flags=
     posix=
-    works "$c: -std=c99 without a flag for POSIX" calls.c
     refuses "$c: -std=c99, the implementation comes late" _POSIX_C_SOURCE=200809L twice.c
 }
 

@@ -10,7 +10,7 @@
 #define slots
 #define signals public
 #define emit
-#define foreach(item, list) for (item : list)
+#define foreach(item, list) for (item : list)   // NOLINT(bugprone-macro-parentheses): as in Qt
 #define forever for (;;)
 
 /* X11 */
