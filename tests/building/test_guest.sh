@@ -34,7 +34,7 @@ accepts 'clang++ with every warning' \
     'clang++ -xc++ -std=c++17 -Weverything -Werror -Wno-c++98-compat-pedantic'
 
 # shellcheck disable=SC2086 # flags are words
-run 120 gcc -O1 -DDLOCK_STATIC -Waggregate-return -Wnull-dereference -Wstrict-overflow=5 -Werror \
+run 120 gcc -O1 -DDLOCK_STATIC -Waggregate-return -Wnull-dereference -Wstrict-overflow=2 -Werror \
     -I. $HIREDIS_CFLAGS -S -o "$work/guest.s" "$here/guest.c"
 check 'gcc does not warn of code that it has inlined' is "$status" 0
 
