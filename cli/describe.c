@@ -12,25 +12,29 @@ static const char *const modes[] = {
     [DLOCK_MODE_SEAT] = "seats",
 };
 
-struct label describe_label(const char *stored)
+struct label describe_label(const char *text, bool finished)
 {
+    static const char word[] = "(finished)";
     struct label label;
-    size_t length = strlen(stored);
-    size_t suffix = strlen(FINISHED_SUFFIX);
-    label.finished = length >= suffix && strcmp(stored + length - suffix, FINISHED_SUFFIX) == 0;
-    snprintf(label.text, sizeof label.text, "%.*s", (int)(length - (label.finished ? suffix : 0)),
-             stored);
+    int length = (int)(strlen(text) - (finished ? strlen(FINISHED_SUFFIX) : 0));
+    snprintf(label.text, sizeof label.text, "%.*s", length, text);
+    snprintf(label.shown, sizeof label.shown, "%s", label.text);
+    for (char *at = label.shown; (at = strstr(at, word)) != NULL;) {
+        at[0] = '[';
+        at[strlen(word) - 1] = ']';
+    }
+    label.mark = finished ? FINISHED_SUFFIX : "";
     return label;
 }
 
 bool describe_is_finished(const dlock_listing *lock)
 {
     for (size_t i = 0; i < lock->holder_count; i++) {
-        if (!describe_label(lock->holders[i].label).finished) {
+        if (!lock->holders[i].finished) {
             return false;
         }
     }
-    return lock->holder_count > 0 || describe_label(lock->info.label).finished;
+    return lock->holder_count > 0 || lock->info.finished;
 }
 
 const char *describe_mode(const dlock_listing *lock)
@@ -44,9 +48,15 @@ const char *describe_mode(const dlock_listing *lock)
     return lock->info.owner[0] != '\0' ? "exclusive" : "shared";
 }
 
-const char *describe_name(const dlock_client *client)
+struct label describe_name(const dlock_client *client)
 {
-    return client->name[0] != '\0' ? client->name : "(name unavailable)";
+    return describe_label(client->name[0] != '\0' ? client->name : "(name unavailable)", false);
+}
+
+struct label describe_client(const dlock_client *client)
+{
+    return client->label[0] != '\0' ? describe_label(client->label, client->finished)
+                                    : describe_name(client);
 }
 
 size_t describe_dead_waiters(const dlock_listing *lock)
@@ -62,17 +72,15 @@ struct holders_text describe_holders(const dlock_listing *lock)
 {
     static const dlock_client unknown;
     const dlock_client *first = lock->holder_count > 0 ? &lock->holders[0] : &unknown;
-    struct label label = describe_label(first->label);
+    struct label label = describe_client(first);
     struct holders_text text;
     char others[24] = "";
     snprintf(text.first, sizeof text.first, "%s",
-             lock->info.foreign      ? "(not set by dlock)"
-             : label.text[0] != '\0' ? label.text
-                                     : describe_name(first));
+             lock->info.foreign ? "(not set by dlock)" : label.shown);
     if (lock->info.holders > 1) {
         snprintf(others, sizeof others, " +%" PRId64, lock->info.holders - 1);
     }
-    snprintf(text.note, sizeof text.note, "%s%s", label.finished ? FINISHED_SUFFIX : "", others);
+    snprintf(text.note, sizeof text.note, "%s%s", label.mark, others);
     return text;
 }
 
@@ -106,11 +114,10 @@ static void print_clients(const char *member, const dlock_client *clients, size_
         fputs(", \"name\": ", stdout);
         print_json_string(client->name);
         if (are_holders) {
-            struct label label = describe_label(client->label);
             fputs(", \"label\": ", stdout);
-            print_json_string(label.text);
+            print_json_string(describe_label(client->label, client->finished).text);
             printf(", \"seat\": %" PRId32 ", \"remaining_ms\": %" PRId64 ", \"finished\": %s}",
-                   client->seat, client->remaining_ms, json_bool(label.finished));
+                   client->seat, client->remaining_ms, json_bool(client->finished));
         } else {
             printf(", \"waited_ms\": %" PRId64 ", \"alive\": %s}", client->waited_ms,
                    json_bool(!client->dead));

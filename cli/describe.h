@@ -8,11 +8,13 @@
 #define FINISHED_SUFFIX " (finished)"
 
 struct label {
-    char text[65];   /* without FINISHED_SUFFIX */
-    bool finished;
+    char text[81];      /* as the user wrote it, for JSON                    */
+    char shown[81];     /* for people: no part of it looks like `mark`       */
+    const char *mark;   /* follows `shown`: FINISHED_SUFFIX, or ""           */
 };
 
-struct label describe_label(const char *stored);
+/* The arguments are the members of a dlock_info or a dlock_client. */
+struct label describe_label(const char *text, bool finished);
 
 /* Have all its holders finished? */
 bool describe_is_finished(const dlock_listing *lock);
@@ -21,7 +23,10 @@ bool describe_is_finished(const dlock_listing *lock);
 const char *describe_mode(const dlock_listing *lock);
 
 /* The client's name, or words that say that it is unavailable. */
-const char *describe_name(const dlock_client *client);
+struct label describe_name(const dlock_client *client);
+
+/* The client's label, or else its name. */
+struct label describe_client(const dlock_client *client);
 
 size_t describe_dead_waiters(const dlock_listing *lock);
 

@@ -1,7 +1,7 @@
 /* See label.h. */
 #include "label.h"
 
-#include "describe.h"
+#include "library.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -17,39 +17,25 @@ const char *job_name(const struct settings *settings)
     return slash != NULL ? slash + 1 : command;
 }
 
-/* A label that is too long loses the end of the job's name first: host and pid are enough to find
- * the holder. Returns the length that the whole label would have. */
-static int print_label(char *label, int room, const char *host, const char *job)
-{
-    char process[24];
-    int length = snprintf(process, sizeof process, ":%ld", (long)getpid());
-    return snprintf(label, (size_t)room + 1, "%.*s%s %s", room - length, host, process, job);
-}
-
-/* The user has chosen this text, so the host's domain makes room for it, and dots show a cut. */
-static void shorten_chosen_label(char *label, int room, char *host, const char *text)
-{
-    static const char dots[] = "...";
-    host[strcspn(host, ".")] = '\0';
-    if (print_label(label, room, host, text) > room) {
-        char *cut = label + room - strlen(dots);
-        if (memchr(label, ' ', (size_t)(cut - label)) != NULL) {   /* the pid must stay whole */
-            memcpy(cut, dots, sizeof dots);
-        }
-    }
-}
-
+/* Host and pid are enough to find the holder, so a label that is too long keeps both ends of the
+ * host's name and the pid, and loses the end of the job's name. If the user has chosen that name,
+ * the host's domain makes room for it, and dots show a cut. */
 void write_label(char label[LABEL_MAX + 1], const struct settings *settings, const char *suffix)
 {
+    enum { HOST_LEAST = 32 };
+    static const char dots[] = "...";
     int room = LABEL_MAX - (int)strlen(suffix);
-    char host[LABEL_MAX + 1] = "";
+    char host[257] = "";
+    char rest[LABEL_MAX + 2];
     gethostname(host, sizeof host - 1);
-    if (print_label(label, room, host, job_name(settings)) > room && settings->label != NULL) {
-        shorten_chosen_label(label, room, host, settings->label);
+    snprintf(rest, sizeof rest, ":%ld %s", (long)getpid(), job_name(settings));
+    int host_room = room - (int)strlen(rest);
+    if ((int)strlen(host) > host_room && settings->label != NULL) {
+        host[strcspn(host, ".")] = '\0';
     }
-    if (describe_label(label).finished) {   /* only `suffix` may say that */
-        *strrchr(label, '(') = '[';
-        *strrchr(label, ')') = ']';
+    library_shorten_host(host, host_room > HOST_LEAST ? (size_t)host_room : HOST_LEAST);
+    if (snprintf(label, (size_t)room + 1, "%s%s", host, rest) > room && settings->label != NULL) {
+        memcpy(label + room - strlen(dots), dots, sizeof dots);
     }
     memcpy(label + strlen(label), suffix, strlen(suffix) + 1);
     for (char *c = label; *c != '\0'; c++) {

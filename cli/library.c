@@ -262,16 +262,15 @@ bool library_take_over(dlock_factory *factory, dlock_lock *lock, const char *key
                        const dlock_options *options, const struct tenure *tenure, int server,
                        int64_t remaining_ms)
 {
-    dlock_options labelled = *options;
-    labelled.label = tenure->label[0] != '\0' ? tenure->label : NULL;
     const dlocki_subject subject = {.owner = tenure->servers[server].owner};
-    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ADOPT, factory, key, &labelled);
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ADOPT, factory, key, options);
     request.subject = &subject;
     dlocki_record *record = dlocki_call_enter(lock, &request);
     if (record == NULL) {
         return false;
     }
     const dlocki_event granted = {.now = factory->now};
+    memcpy(record->_label, tenure->label, sizeof record->_label);   /* in its stored form */
     record->_plain = tenure->servers[server].release;
     record->_lease_ms = options->expiry_ms;
     dlocki_say_ok(&record->_why);
@@ -301,6 +300,11 @@ void library_rename(dlock_factory *factory, const char *program)
     if (factory->own_name[0] != '\0') {
         dlocki_factory_name(factory, program);
     }
+}
+
+void library_shorten_host(char *host, size_t most)
+{
+    dlocki_host_shorten(host, most);
 }
 
 void library_relabel(dlock_lock *lock, const char *label)

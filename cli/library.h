@@ -145,6 +145,9 @@ bool library_list(dlock_factory *factory, const char *pattern,
 bool library_describe(dlock_factory *factory, const char *key, dlock_each *each, void *user,
                       dlock_error *error);
 
+/* Shortens a host's name as in the names of connections, which keeps its end. */
+void library_shorten_host(char *host, size_t most);
+
 /* Makes a factory that has not connected yet give this as its program's name. */
 void library_rename(dlock_factory *factory, const char *program);
 

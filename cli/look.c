@@ -54,6 +54,7 @@ static void note_lock(struct look *look)
         strcmp(now->owner, look->info.owner) != 0 || strcmp(now->label, look->info.label) != 0) {
         memset(&look->first, 0, sizeof look->first);
         memcpy(look->first.label, now->label, sizeof now->label);
+        look->first.finished = now->finished;
         memcpy(look->first.owner, now->owner, now->foreign ? 0 : sizeof look->first.owner - 1);
         look->has_read_clients = now->owner[0] != '\0' && look->offset_ms != 0;
         look->has_read_names = false;

@@ -103,7 +103,7 @@ static void print_json_holder(const dlock_info *holder)
     fputs("\"owner\": ", stdout);
     print_json_string(holder->owner);
     fputs(", \"label\": ", stdout);
-    print_json_string(describe_label(holder->label).text);
+    print_json_string(describe_label(holder->label, holder->finished).text);
     printf(", \"remaining_ms\": %" PRId64, holder->remaining_ms);
 }
 
@@ -121,8 +121,7 @@ static void print_json(const char *key, const struct status *status)
     for (int64_t i = 0; i < status->seat_count; i++) {
         printf("%s{\"seat\": %" PRId32 ", ", i > 0 ? ", " : "", status->seats[i].seat);
         print_json_holder(&status->seats[i]);
-        printf(", \"finished\": %s}",
-               describe_label(status->seats[i].label).finished ? "true" : "false");
+        printf(", \"finished\": %s}", status->seats[i].finished ? "true" : "false");
     }
     fputs("], ", stdout);
     describe_json_details(&status->details);
@@ -142,15 +141,14 @@ static void print_name(FILE *out, const struct status *status, const dlock_info 
     }
     bool repeats = client->name[0] != '\0' &&
                    strncmp(holder->label, client->name, strcspn(client->name, " ") + 1) == 0;
-    if (!repeats && !describe_label(holder->label).finished) {
-        fprintf(out, "  process  %s\n", describe_name(client));
+    if (!repeats && !holder->finished) {
+        fprintf(out, "  process  %s\n", describe_name(client).shown);
     }
 }
 
 static void print_reader(FILE *out, const dlock_client *reader)
 {
-    fprintf(out, "  reader   %s, for %.3f s\n",
-            reader->label[0] != '\0' ? reader->label : describe_name(reader),
+    fprintf(out, "  reader   %s, for %.3f s\n", describe_client(reader).shown,
             (double)reader->remaining_ms / 1000);
 }
 
@@ -159,7 +157,8 @@ static void print_holders(FILE *out, const struct status *status)
     const dlock_info *lock = &status->lock;
     if (!is_shared(lock)) {
         if (lock->label[0] != '\0') {
-            fprintf(out, "  by       %s\n", lock->label);
+            struct label label = describe_label(lock->label, lock->finished);
+            fprintf(out, "  by       %s%s\n", label.shown, label.mark);
         }
         if (!lock->foreign) {
             print_name(out, status, lock);
@@ -169,8 +168,9 @@ static void print_holders(FILE *out, const struct status *status)
     }
     for (int64_t i = 0; i < status->seat_count; i++) {
         const dlock_info *seat = &status->seats[i];
-        fprintf(out, "  seat %-3" PRId32 " %s, for %.3f s\n", seat->seat,
-                seat->label[0] != '\0' ? seat->label : seat->owner,
+        struct label label = describe_label(seat->label, seat->finished);
+        fprintf(out, "  seat %-3" PRId32 " %s%s, for %.3f s\n", seat->seat,
+                seat->label[0] != '\0' ? label.shown : seat->owner, label.mark,
                 (double)seat->remaining_ms / 1000);
         print_name(out, status, seat);
     }
@@ -190,7 +190,7 @@ static void print_waiters(FILE *out, const dlock_listing *lock)
         [DLOCK_MODE_EXCLUSIVE] = "", [DLOCK_MODE_READER] = ", to read", [DLOCK_MODE_SEAT] = ""};
     for (size_t i = 0; i < lock->waiter_count; i++) {
         const dlock_client *waiter = &lock->waiters[i];
-        fprintf(out, "  %6zu.  %s, waits %s%s, %s\n", i + 1, describe_name(waiter),
+        fprintf(out, "  %6zu.  %s, waits %s%s, %s\n", i + 1, describe_name(waiter).shown,
                 waiter->waited_ms >= 0 ? text_duration(waiter->waited_ms).text : "?",
                 wishes[waiter->mode], waiter->dead ? "dead" : "alive");
     }

@@ -68,12 +68,33 @@ static void fit(size_t widths[COLUMNS], size_t columns)
     }
 }
 
+/* A cut in the middle of "HOST:PID JOB" would hit the end of the host's name, which tells pods
+ * apart. So the two parts are shortened separately, the host first. */
+static size_t print_holder(FILE *out, const char *holder, size_t room)
+{
+    enum { HOST_LEAST = 13, REST_LEAST = 5 };
+    int host_length = (int)strcspn(holder, ": ");
+    const char *rest = holder + host_length;
+    bool is_narrow = room < HOST_LEAST + REST_LEAST;
+    if (*rest != ':' || room < REST_LEAST || (is_narrow && host_length <= (int)room)) {
+        return text_print_within(out, holder, room);
+    }
+    if (is_narrow) {
+        return (size_t)fprintf(out, "...%.*s", (int)room - 3, rest - (room - 3));
+    }
+    char host[sizeof((struct holders_text *)0)->first];
+    snprintf(host, sizeof host, "%.*s", host_length, holder);
+    size_t left = room > text_width(rest) + HOST_LEAST ? room - text_width(rest) : HOST_LEAST;
+    size_t used = text_print_within(out, host, left);
+    return used + text_print_within(out, rest, room - used);
+}
+
 static void print_row(FILE *out, const struct row *row, const size_t widths[COLUMNS])
 {
     for (int i = 0; i < COLUMNS; i++) {
         const char *note = i == HOLDER ? row->note : "";
         size_t room = widths[i] > strlen(note) ? widths[i] - strlen(note) : 0;
-        size_t used = text_print_within(out, row->cells[i], room);
+        size_t used = (i == HOLDER ? print_holder : text_print_within)(out, row->cells[i], room);
         used += text_print_within(out, note, widths[i] - used);
         fprintf(out, "%*s", i < WAITERS ? (int)(widths[i] - used) + GAP : 0, "");
     }

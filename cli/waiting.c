@@ -1,6 +1,7 @@
 /* See waiting.h. */
 #include "waiting.h"
 
+#include "describe.h"
 #include "line.h"
 #include "text.h"
 
@@ -34,7 +35,12 @@ static struct phrase holder_phrase(const struct look *look)
 {
     struct phrase phrase;
     const dlock_client *first = &look->first;
-    const char *name = first->label[0] != '\0' ? first->label : first->name;
+    char name[sizeof first->name] = "";
+    if (first->label[0] != '\0' || first->name[0] != '\0') {
+        struct label label = describe_client(first);
+        memcpy(name, label.shown, sizeof name);
+        memcpy(name + strlen(name), label.mark, strlen(label.mark) + 1);
+    }
     if (look->info.foreign) {
         snprintf(phrase.text, sizeof phrase.text, "another program");
     } else if (look->info.holders > 1 && name[0] != '\0') {

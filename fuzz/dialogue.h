@@ -373,6 +373,18 @@ static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_
     FUZZ_CHECK(fuzz_is_printable(dlock_why(lock)->text, sizeof error.text));
 }
 
+/* Whatever a program's label is, it is read as it was written, and marks no finished job. */
+static void dialogue_label_check(const char *text)
+{
+    char label[65];
+    char stored[sizeof label];
+    char read[sizeof label] = "";
+    (void)snprintf(label, sizeof label, "%.53s (finished)", text);
+    dlocki_make_printable(label);
+    dlocki_label_write(stored, label);
+    FUZZ_CHECK(!dlocki_label_read(read, stored, strlen(stored)) && strcmp(read, label) == 0);
+}
+
 /* Whatever a host is called, a listing must find the name of its connection in CLIENT LIST. */
 static void dialogue_name_check(struct fuzz_input host)
 {
@@ -382,6 +394,7 @@ static void dialogue_name_check(struct fuzz_input host)
     char names[sizeof name + 2] = "";
     dlocki_text copy = {names, sizeof names, 0, true};
     dlock_client client = {.owner = "dl1-0123456789abcdef0000000000000000"};
+    dialogue_label_check(text);
     dlocki_name_write(name, "0123456789abcdef", text, 7, "job");
     FUZZ_CHECK(fuzz_is_printable(name, sizeof name) && strchr(name, ' ') == NULL);
     dlocki_names_copy(&copy, line, (size_t)snprintf(line, sizeof line, "id=1 name=%s db=0", name));

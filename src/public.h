@@ -463,6 +463,7 @@ typedef struct dlock_info {
     char label[65];            /* the holder's options.label; "" = none                        */
     int64_t holders;           /* how many hold it; a shared lock has no `owner` and `label`   */
     int32_t seat;              /* the seat that dlock_inspect_seat found; else -1              */
+    bool finished;             /* a job of `dlock --keep` that has ended, as its label says    */
 } dlock_info;
 
 /* Reads the state of a lock in one round trip. Returns true if the lock is held, and false with the
@@ -495,6 +496,7 @@ typedef struct dlock_client {
     char owner[37];            /* "" if the holder uses another library                        */
     char label[65];            /* a holder's options.label; "" = none                          */
     char name[81];             /* "HOST:PID PROGRAM"; "" = unavailable: see NAMES              */
+    bool finished;             /* as in dlock_info                                             */
 } dlock_client;
 
 /* The most holders, and the most waiters, in one dlock_listing. */

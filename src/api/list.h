@@ -82,6 +82,7 @@ static void dlocki_holder_add(dlock_listing *listing, dlock_client *holder)
     holder->waited_ms = -1;
     memcpy(holder->owner, info->owner, DLOCKI_OWNER_LENGTH);
     memcpy(holder->label, info->label, sizeof holder->label);
+    holder->finished = info->finished;
     listing->holder_count = 1;
 }
 

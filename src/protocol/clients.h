@@ -1,4 +1,4 @@
-/* The names of clients, and the lines in which the script clients.lua describes them. */
+/* The names and labels of clients, and the lines in which the script clients.lua describes them. */
 #pragma once
 #include "base/config.h"
 #include "base/scan.h"
@@ -21,11 +21,68 @@ static void dlocki_part_print(dlocki_part part, char *to, size_t size)
     dlocki_make_printable(to);
 }
 
+static void dlocki_copy_printable(char *to, const char *from, size_t length)
+{
+    size_t i;
+    DLOCK_ASSERT(length <= 64);
+    for (i = 0; i < length; i++) {
+        to[i] = (char)(from[i] < ' ' || from[i] > '~' ? '?' : from[i]);
+    }
+}
+
+/* The command dlock ends the label "HOST:PID JOB" of a finished job with a blank and this word. If
+ * a program's label ends like that, its blank is stored as a byte that labels cannot have. */
+static const char dlocki_finished[] = "(finished)";
+#define DLOCKI_PLAIN_BLANK '\xa0'
+
+/* Does the label end with this byte and that word? */
+static bool dlocki_label_ends(const char *label, size_t length, char before)
+{
+    const size_t word = sizeof dlocki_finished - 1;
+    return length > word && label[length - word - 1] == before &&
+           memcmp(label + length - word, dlocki_finished, word) == 0;
+}
+
+static void dlocki_label_write(char *stored, const char *label)
+{
+    size_t length = strlen(label);
+    memcpy(stored, label, length + 1);
+    if (dlocki_label_ends(label, length, ' ')) {
+        stored[length - sizeof dlocki_finished] = DLOCKI_PLAIN_BLANK;
+    }
+}
+
+/* Fills in a zeroed `label`. Returns true for a finished job. Programs up to version 0.5 store any
+ * label as it is, so the process id must be there too. */
+static bool dlocki_label_read(char *label, const char *stored, size_t length)
+{
+    const char *colon;
+    dlocki_copy_printable(label, stored, length);
+    if (dlocki_label_ends(stored, length, DLOCKI_PLAIN_BLANK)) {
+        label[length - sizeof dlocki_finished] = ' ';
+    }
+    colon = label + strcspn(label, ": ");
+    return dlocki_label_ends(stored, length, ' ') && *colon == ':' && colon[1] != ' ' &&
+           colon[1 + strspn(colon + 1, "0123456789")] == ' ';
+}
+
+/* Shortens a host's name to `most` bytes, at least 3. The domain goes first, and then the middle:
+ * the pods of one job differ only at the end. */
+static void dlocki_host_shorten(char *host, size_t most)
+{
+    size_t length = strlen(host) > most ? strcspn(host, ".") : strlen(host);
+    host[length] = 0;
+    if (length > most) {
+        memmove(host + most / 2, host + length - (most - most / 2), most - most / 2 + 1);
+        memset(host + most / 2 - 1, '.', 3);
+    }
+}
+
 /* Writes a connection's name, "dlock:ID:HOST:PID:PROGRAM". It may contain no blank. */
-static void dlocki_name_write(char *name, const char *id, const char *host, long pid,
-                              const char *program)
+static void dlocki_name_write(char *name, const char *id, char *host, long pid, const char *program)
 {
     char *c;
+    dlocki_host_shorten(host, 44);
     (void)snprintf(name, DLOCKI_OWN_NAME_MAX + 1, "dlock:%.16s:%.44s:%d:%.24s", id, host, (int)pid,
                    program);
     for (c = name; *c != 0; c++) {
@@ -76,7 +133,8 @@ static bool dlocki_client_read(dlocki_part line, bool waits, dlock_client *clien
                                                  : DLOCK_MODE_READER;
     } else {
         client->mode = seat > 0 ? DLOCK_MODE_SEAT : DLOCK_MODE_READER;
-        dlocki_part_print(line, client->label, sizeof client->label);
+        client->finished = dlocki_label_read(client->label, line.from,
+                                             dlocki_length(line) < 64 ? dlocki_length(line) : 64);
     }
     return true;
 }

@@ -66,6 +66,11 @@ labelled "$(printf '%0100d' 0)"
 check '--label: dots show a cut' shows_label '0*\.\.\.'
 labelled '(finished)'
 check '--label: cannot say that the job has finished' shows_label '\[finished\]'
+for holders in 1 2; do
+    run 20 "$dlock" --label 'a (finished)' --holders $holders labelled "$dlock" status --json labelled
+    check "--label: JSON has the text as it is, with $holders holders" \
+        eval 'says " a (finished)\"" && ! says "\"finished\": true"'
+done
 labelled 'seat holder' --holders 2
 check '--label: describes a seat' says ' seat holder, for'
 labelled report -s

@@ -40,6 +40,22 @@ check 'the table fits, and keeps both ends of a key' \
 enters '$dlock status | cat'
 check 'in a pipe nothing is cut' says "$long"
 
+cat >"$work/pod.c" <<'END'
+#include <stdio.h>
+int gethostname(char *name, size_t size)
+{
+    return snprintf(name, size, "nightly-invoice-export-to-warehouse-central-29123456-x7k2p") < 0;
+}
+END
+${CC:-cc} -shared -fPIC -o "$work/pod.so" "$work/pod.c"
+LD_PRELOAD=$work/pod.so ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 \
+    "$dlock" --keep 600 pod true
+enters '$dlock status'
+check 'the table keeps the end of a long host name' eval 'fits && matches "7k2p \(finished\)"'
+enters '$dlock status --match pod'
+check 'and its start, if there is room' matches 'night.*\.\.\..*x7k2p:.*\(finished\)'
+"$dlock" break pod >"$out" 2>&1
+
 # The server stands still for a while, so that the search is slow.
 slow_search() {
     kill -s STOP "$server_pid"

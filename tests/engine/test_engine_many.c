@@ -172,6 +172,58 @@ static void a_release_removes_the_label(void **state)
     }
 }
 
+static void a_label_cannot_say_that_its_job_has_finished(void **state)
+{
+    static const char label[] = "web1:42 backup (finished)";
+    (void)state;
+    for (int kind = 0; kind < SET_UPS; kind++) {
+        dlock_factory *factory = set_up(kind, 10);
+        dlock_info info;
+        assert_true(dlock_acquire(factory, &locks[0], "k", WITH(.label = label)));
+        assert_true(dlock_inspect(factory, "k", 0, &info, NULL));
+        assert_string_equal(info.label, label);
+        assert_false(info.finished);
+        assert_true(dlock_release(&locks[0]));
+    }
+}
+
+/* As released versions store them: the command's mark, and labels of programs. */
+static void only_the_commands_label_marks_a_finished_job(void **state)
+{
+    static const char *const stored[] = {"web1:42 backup (finished)",
+                                         "web1:42 (finished)",
+                                         "orders (finished)",
+                                         "step: orders (finished)",
+                                         "step:2b orders (finished)",
+                                         "step 1:2 orders (finished)",
+                                         "web1:42 backup (finished) now",
+                                         "(finished)",
+                                         "step 1 orders (finished)"};
+    (void)state;
+    for (size_t i = 0; i < sizeof stored / sizeof stored[0]; i++) {
+        char label[65] = "";
+        assert_int_equal(dlocki_label_read(label, stored[i], strlen(stored[i])), i < 2);
+        assert_string_equal(label, stored[i]);
+    }
+}
+
+static void a_shortened_host_name_keeps_its_end(void **state)
+{
+    static const char *const hosts[][2] = {
+        {"web1.example.com", "dlock:id:web1.example.com:7:job"},
+        {"web1.a-very-long-name-of-a-service.default.svc.cluster.local", "dlock:id:web1:7:job"},
+        {"nightly-invoice-export-to-warehouse-central-29123456-x7k2p.default",
+         "dlock:id:nightly-invoice-expor...ntral-29123456-x7k2p:7:job"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
+        char name[DLOCKI_OWN_NAME_MAX + 1];
+        char host[80];
+        (void)snprintf(host, sizeof host, "%s", hosts[i][0]);
+        dlocki_name_write(name, "id", host, 7, "job");
+        assert_string_equal(name, hosts[i][1]);
+    }
+}
+
 static void a_seat_keeps_its_label_when_another_is_released(void **state)
 {
     (void)state;
@@ -229,6 +281,9 @@ int main(void)
         cmocka_unit_test(a_silent_master_does_not_delay_the_failure),
         cmocka_unit_test(fail_open_does_not_cover_a_key_that_is_busy_on_a_minority),
         cmocka_unit_test(a_release_removes_the_label),
+        cmocka_unit_test(a_label_cannot_say_that_its_job_has_finished),
+        cmocka_unit_test(only_the_commands_label_marks_a_finished_job),
+        cmocka_unit_test(a_shortened_host_name_keeps_its_end),
         cmocka_unit_test(a_seat_keeps_its_label_when_another_is_released),
         cmocka_unit_test(inspect_does_not_show_the_label_of_an_earlier_holder),
         cmocka_unit_test(an_acquire_draws_once_on_the_budget_of_fences),
