@@ -1,6 +1,7 @@
 /* The functions that all actions share: messages, exit statuses and opening a factory. */
 #include "command.h"
 
+#include "library.h"
 #include "line.h"
 
 #include <fcntl.h>
@@ -73,6 +74,14 @@ int status_of(const struct settings *settings, int code)
     }
 }
 
+void tell_ignored(const struct settings *settings, const dlock_factory *factory)
+{
+    struct ignored ignored = library_ignored(factory);
+    if (settings->verbose && ignored.names[0] != '\0') {
+        complain(IGNORED_FORMAT, ignored.names);
+    }
+}
+
 dlock_factory *open_factory(const struct settings *settings)
 {
     dlock_error error;
@@ -82,5 +91,6 @@ dlock_factory *open_factory(const struct settings *settings)
         complain("%s", error.text);
         exit(status_of(settings, error.code));
     }
+    tell_ignored(settings, factory);
     return factory;
 }

@@ -102,6 +102,11 @@ void complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* The exit status for an enum dlock_code. */
 int status_of(const struct settings *settings, int code);
 
+#define IGNORED_FORMAT "these options of the URL have no effect: %s"
+
+/* With -v, names the options of the URL that have no effect. */
+void tell_ignored(const struct settings *settings, const dlock_factory *factory);
+
 /* Exits if the URL is invalid. */
 dlock_factory *open_factory(const struct settings *settings);
 

@@ -39,8 +39,16 @@ static bool check_all(struct report *report)
 int examine_server(const struct settings *settings)
 {
     struct report report = {.settings = settings};
-    bool examined =
-        visit(&report, settings->url, (dlock_config){.host = NULL}) && check_all(&report);
+    bool is_open = visit(&report, settings->url, (dlock_config){.host = NULL});
+    struct ignored ignored =
+        is_open ? library_ignored(report.server.factory) : (struct ignored){""};
+    bool examined = is_open && check_all(&report);
+    if (ignored.names[0] != '\0' && examined) {   /* no warning: other clients may share the URL */
+        report.name.text[0] = '\0';
+        say(&report, LEVEL_OK, "url", IGNORED_FORMAT, ignored.names);
+    } else if (ignored.names[0] != '\0') {
+        complain(IGNORED_FORMAT, ignored.names);
+    }
     if (examined) {
         say_works(&report);
         fputs(settings->json ? "]\n" : "", stdout);

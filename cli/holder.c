@@ -279,6 +279,7 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
     }
     library_rename(holder->factory, job_name(settings));   /* readers and waiters have no label */
     library_omit_advice(holder->factory);
+    tell_ignored(settings, holder->factory);
     if (dlock_fd(holder->factory) < 0 || !signals_open()) {
         complain("cannot wait for events: %s", strerror(errno));
         dlock_close(holder->factory);

@@ -45,6 +45,23 @@ struct quorum_server library_quorum_server(const dlock_factory *factory, const c
                    .tls_key_file = tls_file(factory, parsed, DLOCKI_TLS_KEY_FILE)}};
 }
 
+struct ignored library_ignored(const dlock_factory *factory)
+{
+    const dlocki_quorums *quorums = factory->quorums;
+    struct ignored all = {""};
+    for (int i = 0; i < (quorums != NULL ? quorums->count : 1); i++) {
+        const char *names = (quorums != NULL ? &quorums->urls[i] : &factory->url)->ignored;
+        size_t used = strlen(all.names);
+        bool is_repeated = quorums != NULL && i > 0 && !strcmp(names, quorums->urls[i - 1].ignored);
+        if (names[0] != '\0' && !is_repeated &&
+            snprintf(all.names + used, sizeof all.names - used, "%s%s", used > 0 ? ", " : "",
+                     names) < 0) {
+            break;
+        }
+    }
+    return all;
+}
+
 const char *library_next_stranger(const dlock_factory *factory, int *i)
 {
     while (*i < factory->node_count) {

@@ -145,6 +145,13 @@ bool library_list(dlock_factory *factory, const char *pattern,
 bool library_describe(dlock_factory *factory, const char *key, dlock_each *each, void *user,
                       dlock_error *error);
 
+struct ignored {
+    char names[900];   /* with commas between them; "" = none */
+};
+
+/* The options of the factory's URL that have no effect. */
+struct ignored library_ignored(const dlock_factory *factory);
+
 /* Shortens a host's name as in the names of connections, which keeps its end. */
 void library_shorten_host(char *host, size_t most);
 

@@ -124,6 +124,12 @@ bool dlock_server_command(dlock_factory *factory, const char *command, const cha
     return replies;
 }
 
+struct ignored library_ignored(const dlock_factory *factory)
+{
+    (void)factory;
+    return (struct ignored){""};
+}
+
 bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
 {
     (void)factory;

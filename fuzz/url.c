@@ -189,14 +189,16 @@ static void url_check(const dlocki_url *url)
         FUZZ_CHECK(url->places->port >= 1 && url->places->port <= 65535);
     }
     text = url_again(url);
-    FUZZ_CHECK(dlocki_url_parse(text, again, &error));
+    FUZZ_CHECK(dlocki_url_parse(text, again, &error) && again->ignored[0] == 0);
+    FUZZ_CHECK(fuzz_is_printable(url->ignored, sizeof url->ignored));
+    memcpy(again->ignored, url->ignored, sizeof url->ignored);
     FUZZ_CHECK(memcmp(url, again, sizeof *url) == 0);
     free(text);
     free(again);
 }
 
 /* Does the text repeat 16 bytes, or more, of the URL? The only words of the library that are so
- * long are examples of URLs and the name of an option. */
+ * long are examples of URLs and the name of an option. A refusal may end with a name from the URL. */
 static void repeats_check(const char *says, const char *url)
 {
     static const char *const words[] = {
@@ -222,6 +224,10 @@ static void repeats_check(const char *says, const char *url)
     size_t length = strlen(url);
     char part[17] = {0};
     snprintf(text, sizeof text, "%s", says);
+    char *name = strstr(text, " The option is \"");
+    if (name != NULL) {
+        *name = 0;
+    }
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         char *word = strstr(text, words[i]);
         if (word != NULL) {

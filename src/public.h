@@ -272,7 +272,8 @@ struct dlock_lock {
  * Every URL accepts ?db=, ?user= and ?password=, and these fields of the config, which overrides
  * them: connect_timeout_ms, command_timeout_ms, replicas, replicas_timeout_ms, client_name,
  * reserve_locks, fence_keep_ms, and the TLS files and name. In a quorum the largest number counts.
- * Tuning options of other clients are ignored, and unknown options are errors.
+ * An option with a word such as timeout, pool or max is taken for another client's, and ignored:
+ * `dlock doctor` names those. Other unknown options are errors.
  * TLS options are applied, but those that weaken the checks are errors:
  * use config.tls_insecure instead. Certificate files are reread before each new connection.
  * Spaces, line breaks and quotes around the URL are ignored. IPv6 addresses need brackets.

@@ -130,6 +130,8 @@ static bool dlocki_config_apply(dlock_factory *factory, const dlock_config *conf
     if (factory->quorums != NULL) {
         factory->quorums->abstain_ms =
             dlocki_most(DLOCKI_CHOSEN(abstain_ms, DLOCK_DEFAULT_ABSTAIN_MS), 0);
+    } else if (url->abstain_ms != 0) {
+        (void)dlocki_url_ignore(url, dlocki_part_of("abstain_ms"));
     }
     return factory->replicas > 0 || factory->replicas_timeout_ms == 0 ||
            dlocki_say_argument(error, "replicas_timeout_ms is set, but replicas is 0.");

@@ -40,21 +40,15 @@ static bool dlocki_records_grow(dlock_factory *factory, size_t count)
     return true;
 }
 
+/* Takes the allocated records out of their buckets, in the reverse order of their creation. */
 static void dlocki_records_free(dlock_factory *factory)
 {
-    dlocki_records *records = &factory->records;
-    int i;
-    if (records->count <= DLOCKI_RECORDS) {
-        return;
+    size_t n;
+    for (n = factory->records.count; n-- > DLOCKI_RECORDS;) {
+        dlocki_record *lock = factory->cancels.records[n % DLOCKI_CHAINS];
+        factory->cancels.records[n % DLOCKI_CHAINS] = lock->_bucket_next;
+        dlocki_deallocate(factory, lock, sizeof *lock);
     }
-    for (i = 0; i < DLOCKI_RECORDS; i++) {
-        dlocki_list_remove(&records->own[i]._in_pool);
-    }
-    for (i = 0; i < DLOCKI_CHAINS; i++) {
-        dlocki_list_free(factory, &records->chains[i], sizeof(dlocki_record));
-    }
-    dlocki_list_free(factory, &records->unsorted, sizeof(dlocki_record));
-    dlocki_list_free(factory, &records->spare, sizeof(dlocki_record));
 }
 
 static dlocki_list *dlocki_key_chain(dlocki_records *records, const dlocki_record *lock)

@@ -15,7 +15,8 @@ enum dlocki_flag {
     DLOCKI_FLAG_SOCKET,
     DLOCKI_FLAG_CLUSTER,
     DLOCKI_FLAG_PASSWORD,
-    DLOCKI_FLAGS = 16
+    DLOCKI_FLAG_TIMEOUT = 15,
+    DLOCKI_FLAGS
 };
 
 /* The first rows are in the order of enum dlocki_flag. */
@@ -100,7 +101,8 @@ static bool dlocki_is_cli(dlocki_part text)
 }
 
 /* Sets the value of each flag that is given. That of a flag without a value is empty. */
-static bool dlocki_cli_split(dlocki_part rest, dlocki_part values[DLOCKI_FLAGS], dlock_error *error)
+static bool dlocki_cli_split(dlocki_url *url, dlocki_part rest, dlocki_part values[DLOCKI_FLAGS],
+                             dlock_error *error)
 {
     static const char unclear[] =
         "The redis-cli line has a variable, a backslash or a stray quote. Put such a value into "
@@ -111,7 +113,7 @@ static bool dlocki_cli_split(dlocki_part rest, dlocki_part values[DLOCKI_FLAGS],
         if (!dlocki_word_cut(&rest, &word)) {
             return dlocki_say_argument(error, unclear);
         }
-        if (dlocki_is_listed(dlocki_flags_ignored, word)) {
+        if (dlocki_is_listed(dlocki_flags_ignored, word) && dlocki_url_ignore(url, word)) {
             continue;
         }
         while (flag < DLOCKI_FLAGS && !dlocki_is_listed(dlocki_flags[flag].names, word)) {
@@ -119,16 +121,20 @@ static bool dlocki_cli_split(dlocki_part rest, dlocki_part values[DLOCKI_FLAGS],
         }
         if (flag == DLOCKI_FLAGS || values[flag].from != NULL ||
             (dlocki_flags[flag].has_value && rest.from == rest.to)) {
-            return dlocki_say_argument(
-                error, "The redis-cli line has a command, or an option that is unknown, repeated "
-                       "or lacks its value. Keep only the server, the login and the TLS options.");
+            return dlocki_url_refuse(
+                url, word, dlocki_begins(word, "-"),
+                "The redis-cli line has a command, or an option that is unknown, repeated or lacks "
+                "its value. Keep only the server, the login and the TLS options.",
+                error);
         }
+        url->follows_password = flag == DLOCKI_FLAG_PASSWORD;
         values[flag] = dlocki_part_of("");
         if (dlocki_flags[flag].has_value && !dlocki_word_cut(&rest, &values[flag])) {
             return dlocki_say_argument(error, unclear);
         }
     }
-    return true;
+    url->follows_password = false;
+    return values[DLOCKI_FLAG_TIMEOUT].from == NULL || dlocki_url_ignore(url, dlocki_part_of("-t"));
 }
 
 /* Parses -h and -p. An IPv6 address has no brackets here. */
@@ -197,7 +203,7 @@ static bool dlocki_cli_read(dlocki_part text, dlocki_url *url, dlock_error *erro
     int flag;
     memset(values, 0, sizeof values);
     (void)dlocki_cli_begin(&text, &password);
-    if (!dlocki_cli_split(text, values, error) || !dlocki_cli_server(url, values, error)) {
+    if (!dlocki_cli_split(url, text, values, error) || !dlocki_cli_server(url, values, error)) {
         return false;
     }
     if (values[DLOCKI_FLAG_PASSWORD].from == NULL && !url->has_password) {

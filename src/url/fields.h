@@ -1,6 +1,7 @@
 /* What a connection string can say, and the helpers for reading one. */
 #pragma once
 #include "base/config.h"
+#include "base/errors.h"
 #include "base/scan.h"
 
 /* Where a server listens. */
@@ -28,6 +29,7 @@ typedef struct dlocki_url {
     bool sentinel_tls;                        /* sentinel_tls=true was given        */
     bool has_password;
     bool is_literal;                          /* while parsing: no percent codes    */
+    bool follows_password;                    /* while parsing: see url/options.h   */
     int64_t database;
     int64_t abstain_ms;                       /* these are as in the config         */
     int64_t fence_keep_ms;
@@ -37,6 +39,7 @@ typedef struct dlocki_url {
     int64_t replicas_timeout_ms;
     int64_t reserve_locks;
     char client_name[DLOCKI_NAME_MAX + 1];
+    char ignored[512];                        /* the options that have no effect    */
     size_t username_length;
     size_t password_length;
     int place_count;
@@ -122,6 +125,44 @@ static size_t dlocki_secret_length(const char *secret)
         length--;
     }
     return length;
+}
+
+/* May a text quote this name of an option? A password can be anywhere by mistake, and often has
+ * digits. One that has the separator of options is split, and its rest looks like the next option:
+ * that name must also be written like words. */
+static bool dlocki_name_is_plain(const dlocki_url *url, dlocki_part name)
+{
+    const char *c;
+    for (c = name.from; c < name.to; c++) {
+        bool shouts = c > name.from && *c != dlocki_lower(*c) && c[-1] != dlocki_lower(c[-1]);
+        if ((*c >= '0' && *c <= '9') || (shouts && url->follows_password)) {
+            return false;
+        }
+    }
+    return dlocki_length(name) <= 40 && dlocki_skip(name, "_-.$[]") == name.to;
+}
+
+/* Notes an option that has no effect, for the command. Returns true. */
+static bool dlocki_url_ignore(dlocki_url *url, dlocki_part name)
+{
+    size_t used = strlen(url->ignored);
+    if (url->follows_password && !dlocki_name_is_plain(url, name)) {
+        name = dlocki_part_of("(the one after the password)");
+    }
+    (void)snprintf(url->ignored + used, sizeof url->ignored - used, "%s%.*s", used > 0 ? ", " : "",
+                   (int)dlocki_length(name), name.from);
+    dlocki_make_printable(url->ignored);
+    return true;
+}
+
+/* Refuses an option, and names it unless it may be part of a password. */
+static bool dlocki_url_refuse(const dlocki_url *url, dlocki_part name, bool has_value,
+                              const char *text, dlock_error *error)
+{
+    bool names = has_value && !url->follows_password && dlocki_name_is_plain(url, name);
+    return names ? dlocki_say(error, DLOCK_ARGUMENT, 0, "%s The option is \"%.*s\".", text,
+                              (int)dlocki_length(name), name.from)
+                 : dlocki_say_argument(error, text);
 }
 
 static bool dlocki_is_place(const dlocki_place *one, const dlocki_place *other)

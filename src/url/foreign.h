@@ -30,6 +30,35 @@ static bool dlocki_dotnet_cut(dlocki_part *rest, dlocki_part *name, dlocki_part 
     return true;
 }
 
+/* Unless the string has `ssl`, StackExchange.Redis uses TLS for Azure Managed Redis, and for port
+ * 6380 of Azure Cache for Redis. The domains are those of its two options providers for Azure. */
+static bool dlocki_azure_has_tls(dlocki_part hosts)
+{
+    static const char managed[] =
+        ".redis.azure.net .redis.chinacloudapi.cn .redis.usgovcloudapi.net .redis.sovcloud_api.de "
+        ".redis.sovcloud_api.fr .redisenterprise.cache.azure.net";
+    static const char cache[] =
+        ".redis.cache.windows.net .redis.cache.chinacloudapi.cn .redis.cache.usgovcloudapi.net "
+        ".redis.cache.sovcloud_api.de .redis.cache.sovcloud_api.fr";
+    bool is_managed = false;
+    bool is_cache = false;
+    bool has_port = false;
+    dlocki_part host;
+    dlocki_part port;
+    while (dlocki_dotnet_cut(&hosts, &host, &port)) {
+        int64_t number;
+        port.to = host.to;
+        port.from = host.to = dlocki_find(host, ':', true);
+        has_port |=
+            dlocki_strip(&port, ":", "") && dlocki_number(port, 6380, &number) && number == 6380;
+        for ((void)dlocki_strip(&host, "", "."); host.from < host.to; host.from++) {
+            is_managed |= dlocki_among(managed, host);
+            is_cache |= dlocki_among(cache, host);
+        }
+    }
+    return is_managed || (is_cache && has_port);
+}
+
 /* The hosts end at the last comma before the first '='. NULL: the text has another form. */
 static const char *dlocki_dotnet_hosts_end(dlocki_part text)
 {
@@ -37,6 +66,9 @@ static const char *dlocki_dotnet_hosts_end(dlocki_part text)
     const char *end = dlocki_find(head, ',', true);
     dlocki_part name;
     dlocki_part value;
+    if (dlocki_skip(text, "._-:, ") == text.to && dlocki_azure_has_tls(text)) {
+        return text.to;   /* the password is in the config */
+    }
     if (head.to == text.to || end == head.to || dlocki_skip(head, "._-:[]%,$ ") != head.to) {
         return NULL;
     }
@@ -55,7 +87,8 @@ static dlocki_part dlocki_dotnet_name(dlocki_part name, dlocki_part value)
     static const char *const synonyms[][2] = {
         {"default_database", "db"}, {"ssl_host", "tls_server_name"}, {"name", "client_name"}};
     static const char tuning[] = "channel_prefix config_channel config_check_seconds proxy "
-                                 "resolve_dns tie_breaker version high_integrity";
+                                 "resolve_dns tie_breaker version high_integrity "
+                                 "preserve_async_order high_priority_threads";
     const dlocki_part none = {NULL, NULL};
     size_t i;
     for (i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
@@ -65,7 +98,7 @@ static dlocki_part dlocki_dotnet_name(dlocki_part name, dlocki_part value)
     }
     /* dlock accepts TLS 1.2 and checks no revocation, so stricter wishes are refused. */
     if (dlocki_begins(name, "$") || dlocki_among(tuning, name) ||
-        (dlocki_among("ssl_protocols", name) && dlocki_among("*tls12", value)) ||
+        (dlocki_among("ssl_protocols", name) && dlocki_among("*tls12 none", value)) ||
         (dlocki_among("check_certificate_revocation", name) && dlocki_among("false", value))) {
         return none;
     }
@@ -75,23 +108,16 @@ static dlocki_part dlocki_dotnet_name(dlocki_part name, dlocki_part value)
 static bool dlocki_dotnet_option(dlocki_url *url, dlocki_part name, dlocki_part value,
                                  dlock_error *error)
 {
+    dlocki_part known;
     if (value.from == NULL) {
         return name.from == name.to ||
                dlocki_say_argument(error, "The connection string has an item without '=' after an "
                                           "option. Put the hosts first. A password with a comma "
                                           "needs a URL: " DLOCKI_URL_FORM ".");
     }
-    name = dlocki_dotnet_name(name, value);
-    if (name.from == NULL) {
-        return true;
-    }
-    if (dlocki_option_find(url, name)->meaning == DLOCKI_OPTION_UNKNOWN &&
-        dlocki_setting_find(name) == NULL) {
-        return dlocki_say_argument(error, "The connection string has an unknown option. Keep user, "
-                                          "password, ssl, defaultDatabase and serviceName, or "
-                                          "write " DLOCKI_URL_FORM ".");
-    }
-    return dlocki_url_option(url, name, value, error);
+    known = dlocki_dotnet_name(name, value);
+    return known.from != NULL ? dlocki_url_option(url, known, value, error)
+                              : dlocki_url_ignore(url, name);
 }
 
 /* The value of an option; `from` is NULL if it is not given. */
@@ -128,11 +154,12 @@ static bool dlocki_dotnet_share_login(dlocki_url *url, dlocki_part options, dloc
 static bool dlocki_dotnet_read(dlocki_part text, dlocki_url *url, dlock_error *error)
 {
     const dlocki_part hosts = {text.from, dlocki_dotnet_hosts_end(text)};
-    const dlocki_part options = {hosts.to + 1, text.to};
+    const dlocki_part options = {hosts.to + (hosts.to < text.to), text.to};
     dlocki_part rest = options;
     dlocki_part name;
     dlocki_part value;
     url->is_literal = true;
+    url->is_tls = dlocki_dotnet_value(options, "ssl").from == NULL && dlocki_azure_has_tls(hosts);
     url->is_sentinel = dlocki_dotnet_value(options, "service_name").from != NULL;
     url->database = DLOCKI_NO_DATABASE;
     while (dlocki_dotnet_cut(&rest, &name, &value)) {

@@ -85,14 +85,13 @@ static bool dlocki_url_text(const dlocki_url *url, const struct dlocki_option *o
 }
 
 static const char dlocki_says_weak_tls[] =
-    "The URL has a TLS option that is unknown or weakens the certificate check. Remove it. Trust a "
-    "certificate with ?tls_ca_file=, or skip the check with config.tls_insecure or the command's "
-    "--insecure.";
+    "Remove the TLS option that is unknown or weakens the checks. Trust a certificate with "
+    "?tls_ca_file=, or skip the checks with config.tls_insecure or dlock --insecure.";
 
 /* An option that asks for more security is followed. One that asks for less is refused: only the
  * config can turn off the check of the server. */
-static bool dlocki_url_tls(dlocki_url *url, const struct dlocki_option *option, dlocki_part value,
-                           dlock_error *error)
+static bool dlocki_url_tls(dlocki_url *url, const struct dlocki_option *option, dlocki_part name,
+                           dlocki_part value, dlock_error *error)
 {
     static const char on[] =
         "true 1 yes on enabled require required full cert_required verify_full";
@@ -116,7 +115,7 @@ static bool dlocki_url_tls(dlocki_url *url, const struct dlocki_option *option, 
                                               : is_on && meaning != DLOCKI_OPTION_TLS_UNKNOWN) {
         return true;
     }
-    return dlocki_say_argument(error, dlocki_says_weak_tls);
+    return dlocki_url_refuse(url, name, true, dlocki_says_weak_tls, error);
 }
 
 /* The value of ?user= or ?password=. */
@@ -145,11 +144,16 @@ static const struct dlocki_option *dlocki_option_find(const dlocki_url *url, dlo
     return option;
 }
 
-static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part value,
-                              dlock_error *error)
+static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *option,
+                                dlocki_part name, dlocki_part value, dlock_error *error)
 {
+    static const char unknown[] =
+        "The URL has an option after '?' that is unknown or may select another server. In a "
+        "password write & as %26. For sentinels use " DLOCKI_SENTINEL_FORM ".";
+    static const char unknown_item[] =
+        "The connection string has an unknown option. Keep user, password, ssl, defaultDatabase "
+        "and serviceName, or write " DLOCKI_URL_FORM ".";
     const struct dlocki_setting *setting = dlocki_setting_find(name);
-    const struct dlocki_option *option = dlocki_option_find(url, name);
     if (setting != NULL) {
         return dlocki_setting_read(url, setting, value, error);
     }
@@ -169,16 +173,26 @@ static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part val
     case DLOCKI_OPTION_SENTINEL_PASSWORD:
         return dlocki_url_text(url, option, value, url->sentinel_password, error);
     case DLOCKI_OPTION_IGNORED:
-        return true;
-    case DLOCKI_OPTION_UNKNOWN:
+        return dlocki_url_ignore(url, name);
+    case DLOCKI_OPTION_UNKNOWN:   /* without a value it may be a password in base64 */
         return name.from == value.to ||
-               dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL has an option after '?' that is unknown or may select another "
-                          "server. Use db, user and password, and write & in them as %%26. For "
-                          "sentinels use " DLOCKI_SENTINEL_FORM ".");
+               dlocki_url_refuse(url, name, dlocki_skip(value, "_-./[") > value.from,
+                                 url->is_literal ? unknown_item : unknown, error);
     default:
-        return dlocki_url_tls(url, option, value, error);
+        return dlocki_url_tls(url, option, name, value, error);
     }
+}
+
+static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part value,
+                              dlock_error *error)
+{
+    const struct dlocki_option *option = dlocki_option_find(url, name);
+    bool is_valid = dlocki_option_apply(url, option, name, value, error);
+    if (option->meaning != DLOCKI_OPTION_IGNORED && name.from != name.to) {
+        url->follows_password = option->meaning == DLOCKI_OPTION_PASSWORD ||
+                                option->meaning == DLOCKI_OPTION_SENTINEL_PASSWORD;
+    }
+    return is_valid;
 }
 
 /* Parses the query. Options after a comma are rejected. */

@@ -50,7 +50,7 @@ static bool dlocki_setting_read(dlocki_url *url, const struct dlocki_setting *se
         *field = number != 0 ? number : setting->zero;
         return true;
     }
-    return setting->is_lenient ||
+    return (setting->is_lenient && dlocki_url_ignore(url, dlocki_part_of(setting->name))) ||
            dlocki_say(error, DLOCK_ARGUMENT, 0,
                       "The URL's %s is given twice, or is not a number from %lld to %lld.",
                       setting->name, (long long)setting->least, (long long)setting->most);
@@ -71,6 +71,8 @@ static void dlocki_url_client_name(dlocki_url *url, dlocki_part value)
     char name[sizeof url->client_name];
     if (dlocki_url_string(url, value, name, sizeof name) && dlocki_is_client_name(name)) {
         memcpy(url->client_name, name, sizeof name);
+    } else {
+        (void)dlocki_url_ignore(url, dlocki_part_of("client_name"));
     }
 }
 

@@ -27,7 +27,7 @@ static bool dlocki_url_finish(dlocki_url *url, dlock_error *error)
         return dlocki_say(error, DLOCK_ARGUMENT, 0,
                           "The URL asks for TLS, which is not supported on a unix socket.");
     }
-    url->is_literal = false;
+    url->is_literal = url->follows_password = false;
     url->database = url->database == DLOCKI_NO_DATABASE ? 0 : url->database;
     /* "redis://:@host" has no login; "redis://user:@host" is a user with an empty password. */
     url->has_password = url->has_password && (url->password_length > 0 || url->username_length > 0);

@@ -67,7 +67,7 @@ check '--label: dots show a cut' shows_label '0*\.\.\.'
 labelled '(finished)'
 check '--label: cannot say that the job has finished' shows_label '\[finished\]'
 for holders in 1 2; do
-    run 20 "$dlock" --label 'a (finished)' --holders $holders labelled "$dlock" status --json labelled
+    run 20 "$dlock" --label 'a (finished)' --holders $holders text "$dlock" status --json text
     check "--label: JSON has the text as it is, with $holders holders" \
         eval 'says " a (finished)\"" && ! says "\"finished\": true"'
 done

@@ -34,7 +34,19 @@ static const char *const equals[][2] = {
     {"a,b,user=u,password=pw,serviceName=m",
      "redis+sentinel://u:pw@a,b/m?sentinel_user=u&sentinel_password=pw"},
     {"a,sentinelPassword=,password=pw,serviceName=m", "redis+sentinel://:pw@a/m"},
+    {"h,preserveAsyncOrder=false,highPriorityThreads=true,sslProtocols=None", "h"},
     {"a,ssl=true,serviceName=m", "rediss+sentinel://a:26379/m"},
+
+    /* Where StackExchange.Redis uses TLS without being told to, and where it does not */
+    {"a.redis.cache.windows.net:6380,password=p", "rediss://:p@a.redis.cache.windows.net:6380"},
+    {"A.Redis.Cache.Sovcloud-API.de.:6380", "rediss://A.Redis.Cache.Sovcloud-API.de.:6380"},
+    {"a.eu.redis.azure.net:10000,password=p", "rediss://:p@a.eu.redis.azure.net:10000"},
+    {"a.redisenterprise.cache.azure.net,name=", "rediss://a.redisenterprise.cache.azure.net:6380"},
+    {"a.redis.cache.chinacloudapi.cn:1,b:6380,name=",
+     "rediss+cluster://a.redis.cache.chinacloudapi.cn:1,b:6380"},
+    {"a.redis.azure.net:10000,ssl=False", "redis://a.redis.azure.net:10000"},
+    {"a.redis.cache.windows.net:6379,name=", "redis://a.redis.cache.windows.net"},
+    {"a.redis.azure.net.example:6380,name=", "redis://a.redis.azure.net.example:6380"},
 
     /* redis-cli */
     {"redis-cli --tls -u redis://default:p%41@h:6379", "rediss://default:pA@h"},
@@ -93,6 +105,7 @@ static void a_pasted_form_means_the_same_as_its_url(void **state)
         if (!parse(equals[i][0], &error)) {
             fail_msg("%s: %s", equals[i][0], error.text);
         }
+        memcpy(expected.ignored, parsed.ignored, sizeof parsed.ignored);
         if (memcmp((const char *)&expected, (const char *)&parsed, sizeof parsed) != 0) {
             fail_msg("%s is not %s", equals[i][0], equals[i][1]);
         }
@@ -155,6 +168,18 @@ static const char *const refusals[][2] = {
     {"h?replicas_timeout_ms=9", "replicas"},
     {"h?replicas=1&replicas_timeout_ms=0", "replicas_timeout_ms"},
     {"h?reserve_locks=1048577", "1048576"},
+    {"redis://:S3CRET@h?replica=1", "\"replica\""},
+    {"h?password=S3CRET&db=1&databse=1", "\"databse\""},
+    {"rediss://h?ssl_cert_reqs=none", "\"ssl_cert_reqs\""},
+    {"h,password=S3CRET,ssl=true,tunnel=http:S3CRET", "\"tunnel\""},
+    {"redis-cli -a S3CRET -h h --tls-ciphers x", "\"--tls-ciphers\""},
+    {"h?password=a&CRET=x", "unknown"},
+    {"h?password=a&pool=1&&seCRET=x", "unknown"},
+    {"h?password=a&sslCRET=x", "TLS option"},
+    {"redis+sentinel://h/m?sentinel_password=a&CRET=x", "unknown"},
+    {"h?CRET==", "unknown"},
+    {"h,password=a,CRET=x", "unknown"},
+    {"redis-cli -h h -a a -CRET", "redis-cli line"},
 };
 
 static void a_refusal_advises_and_quotes_no_password(void **state)
@@ -169,6 +194,25 @@ static void a_refusal_advises_and_quotes_no_password(void **state)
             strstr(error.text, "CRET") != NULL || error.text[strlen(error.text) - 1] != '.') {
             fail_msg("%s: %s", refusals[i][0], error.text);
         }
+    }
+}
+
+static void options_without_effect_are_noted(void **state)
+{
+    static const char *const forms[][2] = {
+        {"h?db=1&command_timeout_ms=5&client_name=a", ""},
+        {"h?comand_timeout_ms=5&db=1&resp3", "comand_timeout_ms, resp3"},
+        {"h?connect_timeout_ms=5s&client_name=a%20b", "connect_timeout_ms, client_name"},
+        {"h?abstain_ms=5", "abstain_ms"},
+        {"h,password=p,abortConnect=False,tieBreaker=", "abortConnect, tieBreaker"},
+        {"h?password=a&maxCRET=b", "(the one after the password)"},
+        {"redis-cli -h h --raw -t 5", "--raw, -t"},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(forms); i++) {
+        dlock_factory *factory = open_factory(forms[i][0], NULL);
+        assert_string_equal(factory->url.ignored, forms[i][1]);
+        dlock_close(factory);
     }
 }
 
@@ -281,6 +325,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pasted_form_means_the_same_as_its_url),
         cmocka_unit_test(a_refusal_advises_and_quotes_no_password),
+        cmocka_unit_test(options_without_effect_are_noted),
         cmocka_unit_test(a_form_may_be_cut_anywhere),
         cmocka_unit_test(a_cluster_may_have_64_hosts),
         cmocka_unit_test(the_url_has_settings_and_the_config_overrides_them),
