@@ -282,7 +282,8 @@ bool library_take_over(dlock_factory *factory, dlock_lock *lock, const char *key
     const dlocki_subject subject = {.owner = tenure->servers[server].owner};
     dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ADOPT, factory, key, options);
     request.subject = &subject;
-    dlocki_record *record = dlocki_call_enter(lock, &request);
+    dlocki_use use;
+    dlocki_record *record = dlocki_call_enter(lock, &request, &use);
     if (record == NULL) {
         return false;
     }
@@ -294,7 +295,7 @@ bool library_take_over(dlock_factory *factory, dlock_lock *lock, const char *key
     (void)dlocki_acquired(record, &granted, factory->now + remaining_ms);
     dlocki_phase_enter(factory, record, DLOCKI_PHASE_HELD);
     dlocki_settle(factory, record);
-    return dlocki_call_end(factory);
+    return dlocki_use_end(factory, &use);
 }
 
 bool library_list(dlock_factory *factory, const char *pattern,

@@ -118,7 +118,8 @@ RENEWAL
 
     A holder learns of dlock_break() at once with auto_renew, or in an event loop if it waited. It
     learns of a deleted key at its next renewal. Without auto_renew, on_lost needs dlock_process()
-    or another call on the factory. With on_lost, release or forget a handle before you free it.
+    or another call on the factory. With on_lost, release, forget or abandon a handle before you
+    free it.
 
     margin_ms protects a storage that cannot check fences from a write that is still on its way. The
     validity ends that much earlier, renewals come after a third of the lease minus the margin, and
@@ -154,15 +155,17 @@ THREADS
     last addresses. dlock_close() does not wait for a slow lookup: call it before any dlclose().
 
     No other thread starts until a blocking dlock_acquire() with auto_renew. That call starts a
-    renewal thread, and a callback thread if you use on_lost or on_event. Both threads block all
-    signals, and dlock_close() ends them. In a program without an event loop, the C++ layer's
-    asynchronous calls start them too, and a result thread that runs `done`.
+    renewal thread, and a callback thread if you use on_lost or on_event; dlock_close() ends them.
+    In a program without an event loop, the C++ layer's asynchronous calls start them too, and a
+    result thread that runs `done`. These threads block all signals, except while they run your
+    code. That has the signal mask of the thread whose call started them, so block the signals for
+    sigwait() first, as for any thread.
 
-    on_lost and on_event run one at a time, on_lost first, in the callback thread or in a thread
-    that is inside a dlock call. A call runs the callbacks that became due during it, and only a few
-    more. If on_event cannot keep up, events are dropped and counted. `done` runs in the thread that
-    calls dlock_process() or dlock_close(). No mutex is held during a callback, and it may call any
-    dlock function. Renewals continue meanwhile, or between callbacks if there is no renewal thread.
+    on_lost and on_event run one at a time, on_lost first. If there is a callback thread, only that
+    runs them. Otherwise a call runs those that became due during it, and only a few more. If
+    on_event cannot keep up, events are dropped and counted. `done` runs in the thread that calls
+    dlock_process() or dlock_close(). No mutex is held during a callback, and it may call any dlock
+    function. Renewals continue meanwhile, or between callbacks if there is no renewal thread.
 
     A callback may run a nested event loop, as a modal dialog does. Inside `done`, dlock_process()
     does everything except run another `done`. Inside on_lost or on_event, it runs no callbacks.
@@ -170,14 +173,18 @@ THREADS
     Every call and callback must return. pthread_cancel() during a call, or an exception escaping
     from a callback, blocks the factory for all threads. To end a wait, use dlock_cancel().
 
-    In a callback, dlock_close() stops renewals and defers the rest: the call that ran the callback
-    closes the factory before it returns. What callbacks are to receive must stay valid until then.
+    In a callback, dlock_close() cancels all waits, stops renewals, and returns. The same thread
+    does the rest after the callback, before the call that ran it returns. What callbacks are to
+    receive must stay valid until then.
 
     A factory belongs to the process that opened it. After fork(), the child holds no locks, and its
     calls fail with ARGUMENT. The child should call dlock_close(), which sends nothing there, and
     open its own factory. The parent's dlock_close() ends the connections even if a child has them.
     A child may close or reuse any descriptor: dlock closes only those that are still its own. It
     never keeps descriptor 0, 1 or 2.
+
+    A callback may fork, and return in the child too. No further callback runs there, and the call
+    that ran the callback fails. If one of dlock's threads ran it, the child exits with status 0.
 
     A program may exit without dlock_close(), or call it from an exit handler. For that, DLOCK_TLS
     turns OpenSSL's own exit handler off before main(). If OpenSSL is in use earlier (this code is

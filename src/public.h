@@ -214,16 +214,24 @@ typedef struct dlock_factory dlock_factory;
 
 /* Receives the result of a start function. `answer` is what the blocking function would have
  * returned, and dlock_why() explains a failure.
- * Runs once for each start that returned true, and only from dlock_process or dlock_close.
+ * Runs from dlock_process or dlock_close, once for each start that returned true and was not
+ * abandoned.
  * The call is no longer pending, so you may use, move or free the handle here. */
 typedef void dlock_done(dlock_lock *lock, bool answer, void *user);
+
+/* Private: names a factory that may have been closed, or may belong to the parent process. */
+typedef struct dlocki_ref {
+    struct dlocki_gate *gate;
+    int64_t epoch;
+    int64_t seal;
+} dlocki_ref;
 
 /* The handle of one lock. Initialize it with DLOCK_INIT, which is all zeros.
  * Like a file descriptor, it only names a lock that the factory keeps. You may move it, drop it, or
  * keep it after dlock_close. A dropped lock ends with its lease or at dlock_close, so one with
  * auto_renew stays held until then. Copies name the same lock, and report LOST after its release.
  * A handle must stay in place only while a callback is to receive its address: until `done`, and
- * while it holds a lock with on_lost (but see dlock_move). The members are private. */
+ * while it holds a lock with on_lost. See dlock_abandon and dlock_move. The members are private. */
 struct dlock_lock {
     int _claim;                       /* atomic: enum dlocki_claim                                */
     /* Which lock it names; all atomic. */
@@ -233,6 +241,11 @@ struct dlock_lock {
     struct dlocki_gate *_gate;
     struct dlocki_record *_record;
     int64_t _lost_seal;               /* the last _seal that a question has found lost            */
+    /* Which callbacks may still be using it, even if it names no lock; all atomic. */
+    dlocki_ref _factory;              /* of its last call                                         */
+    int64_t _answered;                /* the _seal with which `done` has last received it         */
+    dlocki_ref _teller;               /* the factory whose on_lost has made a call on it,         */
+    int64_t _told;                    /* and the _seal of that lost lock; 0 = none                */
     /* What the program may read, or point to, even when the record is gone. */
     struct {
         uint64_t fence;
@@ -412,7 +425,8 @@ DLOCK_DEF int32_t dlock_seat(const dlock_lock *lock);
 DLOCK_DEF const char *dlock_owner(const dlock_lock *lock);
 
 /* Returns why the last call on this handle failed. The code is OK for an unused handle and after a
- * successful call, and changes from OK to LOST when the lease expires or the lock is lost.
+ * successful call. It changes from OK to LOST when the lock is no longer held for any other reason:
+ * its lease has expired, it was lost, its factory was closed, or this is a forked child.
  * Never returns NULL: a NULL handle gives ARGUMENT.
  * The result is valid until the next call on the handle. */
 DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock);
@@ -433,6 +447,13 @@ DLOCK_DEF bool dlock_extend_start(dlock_lock *lock, int64_t expiry_ms, dlock_don
  * sends it as soon as it can, and retries until it gets a definite reply.
  * Can also fail with MEMORY; the lock is then still held. */
 DLOCK_DEF bool dlock_release_start(dlock_lock *lock, dlock_done *done, void *user);
+
+/* For a handle that is no longer wanted, as when a client hangs up: ends its non-blocking call, and
+ * gives up its lock as dlock_release_start does without `done`. Afterwards no callback receives the
+ * handle, which is unused and may be freed. Waits only for a `done` or on_lost that another thread
+ * is running for this handle. Accepts a handle in any state, and NULL. A blocking call in another
+ * thread is only cancelled, and keeps the handle until it returns. */
+DLOCK_DEF void dlock_abandon(dlock_lock *lock);
 
 /* Returns true while a call is in progress or its `done` has yet to run. No I/O. Thread-safe. */
 DLOCK_DEF bool dlock_is_pending(const dlock_lock *lock);
@@ -515,7 +536,7 @@ typedef struct dlock_listing {
     size_t waiter_count;
 } dlock_listing;
 
-/* Receives one lock. Return false to end the listing. It may call any function but dlock_close. */
+/* Receives one lock. Return false to end the listing. It may call any function. */
 typedef bool dlock_each(const dlock_listing *lock, void *user);
 
 /* Calls `each` for every held lock whose key matches `pattern`, in the order of the keys' bytes.
@@ -636,13 +657,20 @@ DLOCK_DEF void dlocki_async_acquire(dlock_factory *factory, dlock_lock *lock, co
                                     const dlock_options *options);
 DLOCK_DEF void dlocki_async_release(dlock_lock *lock);
 /* Sets a started call's `done`. False: the call is over, and its result is in the handle. */
-DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user, bool cancels);
+DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user);
 /* Blocks until the handle has no pending call. A started call then ends in this thread. */
 DLOCK_DEF void dlocki_async_wait(dlock_lock *lock);
-/* False in a callback and in a forked child, where other calls may never return. */
-DLOCK_DEF bool dlocki_close_may_wait(dlock_factory *factory);
+DLOCK_DEF void dlocki_ref_get(const dlock_factory *factory, dlocki_ref *ref);
+/* Does the factory belong to the parent process? */
+DLOCK_DEF bool dlocki_is_inherited(const dlocki_ref *ref);
+/* As dlock_acquire, but the factory may be closed at any time. */
+DLOCK_DEF bool dlocki_ref_acquire(const dlocki_ref *ref, dlock_lock *lock, const char *key,
+                                  const dlock_options *options);
+/* Runs on_lost for a loss that a release has found: in the callback thread, if there is one. */
+DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,
+                                  const dlock_options *options);
 /* Returns a random number, or 0 if the system has none. */
-DLOCK_DEF uint32_t dlocki_draw(dlock_factory *factory);
+DLOCK_DEF uint32_t dlocki_draw(const dlocki_ref *ref);
 
 DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *config,
                                         dlock_error *error)

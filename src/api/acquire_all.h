@@ -282,7 +282,7 @@ static dlocki_record *dlocki_batch_run(dlock_factory *factory, dlocki_batch *bat
                              why.code == DLOCK_BUSY || why.code == DLOCK_TIMEOUT);
         if (why.code != DLOCK_TIMEOUT || (!endless && factory->now - batch->began_at >= wait_ms)) {
             dlocki_debts_flush(factory, silent);
-            dlocki_callbacks_run(factory, &seen);
+            dlocki_batch_resume(batch, dlocki_callbacks_run(factory, &seen));
             lock->_why = why;
             return lock;
         }
@@ -304,13 +304,15 @@ static void dlocki_batch_perform(dlock_factory *factory, dlocki_batch *batch,
                                  const char *const *keys, dlock_error *why)
 {
     const dlock_lock *failed = dlocki_batch_prepare(factory, batch, keys);
+    dlocki_record *lock = NULL;
+    dlocki_use use;
     size_t i;
     if (failed == NULL) {
         for (i = 0; i < batch->count; i++) {
             dlocki_store(&batch->locks[i]._claim, DLOCKI_CLAIM_CANCELLABLE);
         }
         dlocki_factory_lock(factory);
-        dlocki_enter(factory);
+        dlocki_use_begin(factory, &use);
         for (i = 0; i < batch->count; i++) {
             dlocki_request request =
                 dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, keys[i], batch->options);
@@ -321,14 +323,16 @@ static void dlocki_batch_perform(dlock_factory *factory, dlocki_batch *batch,
             }
             batch->locks[i]._record->_batch = batch;   /* a cancel may name it before its turn */
         }
-        if (failed == NULL) {
-            const dlocki_record *lock = dlocki_batch_run(factory, batch);
-            failed = lock != NULL ? lock->_caller : NULL;
+        if (failed == NULL && !dlocki_batch_work(factory, batch, dlocki_batch_run, &lock)) {
+            (void)dlocki_use_drop(&use);
+            (void)dlocki_say_argument(why, DLOCKI_SAYS_FORKED);
+            return;
         }
+        failed = lock != NULL ? lock->_caller : failed;
         while (i-- > 0) {
             dlocki_settle(factory, batch->locks[i]._record);
         }
-        if (!dlocki_call_end(factory)) {
+        if (!dlocki_use_end(factory, &use)) {
             dlocki_say(why, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
         }
     }
@@ -341,12 +345,12 @@ static void dlocki_batch_perform(dlock_factory *factory, dlocki_batch *batch,
 DLOCK_DEF bool dlock_acquire_all(dlock_factory *factory, dlock_lock *locks, const char *const *keys,
                                  size_t count, const dlock_options *options)
 {
-    dlocki_batch batch = {locks, 0, options != NULL ? options : &dlocki_no_options, 0, false, {0}};
+    dlocki_batch batch = {locks, 0,  options != NULL ? options : &dlocki_no_options, 0, false,
+                          NULL,  {0}};
     dlock_error why = DLOCK_INIT;
     size_t most = count <= DLOCK_KEYS_MAX ? count : 1;   /* a wrong count is not to be trusted */
     size_t i;
-    while (locks != NULL && batch.count < most &&
-           dlocki_swap(&locks[batch.count]._claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+    while (locks != NULL && batch.count < most && dlocki_claim(&locks[batch.count])) {
         batch.count++;
     }
     if (count > DLOCK_KEYS_MAX) {

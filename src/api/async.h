@@ -53,26 +53,21 @@ DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
     bool has_loop = false;
     if (record != NULL) {
         dlock_factory *factory = record->_factory;
-        dlocki_enter(factory);   /* so that dlock_close waits */
+        dlocki_use use;
+        dlocki_use_begin(factory, &use);
         dlocki_factory_unlock(factory);
         has_loop = dlocki_loop_provide(factory, &dlocki_no_options);
         dlocki_factory_lock(factory);
-        (void)dlocki_call_end(factory);
+        (void)dlocki_use_end(factory, &use);
     }
     (void)(has_loop ? dlocki_start_parked(lock, &request) : dlock_release(lock));
 }
 
-/* Returns the record of a started call whose `done` has yet to run, with the mutex locked; or NULL.
- * In a forked child the call ends here, because it belongs to the parent. */
+/* Returns the record of a started call whose `done` is yet to run, and locks the mutex; or NULL. */
 static dlocki_record *dlocki_started_lock(dlock_lock *handle)
 {
     int names;
     dlocki_record *lock = dlocki_record_lock(handle, &names);
-    if (names == DLOCKI_NAMES_INHERITED && dlock_is_pending(handle)) {
-        (void)dlocki_say_argument(&handle->_result, dlocki_fork_fault);
-        dlocki_unbind(handle, DLOCKI_PHASE_UNUSED);
-        dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
-    }
     if (lock != NULL && (lock->_caller != handle || lock->_done == NULL)) {
         dlocki_factory_unlock(lock->_factory);
         return NULL;
@@ -80,7 +75,7 @@ static dlocki_record *dlocki_started_lock(dlock_lock *handle)
     return lock;
 }
 
-DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user, bool cancels)
+DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user)
 {
     dlocki_record *record = dlocki_started_lock(lock);
     dlocki_callbacks *callbacks;
@@ -94,10 +89,6 @@ DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user,
     if (record->_in_done.list == &callbacks->parked) {
         dlocki_list_append(&callbacks->done, &record->_in_done);
     }
-    if (cancels) {   /* under the mutex, so that the factory cannot be closed meanwhile */
-        record->_options.cancel_token = NULL;   /* the program may free it now */
-        dlock_cancel(lock);
-    }
     dlocki_factory_unlock(record->_factory);
     return true;
 }
@@ -108,17 +99,20 @@ static void dlocki_call_take_over(dlock_factory *factory, dlocki_record *lock)
     dlock_lock *handle = lock->_caller;
     dlock_done *done = lock->_done;
     void *user = lock->_done_user;
+    dlocki_use use;
     bool answer;
     lock->_done = NULL;
     dlocki_list_remove(&lock->_in_done);
-    dlocki_enter(factory);
-    if (lock->_in_phase.list == &factory->handles.pending) {
-        dlocki_drive(factory, lock, factory->callbacks.risen);
+    dlocki_use_begin(factory, &use);
+    if (lock->_in_phase.list == &factory->handles.pending &&
+        !dlocki_drive(factory, lock, factory->callbacks.risen)) {
+        (void)dlocki_use_drop(&use);
+        return;
     }
     answer = dlocki_answer_collect(factory, lock);
     dlocki_settle(factory, lock);
     dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
-    (void)dlocki_call_end(factory);
+    (void)dlocki_use_end(factory, &use);
     done(handle, answer, user);
 }
 
@@ -128,30 +122,61 @@ DLOCK_DEF void dlocki_async_wait(dlock_lock *lock)
         dlocki_record *record = dlocki_started_lock(lock);
         if (record != NULL) {
             dlocki_call_take_over(record->_factory, record);
+        } else if (dlocki_on_lost_await_at(&lock->_factory, lock)) {
+            return;   /* as after exit() in on_lost: the call is waiting for this thread */
         } else if (dlock_is_pending(lock)) {   /* a blocking call of another thread */
             dlocki_nap();
         }
     }
 }
 
-DLOCK_DEF bool dlocki_close_may_wait(dlock_factory *factory)
+DLOCK_DEF void dlocki_ref_get(const dlock_factory *factory, dlocki_ref *ref)
 {
-    bool may = dlocki_factory_fault(factory) == NULL;
-    if (may) {
-        dlocki_factory_lock(factory);
-        may = !dlocki_is_called_back(factory);
-        dlocki_factory_unlock(factory);
-    }
-    return may;
+    *ref = factory->ref;
 }
 
-DLOCK_DEF uint32_t dlocki_draw(dlock_factory *factory)
+DLOCK_DEF bool dlocki_ref_acquire(const dlocki_ref *ref, dlock_lock *lock, const char *key,
+                                  const dlock_options *options)
 {
+    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, NULL, key, options);
+    int names = dlocki_ref_visit(ref, &request.gate);
+    if (names != DLOCKI_NAMES_RECORD) {
+        return names == DLOCKI_NAMES_INHERITED
+                   ? dlocki_say_argument(&lock->_result, DLOCKI_SAYS_FORKED)
+                   : dlocki_say(&lock->_result, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
+    }
+    request.factory = request.gate->life->factory;
+    return dlocki_perform(lock, &request);
+}
+
+DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,
+                                  const dlock_options *options)
+{
+    dlock_factory *factory = dlocki_ref_lock(ref);
+    dlocki_loss loss = {{NULL, NULL, NULL}, lock, options};
+    bool is_queued = factory != NULL && factory->callbacks.thread.runs != 0 &&
+                     !dlocki_is_self(&factory->callbacks.thread);
+    if (is_queued) {
+        dlocki_list_append(&factory->callbacks.losses, &loss.item);
+    }
+    while (loss.item.list != NULL) {
+        dlocki_factory_sleep(factory, &factory->waits.told);
+    }
+    if (factory != NULL) {
+        dlocki_ref_unlock(factory);
+    }
+    if (!is_queued) {
+        options->on_lost(lock, options->user);
+    }
+}
+
+DLOCK_DEF uint32_t dlocki_draw(const dlocki_ref *ref)
+{
+    dlock_factory *factory = dlocki_ref_lock(ref);
     uint32_t random[2] = {0, 0};
-    if (dlocki_factory_fault(factory) == NULL) {
-        dlocki_factory_lock(factory);
+    if (factory != NULL) {
         (void)dlocki_random_draw(factory, (unsigned char *)random);
-        dlocki_factory_unlock(factory);
+        dlocki_ref_unlock(factory);
     }
     return random[0];
 }

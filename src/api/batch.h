@@ -19,6 +19,31 @@ static void dlocki_batch_begin(dlock_factory *factory, dlocki_record *lock, int 
     }
 }
 
+/* Takes the result of a function that may have run callbacks. A child that one of them has forked
+ * must touch neither factory nor records, as all functions of a batch would. So it jumps out. */
+static void dlocki_batch_resume(const dlocki_batch *batch, bool is_ours)
+{
+    if (!is_ours) {
+        longjmp(*batch->escape, 1);   /* NOLINT(cert-err52-cpp): no frame has a destructor */
+    }
+}
+
+/* Runs `work`, and stores its result in `failed`. False: this is such a child. */
+static bool dlocki_batch_work(dlock_factory *factory, dlocki_batch *batch,
+                              dlocki_record *(*work)(dlock_factory *, dlocki_batch *),
+                              dlocki_record **failed)
+{
+    jmp_buf escape;
+    batch->escape = &escape;
+    if (setjmp(escape) == 0) {   /* NOLINT(cert-err52-cpp) */
+        *failed = work(factory, batch);
+        batch->escape = NULL;
+        return true;
+    }
+    batch->escape = NULL;
+    return false;
+}
+
 /* Blocks until the calls at these places are over. */
 static void dlocki_batch_await(dlock_factory *factory, const dlocki_batch *batch, size_t from,
                                size_t to)
@@ -27,7 +52,7 @@ static void dlocki_batch_await(dlock_factory *factory, const dlocki_batch *batch
     for (; from < to; from++) {
         dlocki_record *lock = dlocki_batch_at(batch, from);
         if (lock->_call != DLOCKI_EVENT_NONE) {
-            dlocki_drive(factory, lock, factory->callbacks.risen);
+            dlocki_batch_resume(batch, dlocki_drive(factory, lock, factory->callbacks.risen));
             (void)dlocki_answer_collect(factory, lock);
         }
     }
@@ -95,16 +120,17 @@ static bool dlocki_key_precedes(const dlocki_record *one, const dlocki_record *o
 }
 
 /* Claims and checks a handle, and adds it to the batch. The smallest key is kept in front. The
- * first handle enters the factory for all. False: the release has failed. */
-static bool dlocki_release_add(dlocki_batch *batch, size_t index)
+ * first handle begins `use` for all. False: the release has failed. */
+static bool dlocki_release_add(dlocki_batch *batch, size_t index, dlocki_use *use)
 {
     const dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
     dlock_lock *handle = &batch->locks[index];
     const dlocki_record *lock;
-    if (!dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+    dlocki_use further;
+    if (!dlocki_claim(handle)) {
         return false;
     }
-    lock = dlocki_call_enter(handle, &request);
+    lock = dlocki_call_enter(handle, &request, batch->count == 0 ? use : &further);
     if (lock == NULL) {
         dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
         return false;
@@ -115,36 +141,46 @@ static bool dlocki_release_add(dlocki_batch *batch, size_t index)
         batch->order[0] = (unsigned short)index;
     }
     if (batch->count++ > 0) {
-        dlocki_leave(lock->_factory);
+        dlocki_list_remove(&further.item);
     }
     dlocki_factory_unlock(lock->_factory);
     return true;
 }
 
-/* Releases the batch's locks. */
-static bool dlocki_releases_run(const dlocki_batch *batch)
+/* Releases the batch's locks, and returns one whose release has failed, or NULL. */
+static dlocki_record *dlocki_releases_await(dlock_factory *factory, dlocki_batch *batch)
+{
+    size_t i;
+    dlocki_batch_call(factory, batch, 0, batch->count, DLOCKI_EVENT_RELEASE, NULL);
+    for (i = 0; i < batch->count && dlocki_batch_at(batch, i)->_why.code == DLOCK_OK; i++) {
+    }
+    return i < batch->count ? dlocki_batch_at(batch, i) : NULL;
+}
+
+static bool dlocki_releases_run(dlocki_batch *batch, dlocki_use *use)
 {
     dlock_factory *factory = dlocki_batch_at(batch, 0)->_factory;
-    bool all = true;
+    dlocki_record *failed = NULL;
     size_t i;
     dlocki_factory_lock(factory);
-    dlocki_batch_call(factory, batch, 0, batch->count, DLOCKI_EVENT_RELEASE, NULL);
+    if (!dlocki_batch_work(factory, batch, dlocki_releases_await, &failed)) {
+        return dlocki_use_drop(use);
+    }
     for (i = 0; i < batch->count; i++) {
-        dlocki_record *lock = dlocki_batch_at(batch, i);
-        all = all && lock->_why.code == DLOCK_OK;
-        dlocki_settle(factory, lock);
+        dlocki_settle(factory, dlocki_batch_at(batch, i));
         dlocki_store(&batch->locks[batch->order[i]]._claim, DLOCKI_CLAIM_FREE);
     }
-    (void)dlocki_call_end(factory);
-    return all;
+    (void)dlocki_use_end(factory, use);
+    return failed == NULL;
 }
 
 DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count)
 {
     bool all = locks != NULL || count == 0;
     while (locks != NULL && count > 0) {   /* neighbours of one factory form a batch */
-        dlocki_batch batch = {locks, 0, NULL, 0, false, {0}};
+        dlocki_batch batch = {locks, 0, NULL, 0, false, NULL, {0}};
         const dlock_factory *factory = NULL;
+        dlocki_use use;
         size_t i;
         for (i = 0; i < count && i < DLOCK_KEYS_MAX; i++) {
             const dlock_factory *own = dlocki_factory_of(&locks[i]);
@@ -152,9 +188,9 @@ DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count)
             if (own != NULL && own != factory) {
                 break;
             }
-            all = dlocki_release_add(&batch, i) && all;
+            all = dlocki_release_add(&batch, i, &use) && all;
         }
-        all = (batch.count == 0 || dlocki_releases_run(&batch)) && all;
+        all = (batch.count == 0 || dlocki_releases_run(&batch, &use)) && all;
         locks += i;
         count -= i;
     }

@@ -28,12 +28,13 @@ typedef struct dlocki_request {
     const char *key;
     const dlock_options *options;
     const dlocki_subject *subject;   /* an acquire needs none                       */
+    dlocki_gate *gate;               /* keeps `factory` until the use begins; or NULL */
 } dlocki_request;
 
 static inline dlocki_request dlocki_key_request(int call, dlock_factory *factory, const char *key,
                                                 const dlock_options *options)
 {
-    dlocki_request request = {call, false, false, 0, NULL, NULL, factory, key, options, NULL};
+    dlocki_request request = {call, false, false, 0, NULL, NULL, factory, key, options, NULL, NULL};
     return request;
 }
 
@@ -89,11 +90,6 @@ static const char *dlocki_options_fault(const dlock_options *options)
                                      options->auto_renew);
 }
 
-#define DLOCKI_SAYS_CLOSED "The factory was closed."
-
-static const char dlocki_fork_fault[] =
-    "This process did not open the factory: after fork() the child must open its own.";
-
 static const char *dlocki_factory_fault(const dlock_factory *factory)
 {
     if (factory == NULL) {
@@ -101,7 +97,7 @@ static const char *dlocki_factory_fault(const dlock_factory *factory)
     }
     return dlocki_is_opener(factory->kernel, factory->context, factory->mark, factory->pid)
                ? NULL
-               : dlocki_fork_fault;
+               : DLOCKI_SAYS_FORKED;
 }
 
 /* The layout is read without the mutex, and appears when a server turns out to be in a cluster. */
@@ -230,7 +226,7 @@ static inline bool dlocki_held_check(dlock_lock *handle, const dlocki_record *lo
     } else if (phase == DLOCKI_PHASE_OWED && request->call != DLOCKI_EVENT_RELEASE) {
         return dlocki_say(why, DLOCK_LOST, 0, "A release was sent before this call.");
     } else if (lock == NULL || phase == DLOCKI_PHASE_UNUSED) {
-        fault = names == DLOCKI_NAMES_INHERITED ? dlocki_fork_fault
+        fault = names == DLOCKI_NAMES_INHERITED ? DLOCKI_SAYS_FORKED
                 : names == DLOCKI_NAMES_NOTHING ? "The handle holds no lock."
                                                 : "The handle holds no lock. " DLOCKI_SAYS_CLOSED;
     } else if (lock->_caller != NULL) {

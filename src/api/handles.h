@@ -26,6 +26,61 @@ static const dlock_error dlocki_gone = {
     DLOCK_LOST, -1, 0,
     "The lock is no longer held: its lease has expired, or a copy of this handle has released it."};
 
+#define DLOCKI_SAYS_FORKED \
+    "This process did not open the factory: after fork() the child must open its own."
+
+/* After NAMES_RECORD the caller may use the factory until it calls dlocki_gate_leave. */
+static inline int dlocki_gate_visit(dlocki_gate *gate, int64_t epoch)
+{
+    if (!dlocki_gate_enter(gate, epoch)) {
+        return DLOCKI_NAMES_CLOSED;
+    }
+    if (!dlocki_life_is_ours(gate->life)) {
+        dlocki_gate_leave(gate);
+        return DLOCKI_NAMES_INHERITED;
+    }
+    return DLOCKI_NAMES_RECORD;
+}
+
+/* As dlocki_gate_visit, for the factory that `ref` names. */
+static int dlocki_ref_visit(const dlocki_ref *ref, dlocki_gate **gate)
+{
+    int64_t seal = dlocki_load_instant(&ref->seal);
+    int64_t epoch = dlocki_load_instant(&ref->epoch);
+    *gate = DLOCKI_LOAD(dlocki_gate *, &ref->gate);
+    return seal == dlocki_seal(*gate, epoch, NULL, 0) && *gate != NULL
+               ? dlocki_gate_visit(*gate, epoch)
+               : DLOCKI_NAMES_NOTHING;
+}
+
+/* Returns the factory with its mutex locked, or NULL. The caller may sleep on that mutex, because
+ * dlock_close waits for dlocki_ref_unlock. */
+static dlock_factory *dlocki_ref_lock(const dlocki_ref *ref)
+{
+    dlocki_gate *gate;
+    if (dlocki_ref_visit(ref, &gate) != DLOCKI_NAMES_RECORD) {
+        return NULL;
+    }
+    dlocki_factory_lock(gate->life->factory);
+    return gate->life->factory;
+}
+
+static void dlocki_ref_unlock(dlock_factory *factory)
+{
+    dlocki_factory_unlock(factory);
+    dlocki_gate_leave(factory->ref.gate);
+}
+
+DLOCK_DEF bool dlocki_is_inherited(const dlocki_ref *ref)
+{
+    dlocki_gate *gate;
+    int names = dlocki_ref_visit(ref, &gate);
+    if (names == DLOCKI_NAMES_RECORD) {
+        dlocki_gate_leave(gate);
+    }
+    return names == DLOCKI_NAMES_INHERITED;
+}
+
 typedef struct dlocki_visit {
     dlocki_gate *gate;
     dlocki_record *lock;
@@ -33,7 +88,7 @@ typedef struct dlocki_visit {
     int64_t seal;
 } dlocki_visit;
 
-/* The only way from a handle to its factory; needs no mutex. After NAMES_RECORD the caller compares
+/* The only way from a handle to its record; needs no mutex. After NAMES_RECORD the caller compares
  * the generation, and calls dlocki_gate_leave. */
 static inline int dlocki_visit_begin(const dlock_lock *handle, dlocki_visit *visit)
 {
@@ -45,19 +100,42 @@ static inline int dlocki_visit_begin(const dlock_lock *handle, dlocki_visit *vis
     if (gate == NULL || seal != dlocki_seal(gate, epoch, visit->lock, visit->generation)) {
         return DLOCKI_NAMES_NOTHING;
     }
-    if (!dlocki_gate_enter(gate, epoch)) {
-        return DLOCKI_NAMES_CLOSED;
-    }
-    if (!dlocki_is_opener(gate->life->kernel, gate->life->context, gate->life->mark,
-                          gate->life->pid)) {
-        dlocki_gate_leave(gate);
-        return DLOCKI_NAMES_INHERITED;
-    }
-    return DLOCKI_NAMES_RECORD;
+    return dlocki_gate_visit(gate, epoch);
 }
 
-/* Returns the handle's record with its factory's mutex locked; or NULL, and `names` says why. */
-static inline dlocki_record *dlocki_record_lock(const dlock_lock *handle, int *names)
+/* Is on_lost running for the handle's lock, or for one that on_lost has taken out of the handle? */
+static bool dlocki_is_told(const dlock_factory *factory, const dlock_lock *handle)
+{
+    int64_t told = factory->callbacks.told;
+    return told != 0 && (told == dlocki_load_instant(&handle->_seal) ||
+                         told == dlocki_load_instant(&handle->_told));
+}
+
+/* Waits until no other thread runs the handle's on_lost. True: this thread is running it. */
+static bool dlocki_on_lost_await(dlock_factory *factory, const dlock_lock *handle)
+{
+    while (dlocki_is_told(factory, handle) && !dlocki_thread_is_self(factory->callbacks.teller)) {
+        dlocki_factory_sleep(factory, &factory->waits.told);
+    }
+    return dlocki_is_told(factory, handle);
+}
+
+/* The same without the mutex, for the factory that `ref` names. */
+static bool dlocki_on_lost_await_at(const dlocki_ref *ref, const dlock_lock *handle)
+{
+    dlock_factory *factory = dlocki_ref_lock(ref);
+    bool is_inside = factory != NULL && dlocki_on_lost_await(factory, handle);
+    if (factory != NULL) {
+        dlocki_ref_unlock(factory);
+    }
+    return is_inside;
+}
+
+/* Returns the handle's record with its factory's mutex locked; or NULL, and `names` says why.
+ * `claimed` is the same handle if this is a call on it, and else NULL. A call waits for on_lost.
+ * A call inside on_lost may empty the handle, so it leaves a note there for later calls. */
+static inline dlocki_record *dlocki_record_reach(const dlock_lock *handle, dlock_lock *claimed,
+                                                 int *names)
 {
     dlocki_visit visit;
     dlock_factory *factory;
@@ -67,6 +145,11 @@ static inline dlocki_record *dlocki_record_lock(const dlock_lock *handle, int *n
     }
     factory = visit.gate->life->factory;
     dlocki_factory_lock(factory);
+    if (factory->callbacks.told == visit.seal && claimed != NULL &&
+        dlocki_on_lost_await(factory, handle)) {
+        dlocki_ref_copy(&claimed->_teller, &factory->ref);
+        dlocki_store_instant(&claimed->_told, visit.seal);
+    }
     dlocki_gate_leave(visit.gate);
     if (visit.lock->_generation != visit.generation) {
         dlocki_factory_unlock(factory);
@@ -74,6 +157,36 @@ static inline dlocki_record *dlocki_record_lock(const dlock_lock *handle, int *n
         return NULL;
     }
     return visit.lock;
+}
+
+static inline dlocki_record *dlocki_record_lock(const dlock_lock *handle, int *names)
+{
+    return dlocki_record_reach(handle, NULL, names);
+}
+
+static bool dlocki_claim_slowly(dlock_lock *handle, bool has_claim)
+{
+    if (!has_claim && dlocki_is_inherited(&handle->_factory)) {   /* that call is the parent's */
+        dlocki_store(&handle->_claim, DLOCKI_CLAIM_FIRM);
+        (void)dlocki_say_argument(&handle->_result, DLOCKI_SAYS_FORKED);
+    } else if (!has_claim) {   /* that call may be on_lost's */
+        (void)dlocki_on_lost_await_at(&handle->_factory, handle);
+        (void)dlocki_on_lost_await_at(&handle->_teller, handle);
+        if (!dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+            return false;
+        }
+    }
+    if (!dlocki_on_lost_await_at(&handle->_teller, handle)) {
+        dlocki_store_instant(&handle->_told, 0);
+    }
+    return true;
+}
+
+/* The first step of every call on a handle. False: it has a call already. */
+static inline bool dlocki_claim(dlock_lock *handle)
+{
+    bool has_claim = dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM);
+    return (has_claim && handle->_told == 0) || dlocki_claim_slowly(handle, has_claim);
 }
 
 /* Questions take a const handle, but note in it what would be lost with the record. */
@@ -88,6 +201,7 @@ static inline dlock_lock *dlocki_writable(const dlock_lock *handle)
 
 /* What any thread may know about a handle's lock. */
 typedef struct dlocki_view {
+    int names;              /* never NAMES_GONE */
     int phase;              /* UNUSED unless the handle names a record, or one that is gone */
     bool gone;
     int64_t remaining_ms;
@@ -99,10 +213,11 @@ typedef struct dlocki_view {
  * Hence the handle notes that it was seen LOST: a fence that was 0 must not come back. */
 static inline dlocki_view dlocki_peek(const dlock_lock *handle, bool timed)
 {
-    dlocki_view view = {DLOCKI_PHASE_UNUSED, false, 0};
+    dlocki_view view = {DLOCKI_NAMES_NOTHING, DLOCKI_PHASE_UNUSED, false, 0};
     dlocki_visit visit;
     int64_t until;
-    if (handle == NULL || dlocki_visit_begin(handle, &visit) != DLOCKI_NAMES_RECORD) {
+    if (handle == NULL ||
+        (view.names = dlocki_visit_begin(handle, &visit)) != DLOCKI_NAMES_RECORD) {
         return view;
     }
     view.phase = dlocki_load(&visit.lock->_phase);
@@ -135,32 +250,26 @@ static bool dlocki_is_in_use(const dlock_lock *handle)
     return !view.gone && DLOCKI_HOLDS(view.phase);
 }
 
-/* Waits until no other thread runs the lock's on_lost. _caller keeps the record meanwhile. */
-static void dlocki_on_lost_await(dlock_factory *factory, const dlocki_record *lock)
+/* Frees the record of a claimed handle, unless a copy has a call on it. */
+static void dlocki_record_drop(dlocki_record *lock, dlock_lock *handle)
 {
-    factory->waits.inside++;   /* so that dlock_close waits */
-    while (dlocki_on_lost_runs(factory, lock) &&
-           !dlocki_thread_is_self(factory->callbacks.teller)) {
-        dlocki_factory_sleep(factory, &factory->waits.told);
+    if (lock->_caller == NULL || lock->_caller == handle) {
+        lock->_caller = handle;
+        dlocki_phase_enter(lock->_factory, lock, DLOCKI_PHASE_UNUSED);
+        dlocki_settle(lock->_factory, lock);
+    } else if (lock->_address == handle) {   /* the program may free this handle now */
+        lock->_address = lock->_caller;
     }
-    dlocki_leave(factory);
 }
 
-/* Makes a claimed handle UNUSED, and frees its record unless a copy has a call on it. */
+/* Makes a claimed handle UNUSED. */
 static void dlocki_reset(dlock_lock *handle)
 {
     int names;
-    dlocki_record *lock = dlocki_record_lock(handle, &names);
+    dlocki_record *lock = dlocki_record_reach(handle, handle, &names);
     if (lock != NULL) {
         dlock_factory *factory = lock->_factory;
-        if (lock->_caller == NULL) {
-            lock->_caller = handle;
-            dlocki_on_lost_await(factory, lock);
-            dlocki_phase_enter(factory, lock, DLOCKI_PHASE_UNUSED);
-            dlocki_settle(factory, lock);
-        } else if (lock->_address == handle) {   /* the program may free this handle now */
-            lock->_address = lock->_caller;
-        }
+        dlocki_record_drop(lock, handle);
         dlocki_factory_unlock(factory);
     }
     dlocki_unbind(handle, DLOCKI_PHASE_UNUSED);
@@ -168,7 +277,7 @@ static void dlocki_reset(dlock_lock *handle)
 
 DLOCK_DEF void dlock_forget(dlock_lock *lock)
 {
-    if (lock == NULL || !dlocki_swap(&lock->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+    if (lock == NULL || !dlocki_claim(lock)) {
         return;
     }
     if (lock->_gate != NULL) {
@@ -186,6 +295,7 @@ static const char *dlocki_target_clear(dlock_lock *to, const dlock_lock *from)
     if (to == NULL) {
         return "The target of the move is NULL.";
     }
+    (void)dlocki_on_lost_await_at(&to->_teller, to);
     if (to == from || dlocki_visit_begin(to, &visit) != DLOCKI_NAMES_RECORD) {
         return NULL;
     }
@@ -206,15 +316,10 @@ static const char *dlocki_target_clear(dlock_lock *to, const dlock_lock *from)
 /* Makes on_lost receive `to`. Returns what is wrong, or NULL. */
 static const char *dlocki_address_move(dlocki_record *lock, dlock_lock *to, dlock_lock *from)
 {
-    dlock_factory *factory = lock->_factory;
     if (lock->_caller != NULL) {
         return DLOCKI_SAYS_COPY;
     }
     lock->_caller = from;
-    dlocki_on_lost_await(factory, lock);
-    if (dlocki_on_lost_runs(factory, lock)) {   /* in this thread */
-        factory->callbacks.told = to;
-    }
     dlocki_why_show(lock);   /* in place of an earlier refusal */
     lock->_caller = NULL;
     lock->_address = lock->_address != NULL ? to : NULL;
@@ -229,6 +334,7 @@ static void dlocki_assign(dlock_lock *to, const dlock_lock *from)
     to->_loss = from->_loss;
     dlocki_store(&to->_last_phase, from->_last_phase);
     dlocki_store_instant(&to->_lost_seal, dlocki_load_instant(&from->_lost_seal));
+    dlocki_ref_copy(&to->_factory, &from->_factory);
     DLOCKI_STORE(&to->_gate, from->_gate);
     DLOCKI_STORE(&to->_record, from->_record);
     dlocki_store_instant(&to->_epoch, from->_epoch);
@@ -242,11 +348,11 @@ DLOCK_DEF bool dlock_move(dlock_lock *to, dlock_lock *from)
     dlocki_record *lock;
     const char *fault;
     int names;
-    if (from == NULL || !dlocki_swap(&from->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+    if (from == NULL || !dlocki_claim(from)) {
         return false;
     }
     fault = dlocki_target_clear(to, from);
-    lock = dlocki_record_lock(from, &names);
+    lock = dlocki_record_reach(from, from, &names);
     if (fault == NULL && lock != NULL) {
         fault = dlocki_address_move(lock, to, from);
     }

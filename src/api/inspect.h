@@ -20,6 +20,9 @@ static bool dlocki_perform_alone(dlocki_request request, size_t key_length, dloc
     options.key_length = key_length;
     request.options = &options;
     answer = dlocki_perform(&lock, &request);
+    if (dlocki_is_inherited(&lock._factory)) {
+        return dlocki_say_argument(error, DLOCKI_SAYS_FORKED);
+    }
     if (error != NULL) {
         *error = lock._result;
     }

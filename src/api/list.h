@@ -180,6 +180,7 @@ static bool dlocki_list_locks(dlock_factory *factory, const char *text, bool is_
 {
     const char *fault = dlocki_factory_fault(factory);
     dlocki_lister *lister;
+    dlocki_use use;
     bool answer;
     text = text != NULL ? text : "*";
     if (fault != NULL || audience->each == NULL) {
@@ -190,8 +191,7 @@ static bool dlocki_list_locks(dlock_factory *factory, const char *text, bool is_
                           is_whole ? "pattern" : "key", DLOCK_KEY_MAX);
     }
     dlocki_factory_lock(factory);
-    dlocki_enter(factory);
-    factory->crew.listers++;
+    dlocki_use_begin(factory, &use);
     dlocki_factory_unlock(factory);
     lister = (dlocki_lister *)dlocki_allocate(factory, sizeof *lister);
     answer = lister != NULL || dlocki_say_memory(error);
@@ -210,10 +210,7 @@ static bool dlocki_list_locks(dlock_factory *factory, const char *text, bool is_
         dlocki_deallocate(factory, lister, sizeof *lister);
     }
     dlocki_factory_lock(factory);
-    if (--factory->crew.listers == 0 && factory->close_called && !factory->closing) {
-        factory->crew.closer = dlocki_thread_self();
-    }
-    (void)dlocki_call_end(factory);
+    (void)dlocki_use_end(factory, &use);
     return answer;
 }
 

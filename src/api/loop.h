@@ -7,11 +7,14 @@
 #include "run/waits.h"
 #include "run/callbacks.h"
 #include "run/driving.h"
+#include "api/close.h"
+#include "api/handles.h"
 #include "api/checks.h"
 
 DLOCK_DEF bool dlock_is_pending(const dlock_lock *lock)
 {
-    return lock != NULL && dlocki_load(&lock->_claim) != DLOCKI_CLAIM_FREE;
+    return lock != NULL && dlocki_load(&lock->_claim) != DLOCKI_CLAIM_FREE &&
+           !dlocki_is_inherited(&lock->_factory);
 }
 
 DLOCK_DEF int dlock_fd(dlock_factory *factory)
@@ -40,42 +43,33 @@ DLOCK_DEF int dlock_fd(dlock_factory *factory)
 DLOCK_DEF void dlock_process(dlock_factory *factory)
 {
     dlocki_callbacks *callbacks;
-    bool closes;
+    dlocki_use use;
     if (dlocki_factory_fault(factory) != NULL) {
         return;
     }
     callbacks = &factory->callbacks;
     dlocki_factory_lock(factory);
+    dlocki_use_begin(factory, &use);
     if (!factory->closing) {
         bool tells = !callbacks->telling || !dlocki_thread_is_self(callbacks->teller);
         bool calls = tells && !callbacks->processing;
+        uint64_t seen = callbacks->risen;
         callbacks->has_loop = true;
+        callbacks->wakes_loop = false;
         if (tells) {
             callbacks->looped = true;
             callbacks->looper = dlocki_thread_self();
         }
-        uint64_t seen = callbacks->risen;
-        if (calls) {
-            callbacks->processing = true;
-            callbacks->processor = dlocki_thread_self();
-        }
+        callbacks->processing = callbacks->processing || calls;
         callbacks->nested =
             !tells && (!callbacks->looped || dlocki_thread_is_self(callbacks->looper));
-        dlocki_enter(factory);
         dlocki_look(factory);
-        if (calls) {
-            dlocki_done_call(factory);
-            callbacks->processing = false;
-        }
-        if (tells) {
-            dlocki_callbacks_run(factory, &seen);
+        if ((calls && !dlocki_done_call(factory)) ||
+            (tells && !dlocki_callbacks_run(factory, &seen))) {
+            (void)dlocki_use_drop(&use);
+            return;
         }
         factory->waits.due_again = true;
-        dlocki_leave(factory);
     }
-    closes = dlocki_must_close(factory);
-    dlocki_factory_unlock(factory);
-    if (closes) {
-        dlock_close(factory);
-    }
+    (void)dlocki_use_end(factory, &use);
 }

@@ -13,6 +13,7 @@
 #include "factory/lives.h"
 #include "factory/lists.h"
 #include "factory/records.h"
+#include "factory/binding.h"
 #include "tls/tls.h"
 #include "net/link.h"
 #include "servers/sentinel.h"
@@ -77,9 +78,12 @@ static bool dlocki_handles_start(dlock_factory *factory, int32_t reserve)
         return false;
     }
     if (!dlocki_records_grow(factory, (size_t)dlocki_most(reserve, DLOCKI_RECORDS))) {
-        dlocki_life_end(life, false);
+        dlocki_life_end(life);
         return false;
     }
+    factory->ref.gate = life->gates;
+    factory->ref.epoch = life->epoch;
+    factory->ref.seal = dlocki_seal(life->gates, life->epoch, NULL, 0);
     life->factory = factory;
     life->kernel = kernel;
     life->context = factory->context;

@@ -8,6 +8,7 @@
 #include "api/handles.h"
 #include "api/verbs.h"
 #include "api/loop.h"
+#include "api/abandon.h"
 
 /* Ignores the validity. False in a forked child. */
 static bool dlocki_is_held(const dlock_lock *lock)
@@ -76,6 +77,10 @@ DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)
         DLOCK_ARGUMENT, -1, 0,
         "The handle was not initialised: write dlock_lock lock = DLOCK_INIT."};
     static const dlock_error expired = {DLOCK_LOST, 0, 0, DLOCKI_SAYS_EXPIRED};
+    static const dlock_error closed = {DLOCK_LOST, -1, 0, DLOCKI_SAYS_CLOSED};
+    static const dlock_error parents_call = {DLOCK_ARGUMENT, -1, 0, DLOCKI_SAYS_FORKED};
+    static const dlock_error parents_lock = {
+        DLOCK_LOST, -1, 0, "The lock belongs to the parent process: fork() passes on no locks."};
     const dlocki_view view = dlocki_peek(lock, true);
     if (lock == NULL || (view.phase == DLOCKI_PHASE_UNUSED && !dlocki_is_handle(lock))) {
         return lock == NULL ? &null_handle : &no_handle;
@@ -83,11 +88,17 @@ DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)
     if (view.phase == DLOCKI_PHASE_LOST) {
         return dlocki_loss_fetch(lock);
     }
-    if (dlock_is_pending(lock) || lock->_result.code != DLOCK_OK) {
+    if (dlocki_load(&lock->_claim) != DLOCKI_CLAIM_FREE) {
+        return dlocki_is_inherited(&lock->_factory) ? &parents_call : &lock->_result;
+    }
+    if (lock->_result.code != DLOCK_OK) {
         return &lock->_result;
     }
     if (view.gone || view.phase == DLOCKI_PHASE_RELEASED || view.phase == DLOCKI_PHASE_OWED) {
         return &dlocki_gone;
+    }
+    if (view.phase == DLOCKI_PHASE_UNUSED && view.names != DLOCKI_NAMES_NOTHING) {
+        return view.names == DLOCKI_NAMES_INHERITED ? &parents_lock : &closed;
     }
     /* Without auto_renew and on_lost no timer notices that the lease has ended. */
     return DLOCKI_HOLDS(view.phase) && view.remaining_ms == 0 ? &expired : &lock->_result;
@@ -98,5 +109,9 @@ DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
     int phase = dlocki_peek(lock, false).phase;
     if (DLOCKI_HOLDS(phase) || phase == DLOCKI_PHASE_LOST) {
         (void)dlock_release(lock);
+    }
+    if (dlock_is_pending(lock) || dlocki_peek(lock, false).names == DLOCKI_NAMES_RECORD ||
+        dlocki_load_instant(&lock->_told) != 0) {
+        dlock_abandon(lock);   /* a callback may still have the handle */
     }
 }

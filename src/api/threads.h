@@ -10,6 +10,8 @@
 #include "net/send.h"
 #include "run/waits.h"
 #include "run/callbacks.h"
+#include "run/driving.h"
+#include "api/close.h"
 
 #ifndef DLOCK_NO_THREADS
 /* The renewal thread. It runs no callbacks, and leaves the command link to the leader, if any. */
@@ -18,34 +20,70 @@ static void *dlocki_renewer(void *argument)
     dlock_factory *factory = (dlock_factory *)argument;
     dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
-    while (!factory->crew.ends_threads) {
+    while (!factory->renewer.ends) {
         bool commands = dlocki_commands_lack_poller(factory);
-        dlocki_wait(factory, &factory->waits.renewal, factory->crew.renewer_waker, commands, true);
+        (void)dlocki_wait(factory, &factory->waits.renewal, factory->crew.renewer_waker, commands,
+                          true);
         dlocki_pump(factory);
     }
     dlocki_factory_unlock(factory);
     return NULL;
 }
 
+/* Runs callbacks in one of the factory's threads, with the program's signal mask. False: the thread
+ * must end without the mutex, because a callback has closed the factory, or has forked. */
+static bool dlocki_serve(dlock_factory *factory, dlocki_own_thread *self)
+{
+    dlocki_use use;
+    bool is_ours = true;
+    dlocki_use_begin(factory, &use);
+    dlocki_factory_unlock(factory);
+    dlocki_signals_restore(&self->mask);
+    dlocki_factory_lock(factory);
+    if (self == &factory->callbacks.thread) {
+        is_ours = dlocki_tell(factory, DLOCKI_CALLBACKS_MAX);
+    } else if (dlocki_results_due(factory)) {
+        is_ours = dlocki_done_call(factory);
+    }
+    if (!is_ours) {
+        return dlocki_use_drop(&use);
+    }
+    factory->callbacks.wakes_loop = true;   /* a loop may be waiting for what a callback has set */
+    if (!dlocki_use_end(factory, &use)) {
+        return false;
+    }
+    dlocki_signals_block(&self->mask);
+    dlocki_factory_lock(factory);
+    return true;
+}
+
+/* Runs on_lost and on_event. During a close it pauses until the locks are released. */
 static void *dlocki_callback_thread(void *argument)
 {
     dlock_factory *factory = (dlock_factory *)argument;
-    const dlocki_crew *crew = &factory->crew;
-    uint64_t seen = 0;
-    bool closes;
+    dlocki_callbacks *callbacks = &factory->callbacks;
+    dlocki_own_thread *self = &callbacks->thread;
     dlocki_factory_lock(factory);
-    while (!crew->ends_threads && !dlocki_must_close(factory)) {
-        dlocki_callbacks_run(factory, &seen);
-        if (!crew->ends_threads && !dlocki_callbacks_due(factory) && !dlocki_must_close(factory)) {
+    while (!self->ends || dlocki_has_news(factory)) {
+        if (!dlocki_has_news(factory) || callbacks->telling || factory->closing != self->ends) {
             dlocki_factory_sleep(factory, &factory->waits.tellable);
+        } else if (!dlocki_serve(factory, self)) {
+            return NULL;
         }
     }
-    closes = !crew->ends_threads;
     dlocki_factory_unlock(factory);
-    if (closes) {
-        dlock_close(factory);
-    }
     return NULL;
+}
+
+/* Returns 0, or an errno. The caller has the mutex. */
+static int dlocki_own_thread_open(dlock_factory *factory, dlocki_own_thread *thread,
+                                  void *(*run)(void *))
+{
+    int failed;
+    dlocki_signals_read(&thread->mask);
+    failed = dlocki_thread_open(factory, &thread->id, run);
+    dlocki_store(&thread->runs, failed == 0);
+    return failed;
 }
 
 /* Starts the renewer for auto_renew, and the callback thread too once there are callbacks. */
@@ -57,19 +95,19 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
     int failed = 0;
     dlocki_factory_lock(factory);
     crew->calls_back = crew->calls_back || factory->on_event != NULL || options->on_lost != NULL;
-    if (options->auto_renew && !crew->has_renewer && !factory->closing) {
+    if (options->auto_renew && factory->renewer.runs == 0 && !factory->closing) {
         failed = -dlocki_waker_open(factory, &crew->renewer_waker);
         code = failed != 0 ? DLOCK_UNREACHABLE : DLOCK_MEMORY;
-        failed = failed != 0 ? failed : dlocki_thread_open(factory, &crew->renewer, dlocki_renewer);
-        crew->has_renewer = failed == 0;
+        failed = failed != 0 ? failed
+                             : dlocki_own_thread_open(factory, &factory->renewer, dlocki_renewer);
         if (failed != 0) {
             dlocki_waker_close(factory, &crew->renewer_waker);
         }
     }
-    if (crew->has_renewer && crew->calls_back && !factory->waits.has_callback_thread &&
+    if (factory->renewer.runs != 0 && crew->calls_back && factory->callbacks.thread.runs == 0 &&
         !factory->closing) {
-        failed = dlocki_thread_open(factory, &crew->callback_thread, dlocki_callback_thread);
-        factory->waits.has_callback_thread = failed == 0;
+        failed =
+            dlocki_own_thread_open(factory, &factory->callbacks.thread, dlocki_callback_thread);
     }
     dlocki_factory_unlock(factory);
     if (failed != 0) {
@@ -86,25 +124,16 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
 static void *dlocki_result_thread(void *argument)
 {
     dlock_factory *factory = (dlock_factory *)argument;
-    dlocki_callbacks *callbacks = &factory->callbacks;
-    bool closes;
+    dlocki_own_thread *self = &factory->callbacks.result_thread;
     dlocki_factory_lock(factory);
-    while (!factory->crew.ends_threads && !dlocki_must_close(factory)) {
-        if (dlocki_results_due(factory)) {
-            callbacks->processing = true;
-            callbacks->processor = dlocki_thread_self();
-            factory->now = factory->kernel->now(factory->context);
-            dlocki_done_call(factory);
-            callbacks->processing = false;
-        } else {
+    while (!self->ends) {
+        if (!dlocki_results_due(factory)) {
             dlocki_factory_sleep(factory, &factory->waits.answered);
+        } else if (!dlocki_serve(factory, self)) {
+            return NULL;
         }
     }
-    closes = !factory->crew.ends_threads;
     dlocki_factory_unlock(factory);
-    if (closes) {
-        dlock_close(factory);
-    }
     return NULL;
 }
 
@@ -112,6 +141,7 @@ static void *dlocki_result_thread(void *argument)
  * drives the started calls, and so it must also learn of cancels. False: no thread can start. */
 static bool dlocki_loop_provide(dlock_factory *factory, const dlock_options *options)
 {
+    dlocki_own_thread *thread = &factory->callbacks.result_thread;
     dlock_options renewed = *options;
     dlock_error unused;
     bool provided;
@@ -123,12 +153,11 @@ static bool dlocki_loop_provide(dlock_factory *factory, const dlock_options *opt
         return provided;
     }
     dlocki_factory_lock(factory);
-    if (!factory->waits.has_result_thread && !factory->closing) {
-        factory->waits.has_result_thread =
-            dlocki_thread_open(factory, &factory->crew.result_thread, dlocki_result_thread) == 0;
+    if (thread->runs == 0 && !factory->closing) {
+        (void)dlocki_own_thread_open(factory, thread, dlocki_result_thread);
         dlocki_store(&factory->cancel_fd, factory->crew.renewer_waker.write_fd);
     }
-    provided = factory->waits.has_result_thread;
+    provided = thread->runs != 0;
     dlocki_factory_unlock(factory);
     return provided;
 }

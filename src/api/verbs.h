@@ -16,6 +16,7 @@
 #include "run/waits.h"
 #include "run/callbacks.h"
 #include "run/driving.h"
+#include "api/close.h"
 #include "api/handles.h"
 #include "api/checks.h"
 
@@ -35,7 +36,6 @@ static bool dlocki_release_later(dlock_factory *factory, dlocki_record *lock)
 static DLOCKI_HOT bool dlocki_call_may_begin(dlock_factory *factory, dlocki_record *lock, int call)
 {
     if (lock->_phase == DLOCKI_PHASE_LOST) {
-        dlocki_on_lost_await(factory, lock);
         dlocki_phase_enter(factory, lock, DLOCKI_PHASE_RELEASED);
         lock->_why = lock->_lost_why;
         return false;
@@ -51,7 +51,8 @@ static DLOCKI_HOT bool dlocki_call_may_begin(dlock_factory *factory, dlocki_reco
 }
 
 /* Carries out a request that was checked. The caller has the mutex. */
-static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlocki_request *request)
+static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlocki_request *request,
+                        bool *is_child)
 {
     uint64_t seen = factory->callbacks.risen;
     bool answer = true;
@@ -74,26 +75,13 @@ static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlock
     if (request->starts) {
         return answer;
     }
-    dlocki_drive(factory, lock, seen);
-    return dlocki_answer_collect(factory, lock);
+    *is_child = !dlocki_drive(factory, lock, seen);
+    return !*is_child && dlocki_answer_collect(factory, lock);
 }
 
-/* Leaves the factory. False: a callback has called dlock_close, so all locks are released now. */
-static inline bool dlocki_call_end(dlock_factory *factory)
-{
-    bool closes;
-    dlocki_leave(factory);
-    closes = factory->close_called && dlocki_must_close(factory);
-    dlocki_factory_unlock(factory);
-    if (closes) {
-        dlock_close(factory);
-    }
-    return !closes;
-}
-
-/* Checks a call, and enters the factory. Returns the record, with the mutex locked; or NULL. */
+/* Checks a call, and begins its use. Returns the record, with the mutex locked; or NULL. */
 static DLOCKI_HOT dlocki_record *dlocki_call_enter(dlock_lock *handle,
-                                                   const dlocki_request *request)
+                                                   const dlocki_request *request, dlocki_use *use)
 {
     int call = request->call;
     bool lacks_done = request->starts && request->done == NULL && call != DLOCKI_EVENT_RELEASE;
@@ -101,10 +89,10 @@ static DLOCKI_HOT dlocki_record *dlocki_call_enter(dlock_lock *handle,
     size_t length = 0;
     int names;
     if (call >= DLOCKI_EVENT_EXTEND && call <= DLOCKI_EVENT_RELEASE) {
-        lock = dlocki_record_lock(handle, &names);
+        lock = dlocki_record_reach(handle, handle, &names);
         if (!lacks_done && dlocki_held_check(handle, lock, names, request)) {
             lock->_caller = handle;
-            dlocki_enter(lock->_factory);
+            dlocki_use_begin(lock->_factory, use);
             return lock;
         }
         if (lock != NULL) {
@@ -115,10 +103,10 @@ static DLOCKI_HOT dlocki_record *dlocki_call_enter(dlock_lock *handle,
             dlocki_store(&handle->_claim, DLOCKI_CLAIM_CANCELLABLE);
         }
         dlocki_factory_lock(request->factory);
-        dlocki_enter(request->factory);
+        dlocki_use_begin(request->factory, use);
         lock = dlocki_record_start(handle, request, length);
         if (lock == NULL) {
-            (void)dlocki_call_end(request->factory);
+            (void)dlocki_use_end(request->factory, use);
         }
         return lock;
     }
@@ -131,19 +119,27 @@ static DLOCKI_HOT dlocki_record *dlocki_call_enter(dlock_lock *handle,
 /* The common path of all calls: claim the handle, check, call, and drop the claim. */
 static bool dlocki_perform(dlock_lock *handle, const dlocki_request *request)
 {
-    dlocki_record *lock;
+    dlocki_use use;
+    bool is_claimed = handle != NULL && dlocki_claim(handle);
+    dlocki_record *lock = is_claimed ? dlocki_call_enter(handle, request, &use) : NULL;
     bool answer = false;
-    if (handle == NULL || !dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+    if (request->gate != NULL) {
+        dlocki_gate_leave(request->gate);
+    }
+    if (!is_claimed) {
         return false;
     }
-    lock = dlocki_call_enter(handle, request);
     if (lock != NULL) {
         dlock_factory *factory = lock->_factory;
-        answer = dlocki_call(factory, lock, request);
+        bool is_child = false;
+        answer = dlocki_call(factory, lock, request, &is_child);
+        if (is_child) {   /* the handle is now like any other with a call of the parent */
+            return dlocki_use_drop(&use);
+        }
         if (!answer || request->done == NULL) {
             dlocki_settle(factory, lock);
         }
-        if (!dlocki_call_end(factory) && answer && request->call != DLOCKI_EVENT_RELEASE) {
+        if (!dlocki_use_end(factory, &use) && answer && request->call != DLOCKI_EVENT_RELEASE) {
             answer = dlocki_say(&handle->_result, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
         }
     }

@@ -24,6 +24,8 @@ typedef int dlocki_semaphore;
 typedef int dlocki_thread;
 #define dlocki_thread_self() 0
 #define dlocki_thread_is_self(thread) ((void)(thread), true)
+#define dlocki_thread_detach(thread) ((void)(thread))
+#define dlocki_thread_join(thread) ((void)(thread))
 #else
 #ifdef _WIN32
 #include "windows/threads.h"
@@ -126,6 +128,41 @@ typedef sem_t dlocki_semaphore;
     } while (sem_wait(semaphore) != 0)   /* EINTR */
 #define dlocki_semaphore_post(semaphore) (void)sem_post(semaphore)
 #endif
+#endif
+
+/* dlock's own threads block all signals, except while they run the program's code. */
+#if defined(DLOCK_NO_THREADS) || defined(_WIN32)
+typedef int dlocki_signals;
+#define dlocki_signals_read(mask) ((void)(mask))
+#define dlocki_signals_block(kept) ((void)(kept))
+#define dlocki_signals_restore(mask) ((void)(mask))
+#else
+typedef sigset_t dlocki_signals;
+#define dlocki_signals_read(mask) (void)pthread_sigmask(SIG_BLOCK, NULL, mask)
+
+static void dlocki_signals_block(dlocki_signals *kept)
+{
+    sigset_t all;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, kept);
+}
+
+/* Without a handler, these signals are pending only if every thread blocks them. So the program has
+ * blocked them since this thread started, as for sigwait(), and unblocking would end it. */
+static void dlocki_signals_restore(dlocki_signals *mask)
+{
+    static const int fatal[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM};
+    struct sigaction action;
+    sigset_t pending;
+    size_t i = sigpending(&pending) == 0 ? sizeof fatal / sizeof *fatal : 0;
+    while (i-- > 0) {
+        if (sigismember(&pending, fatal[i]) == 1 && sigaction(fatal[i], NULL, &action) == 0 &&
+            action.sa_handler == SIG_DFL) {
+            (void)sigaddset(mask, fatal[i]);
+        }
+    }
+    (void)pthread_sigmask(SIG_SETMASK, mask, NULL);
+}
 #endif
 
 #ifdef DLOCKI_MSVC

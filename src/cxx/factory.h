@@ -6,53 +6,6 @@
 #include "cxx/lock.h"
 
 namespace dlock {
-namespace detail {
-
-/* How a mutex reaches a factory that may be destroyed at any time, even during the mutex's call. */
-class link {
-public:
-    void open(dlock_factory *factory) noexcept { unclosed_ = factory_ = factory; }
-    dlock_factory *get() const noexcept { return factory_; }
-
-    /* Returns NULL once the factory is closing. Call leave() in either case. */
-    dlock_factory *enter() noexcept
-    {
-        users_++;
-        return is_closing_ ? nullptr : factory_;
-    }
-    void leave() noexcept
-    {
-        if (--users_ == 0 && last_user_closes_) {
-            dlock_close(unclosed_.exchange(nullptr));
-        }
-    }
-
-    /* Ends the users' waits. A callback cannot wait for them, because it may run inside one. */
-    void close() noexcept
-    {
-        is_closing_ = true;
-        dlock_stop(factory_);
-        while (users_ > 0 && dlocki_close_may_wait(factory_)) {
-            std::this_thread::sleep_for(std::chrono::milliseconds(1));
-        }
-        if (dlocki_close_may_wait(factory_)) {
-            dlock_close(factory_);
-        } else {
-            users_++;
-            last_user_closes_ = true;
-            leave();
-        }
-    }
-
-private:
-    dlock_factory *factory_ = nullptr;
-    std::atomic<dlock_factory *> unclosed_{nullptr};
-    std::atomic<int> users_{0};
-    std::atomic<bool> is_closing_{false};
-    std::atomic<bool> last_user_closes_{false};
-};
-
-}  // namespace detail
 
 /* The destructor calls dlock_close. Any number of threads may share a factory. */
 class factory {
@@ -76,17 +29,12 @@ public:
         swap(other);
         return *this;
     }
-    ~factory()
-    {
-        if (link_) {
-            link_->close();
-        }
-    }
+    ~factory() { dlock_close(factory_); }
 
     explicit operator bool() const noexcept { return get() != nullptr; }
     std::error_code error() const noexcept { return detail::code_of(why_); }
     const dlock_error &why() const noexcept { return why_; }
-    dlock_factory *get() const noexcept { return link_ ? link_->get() : nullptr; }
+    dlock_factory *get() const noexcept { return factory_; }
     void stop() const noexcept { dlock_stop(get()); }
 
     /* For an event loop. After either call, asynchronous calls start no thread, and their results
@@ -143,17 +91,12 @@ private:
     void open(detail::text url, const dlock_config &config)
     {
         const std::string ended(url.data != nullptr ? url.data : "", url.size);
-        auto link = std::make_shared<detail::link>();   /* first, because it may throw */
-        dlock_factory *opened = dlock_open(url.data ? ended.c_str() : nullptr, &config, &why_);
-        if (opened != nullptr) {
-            link->open(opened);
-            link_ = std::move(link);
-        }
+        factory_ = dlock_open(url.data ? ended.c_str() : nullptr, &config, &why_);
     }
 
     void swap(factory &other) noexcept
     {
-        link_.swap(other.link_);
+        std::swap(factory_, other.factory_);
         std::swap(why_, other.why_);
     }
 
@@ -238,7 +181,7 @@ private:
         return group;
     }
 
-    std::shared_ptr<detail::link> link_;
+    dlock_factory *factory_ = nullptr;
     dlock_error why_ = DLOCK_INIT;
 };
 

@@ -56,6 +56,7 @@ public:
     pending<result> release_async()
     {
         pending<result> started;
+        started.call_->is_release = true;
         started.call_->held.take(held_);
         dlocki_async_release(&started.call_->held.handle);
         return started;
@@ -70,13 +71,7 @@ private:
     friend struct detail::outcome<lock>;
 
     /* Takes the result of an asynchronous acquire. */
-    explicit lock(detail::holding &from) noexcept
-    {
-        held_.take(from);
-        if (!dlock_is_acquired(get()) && dlock_why(get())->code == DLOCK_OK) {
-            held_.fail(detail::error_of(DLOCK_CANCELLED, "The factory was closed."));
-        }
-    }
+    explicit lock(detail::holding &from) noexcept { held_.take(from); }
 
     detail::holding held_;
 };

@@ -46,19 +46,25 @@ public:
     places &operator=(const places &) = delete;
     ~places()
     {
-        for (place *at = &first_; at != nullptr;) {
-            place *next = at->next;
-            /* As with std::mutex, the thread that unlocked before the last one may not have
-             * returned yet. The limit is for a forked child, where that thread does not exist. */
+        for (place *at = first_.next; at != nullptr;) {
+            const std::unique_ptr<place> added(at);
+            at = at->next;
+        }
+    }
+
+    /* Releases all locks. As with std::mutex, the thread that unlocked before the last one may not
+     * have returned yet. The limit is for an exit() in on_lost, which that thread may wait for. */
+    void release() noexcept
+    {
+        for (place *at = &first_; at != nullptr; at = at->next) {
+            dlock_cancel(&at->held.handle);
+        }
+        for (place *at = &first_; at != nullptr; at = at->next) {
             dlocki_async_wait(&at->held.handle);
             for (int ms = 0; at->state == place::LEAVING && ms < 10000; ms++) {
                 std::this_thread::sleep_for(std::chrono::milliseconds(1));
             }
             at->held.release();
-            if (at != &first_) {
-                delete at;
-            }
-            at = next;
         }
     }
 
@@ -130,9 +136,11 @@ private:
 class mutex {
 public:
     mutex(const factory &from, detail::text key, const options &how = options())
-        : link_(from.link_), key_(key.data != nullptr ? key.data : "", key.size), how_(how),
-          fault_(from.why_)
+        : key_(key.data != nullptr ? key.data : "", key.size), how_(how), fault_(from.why_)
     {
+        if (from) {
+            dlocki_ref_get(from.get(), &factory_);
+        }
         how_.fields_.auto_renew = how.fields_.auto_renew || !how.renew_is_set_;
         if (how.fields_.holders != 0 && how.fields_.holders != 1) {
             fault_ = detail::error_of(DLOCK_ARGUMENT, "A mutex has no `holders`: call lock_shared, "
@@ -142,6 +150,12 @@ public:
     mutex(factory &&, detail::text, const options & = options()) = delete;
     mutex(const mutex &) = delete;
     mutex &operator=(const mutex &) = delete;
+    ~mutex()
+    {
+        if (!dlocki_is_inherited(&factory_)) {   /* a forked child has none of the threads */
+            places_.release();
+        }
+    }
 
     /* These wait forever, even if the server is down. They throw std::system_error for errors that
      * retrying cannot fix. Without exceptions they retry nevertheless, once a second: to learn of
@@ -177,7 +191,7 @@ public:
         return acquire_until(detail::place::READING, end);
     }
 
-    /* If one of these finds that the lock was lost, it runs on_lost, unless that has run. */
+    /* If one of these finds that the lock was lost, on_lost runs before it returns. */
     void unlock() noexcept { release(detail::place::WRITING); }
     void unlock_shared() noexcept { release(detail::place::READING); }
 
@@ -249,22 +263,16 @@ private:
         if (at == nullptr) {
             return false;
         }
-        dlock_factory *from = link_ ? link_->enter() : nullptr;
-        const bool held = may_acquire(*at, mode, from) && wait(*at, mode, from, wait_ms);
-        if (link_) {
-            link_->leave();
-        }
+        const bool held = may_acquire(*at, mode) && wait(*at, mode, wait_ms);
         at->state.store(held ? mode : detail::place::FAILED, std::memory_order_release);
         return held;
     }
 
-    bool may_acquire(detail::place &at, int mode, const dlock_factory *from) noexcept
+    bool may_acquire(detail::place &at, int mode) noexcept
     {
         const detail::place *own = inside_ != 0 ? places_.held_here() : nullptr;
         if (fault_.code != DLOCK_OK) {
             at.held.fail(fault_);
-        } else if (from == nullptr) {
-            at.held.fail(detail::error_of(DLOCK_CANCELLED, "The factory was closed."));
         } else if (own != nullptr && (mode == detail::place::WRITING || inside_ < 0)) {
             at.held.fail(detail::error_of(DLOCK_ARGUMENT, "This thread already holds the mutex, "
                                                           "and would wait for itself."));
@@ -276,15 +284,15 @@ private:
 
     /* The server may grant the lock while another thread is still inside: after a loss, or with
      * fail_open. That thread's data in this process must stay protected, so the caller polls. */
-    bool wait(detail::place &at, int mode, dlock_factory *from, int64_t wait_ms) noexcept
+    bool wait(detail::place &at, int mode, int64_t wait_ms) noexcept
     {
         const clock::time_point began = wait_ms >= 0 ? clock::now() : clock::time_point();
         int64_t left_ms = wait_ms;
         if (wait_ms == DLOCK_FOREVER && at.refusal_took > clock::duration::zero()) {
-            step_back(at, from);
+            step_back(at);
         }
         at.refusal_took = {};
-        while (ask(at, mode, from, left_ms)) {
+        while (ask(at, mode, left_ms)) {
             if (enter(mode)) {
                 return true;
             }
@@ -310,7 +318,7 @@ private:
         return false;
     }
 
-    bool ask(detail::place &at, int mode, dlock_factory *from, int64_t wait_ms) noexcept
+    bool ask(detail::place &at, int mode, int64_t wait_ms) noexcept
     {
         dlock_options fields = how_.in_c(key_.size());
         fields.wait_ms = wait_ms;
@@ -322,7 +330,7 @@ private:
             fields.on_lost = detail::place::on_lost;
             fields.user = &at;
         }
-        while (!dlock_acquire(from, &at.held.handle, key_.c_str(), &fields)) {
+        while (!dlocki_ref_acquire(&factory_, &at.held.handle, key_.c_str(), &fields)) {
             /* Without a limit, TIMEOUT means that a grant has expired during a slow callback. */
             if (wait_ms != DLOCK_FOREVER || at.held.why().code != DLOCK_TIMEOUT) {
                 return false;
@@ -335,13 +343,13 @@ private:
      * the mutex that was busy. But a release hands the lock to the next waiter, so while there are
      * waiters every try would fail, forever. So a thread pauses before that wait, and the queues
      * empty. The pause is a random number of round trips, which grows while tries keep failing. */
-    void step_back(const detail::place &at, dlock_factory *from) noexcept
+    void step_back(const detail::place &at) noexcept
     {
         using span = std::chrono::duration<double>;
         const int trips = trips_;
         const span window = std::min<span>(at.refusal_took * trips, std::chrono::milliseconds(500));
         trips_ = std::min<int>(trips + trips / 4, TRIPS_MAX);
-        std::this_thread::sleep_for(window * (dlocki_draw(from) / 4294967296.0) -
+        std::this_thread::sleep_for(window * (dlocki_draw(&factory_) / 4294967296.0) -
                                     (clock::now() - at.refused_at));
     }
 
@@ -374,15 +382,16 @@ private:
             return;
         }
         const options how = how_;   /* once the place is free, the mutex may be destroyed */
+        const dlocki_ref from = factory_;
         dlock_lock copy = at->held.handle;
         const bool tells = dlock_why(&copy)->code == DLOCK_LOST && !at->knows_loss;
         at->state = detail::place::FAILED;
         if (tells && how.fields_.on_lost != nullptr) {
-            how.fields_.on_lost(&copy, how.fields_.user);
+            dlocki_loss_report(&from, &copy, &how.fields_);
         }
     }
 
-    const std::shared_ptr<detail::link> link_;
+    dlocki_ref factory_ = DLOCK_INIT;     /* it may be closed at any time, even during a call */
     const std::string key_;
     options how_;
     dlock_error fault_;                   /* why no acquire can succeed                     */

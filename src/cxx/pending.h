@@ -30,27 +30,17 @@ struct holding {
     /* Afterwards the handle may be freed, even if on_lost has made a call on it meanwhile. */
     void release() noexcept
     {
-        const bool is_empty = detail::load(handle._seal) == 0 && detail::load(handle._claim) == 0;
-        if (is_empty || (handle._result.code == DLOCK_OK && dlock_release(&handle))) {
+        const bool is_empty = detail::load(handle._seal) == 0 && detail::load(handle._claim) == 0 &&
+                              detail::load(handle._told) == 0;
+        if (is_empty || dlock_release(&handle)) {
             return;   /* the two common cases */
         }
+        dlock_cancel(&handle);
         dlocki_async_wait(&handle);
         dlocki_scope_end(&handle);
-        dlocki_async_wait(&handle);
-        dlock_forget(&handle);
     }
 
-    /* As dlock_why, which has no reason for a lock whose factory is out of reach. */
-    const dlock_error &why() const noexcept
-    {
-        static const dlock_error closed = {
-            DLOCK_LOST, -1, 0, "The factory was closed, or it belongs to the parent process."};
-        const bool is_over = detail::load(handle._seal) != 0 && !dlock_is_acquired(&handle) &&
-                             !dlock_is_pending(&handle);
-        const dlock_error *said = dlock_why(&handle);
-        return is_over && said->code == DLOCK_OK ? closed : *said;
-    }
-
+    const dlock_error &why() const noexcept { return *dlock_why(&handle); }
     void fail(const dlock_error &why) noexcept { handle._result = why; }
 
     mutable dlock_lock handle = DLOCK_INIT;   /* dlock_why may write to it */
@@ -60,31 +50,31 @@ struct holding {
 /* An asynchronous call. It is on the heap, because its handle must stay in place until `done`. */
 struct call {
     /* Releases a lock that no receiver has taken, without blocking an event loop. */
-    ~call()
-    {
-        if (!dlock_release_start(&held.handle, nullptr, nullptr)) {
-            dlock_forget(&held.handle);
-        }
-    }
+    ~call() { dlock_abandon(&held.handle); }
 
     /* Makes `next` run when the call is over. False: it is over already, and `next` has not run. */
-    static bool subscribe(const std::shared_ptr<call> &it, bool cancels) noexcept
+    static bool subscribe(const std::shared_ptr<call> &it) noexcept
     {
         it->is_subscribed = true;
         it->self = it;
-        if (dlocki_async_then(&it->held.handle, done, it.get(), cancels)) {
+        if (dlocki_async_then(&it->held.handle, done, it.get())) {
             return true;
         }
         it->self.reset();
         return false;
     }
 
-    /* The result is no longer wanted. */
+    /* The result is no longer wanted. A release runs to its end, or it would be sent twice. */
     static void abandon(const std::shared_ptr<call> &it) noexcept
     {
-        if (it && !it->is_delivered.exchange(true)) {
-            (void)(it->is_subscribed ? dlocki_async_then(&it->held.handle, done, it.get(), true)
-                                     : subscribe(it, true));
+        if (!it || it->is_delivered.exchange(true)) {
+            return;
+        }
+        if (!it->is_release) {
+            dlock_abandon(&it->held.handle);
+            it->self.reset();
+        } else if (!it->is_subscribed) {
+            (void)subscribe(it);
         }
     }
 
@@ -105,6 +95,7 @@ struct call {
     holding held;
     std::unique_ptr<stop_watch> stop;
     std::unique_ptr<callback<holding &>> next;
+    bool is_release = false;
     bool is_subscribed = false;
     std::atomic<bool> is_delivered{false};   /* or abandoned */
     std::shared_ptr<call> self;              /* while `done` is yet to run */
@@ -140,15 +131,12 @@ public:
             detail::call::abandon(call_);
         }
     }
-    T get()
-    {
-        finish();
-        return std::future<T>::get();
-    }
+    T get() { return finish() ? std::future<T>::get() : inherited(); }
     void wait() const
     {
-        finish();
-        std::future<T>::wait();
+        if (finish()) {
+            std::future<T>::wait();
+        }
     }
 
 private:
@@ -157,13 +145,23 @@ private:
         : std::future<T>(std::move(plain)), call_(std::move(call))
     {
     }
-    void finish() const noexcept
+
+    /* False in a forked child, where no result arrives, even if the parent was delivering it. */
+    bool finish() const noexcept
     {
-        if (call_) {
-            dlocki_async_wait(&call_->held.handle);
-            call_->deliver();   /* in a forked child no `done` runs */
+        if (!call_ || !this->valid()) {
+            return true;
         }
+        dlocki_async_wait(&call_->held.handle);
+        return !dlocki_is_inherited(&call_->held.handle._factory);
     }
+    static T inherited() noexcept
+    {
+        detail::holding none;
+        none.fail(detail::error_of(DLOCK_ARGUMENT, "The call was made before this fork()."));
+        return detail::outcome<T>::of(none);
+    }
+
     std::shared_ptr<detail::call> call_;
 };
 
@@ -196,12 +194,22 @@ public:
         return dlock::future<T>(std::move(plain), send_to(fulfiller{std::move(promise)}));
     }
 
-    bool await_ready() const noexcept { return false; }
+#ifdef __cpp_impl_coroutine
+    /* The coroutine gets its own object, whose destructor ends the call with the coroutine. */
+    pending operator co_await() noexcept
+    {
+        return pending(call_ && !call_->is_subscribed ? call_ : nullptr);
+    }
+#endif
+    bool await_ready() const noexcept
+    {
+        return false;
+    }
     template <class Coroutine> bool await_suspend(Coroutine coroutine)
     {
         set_next(resumer<Coroutine>{coroutine});
         const std::shared_ptr<detail::call> it = call_;   /* another thread may resume at once */
-        return detail::call::subscribe(it, false);
+        return detail::call::subscribe(it);
     }
     T await_resume() noexcept
     {
@@ -226,11 +234,16 @@ private:
         void operator()(detail::holding &) { coroutine.resume(); }
     };
 
-    pending() : call_(std::make_shared<detail::call>()) {}
+    pending() : call_(std::make_shared<detail::call>())
+    {
+    }
+    explicit pending(std::shared_ptr<detail::call> call) noexcept : call_(std::move(call))
+    {
+    }
 
     template <class Next> void set_next(Next next)
     {
-        if (!call_) {
+        if (!call_ || call_->is_subscribed) {
             call_ = std::make_shared<detail::call>();
             call_->held.fail(detail::error_of(DLOCK_ARGUMENT, "The result was already taken."));
         }
@@ -241,7 +254,7 @@ private:
     {
         set_next(std::move(next));
         std::shared_ptr<detail::call> it = std::move(call_);
-        if (!detail::call::subscribe(it, false)) {
+        if (!detail::call::subscribe(it)) {
             it->deliver();
         }
         return it;

@@ -20,10 +20,17 @@ static inline int64_t dlocki_seal(const dlocki_gate *gate, int64_t epoch, const 
     return (int64_t)(((sum + (uintptr_t)lock) * DLOCKI_MIXER + (uint64_t)generation) << 1 | 1);
 }
 
-static bool dlocki_on_lost_runs(const dlock_factory *factory, const dlocki_record *lock)
+/* The seal of the handles that name this record. */
+static inline int64_t dlocki_seal_of(const dlock_factory *factory, const dlocki_record *lock)
 {
-    const dlock_lock *told = factory->callbacks.told;
-    return told != NULL && (told == lock->_address || told == lock->_caller);
+    return dlocki_seal(lock->_gate, factory->ref.epoch, lock, lock->_generation);
+}
+
+static inline void dlocki_ref_copy(dlocki_ref *to, const dlocki_ref *from)
+{
+    DLOCKI_STORE(&to->gate, from->gate);
+    dlocki_store_instant(&to->epoch, from->epoch);
+    dlocki_store_instant(&to->seal, from->seal);
 }
 
 /* Frees the record whose lock has expired longest ago, because its handle may have been dropped.
@@ -35,7 +42,7 @@ static bool dlocki_record_reclaim(dlock_factory *factory)
     while (records->expiring != NULL && factory->now >= records->expiring->_reclaim_at) {
         dlocki_record *lock = records->expiring;
         if (lock->_caller != NULL || lock->_in_phase.list == &factory->handles.lost ||
-            dlocki_on_lost_runs(factory, lock)) {
+            factory->callbacks.told == dlocki_seal_of(factory, lock)) {
             dlocki_reclaim_plan(records, lock, dlocki_plus(factory->now, DLOCKI_RECLAIM_MS));
             continue;
         }
@@ -57,7 +64,6 @@ static bool dlocki_record_reclaim(dlock_factory *factory)
 static inline dlocki_record *dlocki_bind(dlock_factory *factory, dlock_lock *handle)
 {
     dlocki_records *records = &factory->records;
-    int64_t epoch = factory->life->epoch;
     dlocki_record *lock;
     if (records->spare.last == NULL && !dlocki_record_reclaim(factory) &&
         !dlocki_records_grow(factory, records->count + 1)) {
@@ -70,11 +76,12 @@ static inline dlocki_record *dlocki_bind(dlock_factory *factory, dlock_lock *han
     lock->_reclaim_at = 0;
     lock->_caller = handle;
     handle->_loss.code = DLOCK_OK;
+    dlocki_ref_copy(&handle->_factory, &factory->ref);
     DLOCKI_STORE(&handle->_gate, lock->_gate);
     DLOCKI_STORE(&handle->_record, lock);
-    dlocki_store_instant(&handle->_epoch, epoch);
+    dlocki_store_instant(&handle->_epoch, factory->ref.epoch);
     dlocki_store_instant(&handle->_generation, lock->_generation);
-    dlocki_store_instant(&handle->_seal, dlocki_seal(lock->_gate, epoch, lock, lock->_generation));
+    dlocki_store_instant(&handle->_seal, dlocki_seal_of(factory, lock));
     return lock;
 }
 

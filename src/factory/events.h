@@ -9,23 +9,30 @@
 #include "factory/resources.h"
 #include "factory/lists.h"
 
-/* The next handle for on_lost. Skips those with an undelivered result, which reports the loss. */
+/* The next handle for on_lost. Skips those with a call, whose result reports the loss. */
 static dlocki_record *dlocki_lost_first(const dlock_factory *factory)
 {
     dlocki_item *item = factory->handles.lost.first;
     while (item != NULL && (DLOCKI_LOCK(item, _in_phase)->_call != DLOCKI_EVENT_NONE ||
-                            DLOCKI_LOCK(item, _in_phase)->_batch != NULL)) {
+                            DLOCKI_LOCK(item, _in_phase)->_caller != NULL)) {
         item = item->next;
     }
     return item != NULL ? DLOCKI_LOCK(item, _in_phase) : NULL;
 }
 
-/* Is on_lost or on_event due, with no thread running them? */
-static bool dlocki_callbacks_due(const dlock_factory *factory)
+/* Has an on_lost or on_event yet to run? */
+static inline bool dlocki_has_news(const dlock_factory *factory)
 {
     const dlocki_callbacks *callbacks = &factory->callbacks;
-    return !callbacks->telling &&
-           (callbacks->news.first != NULL || dlocki_lost_first(factory) != NULL);
+    return callbacks->news.first != NULL || callbacks->losses.first != NULL ||
+           dlocki_lost_first(factory) != NULL;
+}
+
+/* Should a thread of the program run them now? Never if there is a callback thread. */
+static inline bool dlocki_callbacks_due(const dlock_factory *factory)
+{
+    const dlocki_callbacks *callbacks = &factory->callbacks;
+    return dlocki_has_news(factory) && !callbacks->telling && callbacks->thread.runs == 0;
 }
 
 /* Is a `done` due that no event loop will run? */

@@ -4,6 +4,7 @@
 #include "base/kernel.h"
 #include "base/threads.h"
 #include "base/system.h"
+#include "factory/resources.h"
 
 /* A handle may outlive its factory, so it reaches the factory only through a gate of the factory's
  * life, which is never freed. `state` counts the visitors in its low bits, and has the life's epoch
@@ -25,7 +26,7 @@ typedef struct dlocki_life {
     dlock_factory *factory;
     const dlocki_kernel *kernel;   /* these four detect fork(), even while a child closes */
     void *context;
-    const int *mark;
+    const int *mark;           /* atomic */
     long pid;
 } dlocki_life;
 
@@ -57,22 +58,33 @@ static dlocki_life *dlocki_life_begin(void)
     return life;
 }
 
-/* Shuts out all handles of the factory. A forked child must not wait for visitors, because they may
- * be threads of its parent. If there are any, it never reuses the life. */
-static void dlocki_life_end(dlocki_life *life, bool waits)
+/* Shuts out all handles of the factory, and waits for their visitors. */
+static void dlocki_life_end(dlocki_life *life)
 {
     dlocki_gate *gate;
-    bool visited = false;
     dlocki_store(&life->is_open, 0);
     life->epoch += DLOCKI_EPOCH;
     for (gate = life->gates; gate < life->gates + DLOCKI_GATES; gate++) {
         dlocki_add_wide(&gate->state, DLOCKI_EPOCH);
-        while (waits && dlocki_load_instant(&gate->state) != life->epoch) {
+        while (dlocki_load_instant(&gate->state) != life->epoch) {
             dlocki_nap();
         }
-        visited = visited || (!waits && dlocki_load_instant(&gate->state) != life->epoch);
     }
-    dlocki_store(&life->taken, visited);
+    dlocki_store(&life->taken, 0);
+}
+
+/* A forked child never ends or reuses a life of its parent. So it waits for no visitor, and its
+ * handles and calls can tell at any time that they are inherited. */
+static void dlocki_life_disown(dlocki_life *life)
+{
+    dlocki_store(&life->is_open, 0);
+    DLOCKI_STORE(&life->mark, &life->is_open);   /* 0, even if the process id comes back */
+}
+
+static inline bool dlocki_life_is_ours(const dlocki_life *life)
+{
+    return dlocki_is_opener(life->kernel, life->context, DLOCKI_LOAD(const int *, &life->mark),
+                            life->pid);
 }
 
 /* True: the factory's memory stays until dlocki_gate_leave. False: the factory was closed. */

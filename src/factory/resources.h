@@ -8,11 +8,37 @@
 #include "url/url.h"
 #include "factory/state.h"
 
+static bool dlocki_is_self(const dlocki_own_thread *thread)
+{
+    return dlocki_load(&thread->runs) != 0 && dlocki_thread_is_self(thread->id);
+}
+
+/* These two enclose the program's `alloc`, `free` and `login`, which can run in the renewer. */
+static void dlocki_hook_begin(dlock_factory *factory)
+{
+    if (dlocki_is_self(&factory->renewer)) {
+        dlocki_signals_restore(&factory->renewer.mask);
+    }
+}
+
+static void dlocki_hook_end(dlock_factory *factory)
+{
+    if (dlocki_is_self(&factory->renewer)) {
+        dlocki_signals_block(&factory->renewer.mask);
+    }
+}
+
 /* Returns memory that is all zero, or NULL. */
 static void *dlocki_allocate(dlock_factory *factory, size_t size)
 {
-    void *memory =
-        factory->alloc != NULL ? factory->alloc(size, factory->user) : DLOCK_MALLOC(size);
+    void *memory;
+    if (factory->alloc != NULL) {
+        dlocki_hook_begin(factory);
+        memory = factory->alloc(size, factory->user);
+        dlocki_hook_end(factory);
+    } else {
+        memory = DLOCK_MALLOC(size);
+    }
     return memory != NULL ? memset(memory, 0, size) : NULL;
 }
 
@@ -25,7 +51,9 @@ static void dlocki_deallocate(dlock_factory *factory, void *memory, size_t size)
     DLOCKI_UNPOISON(memory, size);
     dlocki_wipe(memory, size);
     if (factory->free != NULL) {
+        dlocki_hook_begin(factory);
         (factory->free)(memory, factory->user);
+        dlocki_hook_end(factory);
     } else {
         DLOCK_FREE(memory);
     }

@@ -52,8 +52,7 @@ static void dlocki_bucket_mark(dlock_factory *factory, size_t bucket)
 static void dlocki_life_wake(dlocki_life *life, size_t bucket)
 {
     dlocki_add_wide(&life->gates[0].state, 1);   /* in any epoch */
-    if (dlocki_load(&life->is_open) != 0 &&
-        dlocki_is_opener(life->kernel, life->context, life->mark, life->pid)) {
+    if (dlocki_load(&life->is_open) != 0 && dlocki_life_is_ours(life)) {
         dlocki_bucket_mark(life->factory, bucket);
     }
     dlocki_gate_leave(&life->gates[0]);

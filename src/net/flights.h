@@ -87,7 +87,9 @@ static void dlocki_put_subscribe(dlocki_link *link)
 /* Runs before each connection, because passwords change and tokens expire within minutes. */
 static void dlocki_ask_login(dlock_factory *factory, dlocki_url *url)
 {
+    dlocki_hook_begin(factory);
     factory->login(url->username, url->password, sizeof url->password, factory->user);
+    dlocki_hook_end(factory);
     url->username[DLOCKI_SECRET_MAX] = 0;
     url->password[DLOCKI_SECRET_MAX] = 0;
     url->username_length = dlocki_secret_length(url->username);

@@ -1,4 +1,5 @@
-/* Runs the callbacks that are due: `done`, on_lost and on_event. */
+/* Runs the callbacks that are due: `done`, on_lost and on_event. Each function that runs one
+ * returns false in a child that the callback has forked: see dlocki_factory_relock. */
 #pragma once
 #include "base/config.h"
 #include "base/threads.h"
@@ -23,31 +24,47 @@ static void dlocki_lead_pass(dlock_factory *factory)
     }
 }
 
-/* Runs one callback without the mutex; false: none is due. on_lost is urgent, so it goes first. */
-static bool dlocki_callback_run(dlock_factory *factory)
+/* The event is a copy, so that it stays valid if a forked child closes the factory. */
+static void dlocki_on_event_call(dlock_factory *factory)
 {
     dlocki_callbacks *callbacks = &factory->callbacks;
-    dlocki_news *news = (dlocki_news *)(void *)callbacks->news.first;
+    dlocki_news news = *(dlocki_news *)(void *)callbacks->news.first;
+    news.event.text = news.why.text;
+    news.event.key = news.event.key != NULL ? news.key : NULL;
+    dlocki_list_append(&callbacks->news_spare, callbacks->news.first);
+    dlocki_factory_unlock(factory);
+    factory->on_event(&news.event, factory->user);
+}
+
+/* Runs the next callback without the mutex. on_lost is urgent, so it goes first. */
+static bool dlocki_callback_run(dlock_factory *factory)
+{
+    const dlocki_life *life = factory->life;
+    dlocki_callbacks *callbacks = &factory->callbacks;
     dlocki_record *lock = dlocki_lost_first(factory);
-    if (lock != NULL) {
-        const dlock_options options = lock->_options;   /* the record may be reused meanwhile */
-        dlock_lock *handle = lock->_address;
-        dlocki_list_remove(&lock->_in_phase);
-        callbacks->told = handle;
+    dlocki_loss *loss = lock == NULL ? (dlocki_loss *)(void *)callbacks->losses.first : NULL;
+    if (lock != NULL || loss != NULL) {   /* copy the options: the record may be reused meanwhile */
+        const dlock_options options = lock != NULL ? lock->_options : *loss->options;
+        dlock_lock *handle = lock != NULL ? lock->_address : loss->handle;
+        if (lock != NULL) {
+            dlocki_list_remove(&lock->_in_phase);
+            callbacks->told = dlocki_seal_of(factory, lock);
+        }
         dlocki_factory_unlock(factory);
         options.on_lost(handle, options.user);
-        dlocki_factory_lock(factory);
-        callbacks->told = NULL;
-        dlocki_condition_wake_all(&factory->waits.told);
-    } else if (news != NULL) {
-        dlocki_list_remove(&news->item);
-        dlocki_factory_unlock(factory);
-        factory->on_event(&news->event, factory->user);
-        dlocki_factory_lock(factory);
-        dlocki_list_append(&callbacks->news_spare, &news->item);
+    } else {
+        dlocki_on_event_call(factory);
     }
+    if (!dlocki_factory_relock(factory, life)) {
+        return false;
+    }
+    if (loss != NULL) {
+        dlocki_list_remove(&loss->item);
+    }
+    callbacks->told = 0;
     callbacks->nested = false;
-    return lock != NULL || news != NULL;
+    dlocki_condition_wake_all(&factory->waits.told);
+    return true;
 }
 
 /* Drives once without blocking. */
@@ -55,7 +72,7 @@ static void dlocki_look(dlock_factory *factory)
 {
     dlocki_plan plan;
     plan.active = false;
-    dlocki_wait(factory, &plan, factory->waker, true, false);
+    (void)dlocki_wait(factory, &plan, factory->waker, true, false);
     dlocki_pump(factory);
 }
 
@@ -68,24 +85,36 @@ static void dlocki_look_around(dlock_factory *factory)
     }
 }
 
-/* Runs on_lost and on_event, in one thread at a time to keep their order. So that no call is stuck
- * with the whole backlog, it runs as many as became due since `seen`, and a few more. */
-static void dlocki_callbacks_run(dlock_factory *factory, uint64_t *seen)
+/* Runs up to `count` of on_lost and on_event, in one thread at a time to keep their order. A caller
+ * stops as soon as a callback thread starts. */
+static bool dlocki_tell(dlock_factory *factory, uint64_t count)
 {
     dlocki_callbacks *callbacks = &factory->callbacks;
-    uint64_t count = callbacks->risen - *seen + DLOCKI_CALLBACKS_MAX;
-    if (dlocki_callbacks_due(factory)) {
-        callbacks->telling = true;
-        callbacks->teller = dlocki_thread_self();
-        dlocki_lead_pass(factory);
-        while (count > 0 && dlocki_callback_run(factory)) {
-            dlocki_look_around(factory);
-            count--;
+    const int has_thread = callbacks->thread.runs;
+    DLOCK_ASSERT(!callbacks->telling);
+    callbacks->telling = true;
+    callbacks->teller = dlocki_thread_self();
+    dlocki_lead_pass(factory);
+    for (; count > 0 && dlocki_has_news(factory) && callbacks->thread.runs == has_thread; count--) {
+        if (!dlocki_callback_run(factory)) {
+            return false;
         }
-        DLOCK_ASSERT(callbacks->telling);
-        callbacks->telling = false;
+        dlocki_look_around(factory);
     }
-    *seen = callbacks->risen;
+    callbacks->telling = false;
+    return true;
+}
+
+/* Runs the callbacks that fall to a caller. So that no call is stuck with the whole backlog, it
+ * runs as many as became due since `seen`, and a few more. */
+static inline bool dlocki_callbacks_run(dlock_factory *factory, uint64_t *seen)
+{
+    if (dlocki_callbacks_due(factory) &&
+        !dlocki_tell(factory, factory->callbacks.risen - *seen + DLOCKI_CALLBACKS_MAX)) {
+        return false;
+    }
+    *seen = factory->callbacks.risen;
+    return true;
 }
 
 /* Returns the result of a call, just before it is delivered. Callbacks or other threads may have
@@ -107,29 +136,17 @@ static inline bool dlocki_answer_collect(dlock_factory *factory, dlocki_record *
     return lock->_answer;
 }
 
-/* Is this thread in a callback of the factory? */
-static bool dlocki_is_called_back(const dlock_factory *factory)
-{
-    const dlocki_callbacks *callbacks = &factory->callbacks;
-    return (callbacks->telling && dlocki_thread_is_self(callbacks->teller)) ||
-           (callbacks->processing && dlocki_thread_is_self(callbacks->processor));
-}
-
-/* Must this thread now finish a dlock_close that it deferred in a callback? */
-static bool dlocki_must_close(const dlock_factory *factory)
-{
-    return factory->close_called && !factory->closing && factory->crew.listers == 0 &&
-           dlocki_thread_is_self(factory->crew.closer) && !dlocki_is_called_back(factory);
-}
-
 /* Runs the `done` callbacks that are due, for a limited time because renewals and on_lost wait
  * meanwhile. Those that become due now are left, or a `done` that starts a call could loop here. */
-static void dlocki_done_call(dlock_factory *factory)
+static bool dlocki_done_call(dlock_factory *factory)
 {
+    const dlocki_life *life = factory->life;
     dlocki_callbacks *callbacks = &factory->callbacks;
     const dlocki_item *last = callbacks->done.last;
     int64_t until = dlocki_plus(factory->now, DLOCKI_QUIET_MS);
     bool more = last != NULL;
+    callbacks->processing = true;
+    callbacks->processor = dlocki_thread_self();
     while (more) {
         dlocki_record *lock = DLOCKI_LOCK(callbacks->done.first, _in_done);
         dlock_lock *handle = lock->_caller;
@@ -140,12 +157,20 @@ static void dlocki_done_call(dlock_factory *factory)
         more = &lock->_in_done != last;
         dlocki_list_remove(&lock->_in_done);
         lock->_done = NULL;
+        callbacks->answered = dlocki_seal_of(factory, lock);
+        dlocki_store_instant(&handle->_answered, callbacks->answered);
         dlocki_settle(factory, lock);
         dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
         dlocki_factory_unlock(factory);
         done(handle, answer, user);
-        dlocki_factory_lock(factory);
+        if (!dlocki_factory_relock(factory, life)) {
+            return false;
+        }
+        callbacks->answered = 0;
+        dlocki_condition_wake_all(&factory->waits.told);
         factory->now = factory->kernel->now(factory->context);
         more = more && factory->now < until && callbacks->done.first != NULL;
     }
+    callbacks->processing = false;
+    return true;
 }

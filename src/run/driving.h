@@ -109,80 +109,42 @@ static void dlocki_sleep(dlock_factory *factory, dlocki_record *lock)
     }
 }
 
-/* Blocks until the call is over. One waiting thread drives for all, and the rest sleep. */
-static void dlocki_drive(dlock_factory *factory, dlocki_record *lock, uint64_t seen)
+/* Blocks until the call is over. One waiting thread drives for all, and the rest sleep.
+ * False: this is a child that was forked meanwhile; see dlocki_factory_relock. */
+static bool dlocki_drive(dlock_factory *factory, dlocki_record *lock, uint64_t seen)
 {
     while (lock->_in_phase.list == &factory->handles.pending) {
         if (factory->waits.lead.active) {
             dlocki_sleep(factory, lock);
         } else {
             factory->waits.lead.call = lock;
-            dlocki_wait(factory, &factory->waits.lead, factory->waker, true,
-                        !dlocki_callbacks_due(factory));
+            if (!dlocki_wait(factory, &factory->waits.lead, factory->waker, true,
+                             !dlocki_callbacks_due(factory))) {
+                return false;
+            }
         }
         dlocki_pump(factory);
-        if (lock->_in_phase.list == &factory->handles.pending) {
-            dlocki_callbacks_run(factory, &seen);
+        if (lock->_in_phase.list == &factory->handles.pending &&
+            !dlocki_callbacks_run(factory, &seen)) {
+            return false;
         }
     }
-    dlocki_callbacks_run(factory, &seen);
+    if (!dlocki_callbacks_run(factory, &seen)) {
+        return false;
+    }
     dlocki_lead_pass(factory);
     if (factory->waits.lead.active && dlocki_callbacks_due(factory)) {
         dlocki_wake(factory->waker.write_fd);   /* the leader runs the remaining callbacks */
     }
+    return true;
 }
 
-static void dlocki_enter(dlock_factory *factory)
+/* dlock_close waits until dlocki_use_end. */
+static inline void dlocki_use_begin(dlock_factory *factory, dlocki_use *use)
 {
-    factory->waits.inside++;
+    use->thread = dlocki_thread_self();
+    use->life = factory->life;
+    use->closes = false;
+    dlocki_list_insert(&factory->waits.uses, factory->waits.uses.last, &use->item);
     factory->now = factory->kernel->now(factory->context);
 }
-
-static void dlocki_leave(dlock_factory *factory)
-{
-    DLOCK_ASSERT(factory->waits.inside > 0);
-    factory->waits.inside--;
-    if (factory->closing && factory->waits.inside == 0) {
-        dlocki_condition_signal(&factory->waits.left);
-    }
-}
-
-#ifndef DLOCK_NO_THREADS
-/* The thread may be the one that closes the factory. */
-static void dlocki_thread_end(dlocki_thread thread)
-{
-    if (dlocki_thread_is_self(thread)) {
-        dlocki_thread_detach(thread);
-    } else {
-        dlocki_thread_join(thread);
-    }
-}
-
-/* Unlocks the mutex while it joins the threads, because they need it to exit. */
-static void dlocki_threads_end(dlock_factory *factory)
-{
-    dlocki_crew *crew = &factory->crew;
-    crew->ends_threads = true;
-    if (crew->has_renewer) {
-        dlocki_wake(crew->renewer_waker.write_fd);
-        dlocki_condition_signal(&factory->waits.tellable);
-        dlocki_condition_signal(&factory->waits.answered);
-        dlocki_factory_unlock(factory);
-        dlocki_thread_join(crew->renewer);
-        if (factory->waits.has_callback_thread) {
-            dlocki_thread_end(crew->callback_thread);
-        }
-        if (factory->waits.has_result_thread) {
-            dlocki_thread_end(crew->result_thread);
-        }
-        dlocki_factory_lock(factory);
-    }
-    factory->waits.has_callback_thread = false;
-    factory->waits.has_result_thread = false;
-}
-#else
-static void dlocki_threads_end(dlock_factory *factory)
-{
-    (void)factory;
-}
-#endif

@@ -113,6 +113,50 @@ inline void a_dropped_call_leaves_nothing(scene &s)
     SOON(!s.has("busy"));
 }
 
+inline void a_dropped_future_does_not_wait_for_the_result_thread(scene &s)
+{
+    std::atomic<int> stage{0};
+    const dlock::factory locks = s.open();
+    locks.acquire_async("long").then([&](dlock::lock) {
+        stage = 1;
+        SOON(stage == 2);
+    });
+    SOON(stage == 1);
+    {
+        const auto unread = locks.acquire_async("k", dlock::options().renew()).future();
+        SOON(s.has("k"));
+        pause_ms(50);
+    }
+    SOON(!s.has("k"));
+    stage = 2;
+}
+
+inline void a_dropped_release_is_sent_once(scene &s)
+{
+    dlock_stats stats;
+    const dlock::factory locks = s.open();
+    locks.acquire("k").release_async();
+    SOON((dlock_stats_get(locks.get(), &stats), stats.released == 1));
+    CHECK(stats.undone == 0 && stats.debts == 0);
+}
+
+inline void a_lock_cancels_its_started_call_before_it_waits(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock_options forever = DLOCK_INIT;
+    bool granted = true;
+    const auto done = [](dlock_lock *, bool answer, void *it) {
+        *static_cast<bool *>(it) = answer;
+    };
+    forever.wait_ms = DLOCK_FOREVER;
+    s.occupy("k");
+    {
+        dlock::lock lock;
+        CHECK(dlock_acquire_start(locks.get(), lock.get(), "k", &forever, done, &granted));
+    }
+    CHECK(!granted);
+}
+
 inline void a_dropped_call_no_longer_reads_its_token(scene &s)
 {
     const dlock::factory locks = s.open();
@@ -174,6 +218,25 @@ inline void a_forked_child_does_not_wait_for_its_parents_calls(scene &s)
     CHECK(child_wait(child_start(child, &waits)) == 0);
     s.remove("k");
     CHECK(!waits.get().error());
+}
+
+/* The child has only the result thread, so it ends when the callback returns. */
+inline void a_child_that_a_callback_forks_gets_no_further_result(scene &s)
+{
+    std::atomic<pid_t> child{0};
+    const pid_t parent = getpid();
+    const dlock::factory locks = s.open();
+    dlock::pending<dlock::lock> next = locks.acquire_async("b");
+    SOON(s.has("b"));
+    locks.acquire_async("a").then([&](dlock::lock lock) {
+        next.then([&](dlock::lock) { CHECK(getpid() == parent); });
+        child = fork();
+        if (child == 0) {
+            CHECK(!lock && lock.error() == DLOCK_LOST && std::atexit([] { _exit(7); }) == 0);
+        }
+    });
+    SOON(child != 0);
+    CHECK(child_wait(child) == 7);
 }
 
 /* get() takes a call away from the result thread, which may be about to deliver it. */
@@ -258,6 +321,28 @@ inline void a_destroyed_coroutine_leaves_the_queue(scene &s)
     }
     SOON(turn(locks) && s.waiters("k") == 0);
     CHECK(where == std::thread::id());
+}
+
+inline task await_elsewhere(dlock::pending<dlock::lock> &call, std::error_code &result)
+{
+    result = (co_await call).error();
+}
+
+inline void a_destroyed_coroutine_is_not_resumed_by_a_call_that_outlives_it(scene &s)
+{
+    const dlock::factory locks = s.open();
+    std::error_code result;
+    CHECK(turn(locks));
+    s.occupy("k");
+    dlock::pending<dlock::lock> call = locks.acquire_async("k", patient());
+    {
+        const task waits = await_elsewhere(call, result);
+        SOON(turn(locks) && s.waiters("k") == 1);
+    }
+    SOON(turn(locks) && s.waiters("k") == 0);
+    CHECK(!result);
+    const task again = await_elsewhere(call, result);
+    CHECK(result == DLOCK_ARGUMENT);
 }
 #endif
 

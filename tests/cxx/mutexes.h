@@ -95,9 +95,12 @@ inline void a_mutex_renews_unless_it_is_told_not_to(scene &s)
 inline void a_loss_is_reported_once_and_lets_no_second_thread_in(scene &s)
 {
     std::atomic<int> losses{0};
+    const std::thread::id caller = std::this_thread::get_id();
     const dlock::factory locks = s.open();
-    dlock::mutex m(locks, "k",
-                   dlock::options().expiry(ms(3 * SHORT_MS)).on_lost([&] { losses++; }));
+    dlock::mutex m(locks, "k", dlock::options().expiry(ms(3 * SHORT_MS)).on_lost([&] {
+        CHECK(std::this_thread::get_id() != caller);
+        losses++;
+    }));
     std::atomic<bool> is_inside{true};
     m.lock();
     s.remove("k");
@@ -191,6 +194,42 @@ inline void a_callback_may_destroy_the_factory_during_lock(scene &s)
     const dlock::lock other = locks->acquire("other");
     const dlock::lock expiring = locks->acquire("expiring", how);
     CHECK(throws(DLOCK_CANCELLED, "", [&] { m.lock(); }) && !s.has("other"));
+}
+
+inline void a_callback_may_destroy_the_factory_and_join_a_waiter(scene &s)
+{
+    std::atomic<bool> is_joined{false};
+    std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
+    dlock::mutex m(*locks, "k");
+    s.occupy("k");
+    std::thread waiter([&] { CHECK(throws(DLOCK_CANCELLED, "", [&] { m.lock(); })); });
+    SOON(s.waiters("k") == 1);
+    const dlock::lock other = locks->acquire("other");
+    dlock::pending<dlock::lock> started = locks->acquire_async("shutdown");
+    started.then([&](dlock::lock) {
+        locks.reset();
+        waiter.join();
+        is_joined = true;
+    });
+    SOON(is_joined && !s.has("other"));
+}
+
+inline void a_forked_child_destroys_a_mutex_that_is_in_use(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "k");
+    m.lock();
+    server_pause(&s.server);
+    auto leaves = std::async(std::launch::async, [&] { m.unlock(); });
+    dlock_stats stats;
+    SOON((dlock_stats_get(locks.get(), &stats), stats.pending == 1));
+    const auto child = [](void *it) {
+        alarm(8);   /* less than the destructor's limit for a thread in unlock() */
+        static_cast<dlock::mutex *>(it)->~mutex();
+        return 0;
+    };
+    CHECK(child_wait(child_start(child, &m)) == 0);
+    server_continue(&s.server);
 }
 
 inline void lock_tries_again_if_a_grant_expires_during_a_callback(scene &s)

@@ -303,6 +303,7 @@ static void a_loop_inside_a_callback_is_as_good_as_any(void **state)
         assert_int_equal(atomic_load(&losses.count), 0);
         give_all_back(kept, 2);
         (void)dlock_release(&lock);
+        live_reopen(live, live->server.url, NULL);   /* runs the events that still use `talk` */
     }
     live_end(live);
 }

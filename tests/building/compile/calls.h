@@ -31,6 +31,7 @@ static int calls(void)
     wrong += dlock_inspect_seat(factory, "key", 0, -1, NULL, NULL);
     dlock_cancel(&lock);
     dlock_forget(&lock);
+    dlock_abandon(&lock);
     {
         DLOCK_SCOPED(scoped);
         wrong += dlock_acquire(factory, &scoped, "", NULL);
