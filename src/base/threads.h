@@ -147,17 +147,28 @@ static void dlocki_signals_block(dlocki_signals *kept)
     (void)pthread_sigmask(SIG_SETMASK, &all, kept);
 }
 
+#ifdef __clang__
+#pragma clang diagnostic push
+#pragma clang diagnostic ignored "-Wdisabled-macro-expansion"   /* glibc's sa_handler */
+#endif
+static bool dlocki_has_no_handler(int number)
+{
+    struct sigaction action;
+    return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_DFL;
+}
+#ifdef __clang__
+#pragma clang diagnostic pop
+#endif
+
 /* Without a handler, these signals are pending only if every thread blocks them. So the program has
  * blocked them since this thread started, as for sigwait(), and unblocking would end it. */
 static void dlocki_signals_restore(dlocki_signals *mask)
 {
     static const int fatal[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM};
-    struct sigaction action;
     sigset_t pending;
     size_t i = sigpending(&pending) == 0 ? sizeof fatal / sizeof *fatal : 0;
     while (i-- > 0) {
-        if (sigismember(&pending, fatal[i]) == 1 && sigaction(fatal[i], NULL, &action) == 0 &&
-            action.sa_handler == SIG_DFL) {
+        if (sigismember(&pending, fatal[i]) == 1 && dlocki_has_no_handler(fatal[i])) {
             (void)sigaddset(mask, fatal[i]);
         }
     }
