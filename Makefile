@@ -18,15 +18,16 @@ MAKEFLAGS += --no-builtin-rules
 # A file may use the variables of the files before it.
 MAKEFILE_PARTS := tools/make/programs.mk cli/cli.mk examples/examples.mk stress/stress.mk \
     fuzz/fuzz.mk bench/bench.mk tests/servers/servers.mk tests/cxx/cxx.mk tests/tests.mk \
-    tests/ports/ports.mk tests/windows/windows.mk tools/make/lint.mk tools/make/check.mk \
-    tools/make/install.mk tools/make/build.mk
+    tests/programs/programs.mk tests/ports/ports.mk tests/windows/windows.mk tools/make/lint.mk \
+    tools/make/check.mk tools/make/install.mk tools/make/build.mk
 
 # The targets, in the groups and the order of `make help`. Each has its text after ## in its rule.
 GROUPS := Start Stress_and_fuzz Test Measure Change_dlock Package
 Start := demo test install stress fuzz
 Stress_and_fuzz := stress-any stress-network stress-peers stress-power install-stress sim \
     fuzz-replay fuzz-coverage
-Test := check test-all test-rest test-cxx test-windows asan tsan matrix mutants coverage
+Test := check test-all test-rest test-cxx test-programs test-windows asan tsan matrix mutants \
+    coverage
 Measure := bench bench-quick bench-peers
 Change_dlock := header lint format deps clean help
 Package := dist deb uninstall

@@ -21,6 +21,9 @@ if [ "$file" = --together ]; then
         set -- "$@" -include "$header"
     done
     set -- "$@" -Xclang -analyzer-opt-analyze-headers
+elif [ "$file" = tests/programs/programs.cc ]; then
+    # Its headers take too long if each has its own run.
+    options=--header-filter=tests/programs/
 elif ! grep -qw template "$file"; then
     # Only this file is checked, so the templates that it does not use need not be read.
     set -- "$@" -fdelayed-template-parsing

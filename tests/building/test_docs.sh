@@ -360,7 +360,7 @@ for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     # Flags of other programs.
     case $word in --cflags | --libs | --depth | --daemonize | --eval | --health-*) continue ;; esac
     check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
-        tests/servers tests/support src/url/cli.h
+        tests/programs tests/servers tests/support src/url/cli.h
 done
 
 # shellcheck disable=SC2016,SC2086 # backticks of Markdown; words

@@ -21,7 +21,8 @@ OWN_SUITES := $(foreach name,$(filter-out $(CORE_TESTS) $(THREADED),$(call TESTS
     build/lint/$(SOURCES_$(name):.c=.o))
 OWN := $(patsubst %.c,build/lint/%.o,$(filter-out $(IN_PROGRAMS),$(filter %.c,$(OTHERS)))) \
     $(OWN_SUITES)
-OWNXX := $(patsubst %.cc,build/lint/%.o,$(filter-out tests/cxx/%,$(filter %.cc,$(OTHERS))))
+OWNXX := $(patsubst %.cc,build/lint/%.o, \
+    $(filter-out tests/cxx/% tests/programs/%,$(filter %.cc,$(OTHERS))))
 # Less: OpenSSL's macros make these casts and calls.
 LINT_TLS := -DDLOCK_TLS -Wno-cast-qual -Wno-used-but-marked-unused
 STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*:%-tls=%) -I. \
@@ -75,6 +76,7 @@ $(LINT_SUITES): $(DECLARED)/dlock.h
 FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc++ \
     -idirafter /usr/include $(addprefix -idirafter ,$(wildcard /usr/include/*-linux-gnu))
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
+    $(if $(filter tests/programs/%,$*),-std=gnu++20) \
     $(if $(filter $@,$(LINT_SUITES)),-iquote $(DECLARED)) \
     -I. -iquote src -DDLOCKI_WARNINGS $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
     $(if $(filter src/tls/% src/base/files.h,$*),-DDLOCK_TLS) \
@@ -101,6 +103,8 @@ TOGETHER := $(addprefix lint/together/src/,tls/link.h cxx/lock.h windows/system.
 $(TOGETHER): lint/together/%: | deps
 	$(Q)sh tools/tidy.sh --together '$(filter-out $(EXEMPT),$(TOGETHER_$*))' $(ALONE)
 lint: CHECKED_TOGETHER := $(foreach run,$(TOGETHER:lint/together/%=%),$(TOGETHER_$(run)))
+# The run for programs.cc also reports on these: see tools/tidy.sh.
+lint: CHECKED_TOGETHER += $(wildcard tests/programs/*.h)
 
 .PHONY: is-formatted
 is-formatted: | deps

@@ -1,0 +1,95 @@
+/* What the sanitizers need in a program that forks while it has threads. */
+#pragma once
+#include <atomic>
+#include <csignal>
+#include <cstdlib>
+#include <pthread.h>
+#include <sanitizer/common_interface_defs.h>
+#include <unistd.h>
+
+/* TSan cannot start a thread in the child of a threaded process, and sees no races there. So under
+ * TSan a child's own factory does not renew. Everything else in a child runs as under ASan. */
+inline constexpr bool child_may_start_threads = !__has_feature(thread_sanitizer);
+
+/* If all other threads have just ended, TSan does watch the child, and takes what those threads
+ * did for races. So under TSan a program always has one more thread, which only sleeps. */
+inline void prepare_sanitizer_for_forks()
+{
+    if (__has_feature(thread_sanitizer)) {
+        const auto sleep = [](void *) -> void * {
+            pause();
+            return nullptr;
+        };
+        pthread_t id = {};
+        sigset_t all;
+        sigset_t before;
+        sigfillset(&all);
+        pthread_sigmask(SIG_SETMASK, &all, &before);
+        pthread_create(&id, nullptr, sleep, nullptr);
+        pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    }
+}
+
+/* When the last thread of a child ends, the C library calls exit(). TSan has freed that thread's
+ * state by then, and would crash. So the child calls exit() earlier in the thread's end. */
+inline void prepare_sanitizer_in_child()
+{
+    static pthread_key_t key;
+    if (__has_feature(thread_sanitizer) && pthread_key_create(&key, [](void *) { exit(0); }) == 0) {
+        pthread_setspecific(key, &key);
+    }
+}
+
+/* A child inherits memory that it cannot free, and a program may exit without a close. */
+inline std::atomic<bool> has_freed_everything;
+
+/* The sanitizers call these. An inline function would not replace their weak defaults. */
+extern "C" {
+int __lsan_is_turned_off()
+{
+    return has_freed_everything ? 0 : 1;
+}
+
+const char *__asan_default_options()
+{
+    return "detect_stack_use_after_return=1:handle_abort=1";
+}
+
+/* The program counts its threads itself, when it has closed its factory. */
+__attribute__((no_sanitize("thread"))) const char *__tsan_default_options()
+{
+    return "halt_on_error=1:atexit_sleep_ms=0:report_thread_leaks=0:handle_abort=1";
+}
+}
+
+#if __has_feature(address_sanitizer) && __clang_major__ < 18
+/* This ASan does not take its own mutexes before a fork, so a child could hang in malloc. Later
+ * versions make the same calls themselves. */
+namespace __lsan {
+void LockThreadRegistry();
+void UnlockThreadRegistry();
+void LockAllocator();
+void UnlockAllocator();
+}  // namespace __lsan
+namespace __sanitizer {
+void StackDepotLockAll();
+void StackDepotUnlockAll();
+}  // namespace __sanitizer
+
+inline pid_t fork_with_sanitizer()
+{
+    __lsan::LockThreadRegistry();
+    __lsan::LockAllocator();
+    __sanitizer::StackDepotLockAll();
+    const pid_t pid = fork();
+    __sanitizer::StackDepotUnlockAll();
+    __lsan::UnlockAllocator();
+    __lsan::UnlockThreadRegistry();
+    return pid;
+}
+#else
+inline pid_t fork_with_sanitizer()
+{
+    return fork();
+}
+#endif
