@@ -21,6 +21,7 @@
 
 #include "crowds.h"
 #include "layer.h"
+#include "listing.h"
 #include "questions.h"
 
 #include <climits>
@@ -63,6 +64,9 @@ enum {
     SERVER_TIME_CONTENDED,
     SHARED_INSTRUCTIONS, /* one figure for each of SHARINGS */
     READERS_SERVED = SHARED_INSTRUCTIONS + SHARINGS,
+    LISTING_LOCK_TRIPS,
+    LISTING_SEAT_TRIPS,
+    LISTING_KEY_COMMANDS,
     QUESTION_TIME,
     FIGURES
 };
@@ -93,6 +97,9 @@ figure figures[FIGURES] = {
     {"server_instructions_seat", 2, NAN, "", "", ""},
     {"server_instructions_gap", 2, NAN, "", "", ""},
     {"readers_served", 0, NAN, "", "", ""},
+    {"listing_lock_trips", 0, NAN, "", "", ""},
+    {"listing_seat_trips", 0, NAN, "", "", ""},
+    {"listing_key_commands", 2, NAN, "", "", ""},
     {"question_time", 2, NAN, "", "", ""},
 };
 
@@ -696,6 +703,8 @@ bool measure_all()
     return all.warm_up() && count_allocations(all.factory(), server.url().c_str()) &&
            measure_server(&all) && count_client(server) && count_servers(server.directory()) &&
            count_readers_served(server.url().c_str(), &figures[READERS_SERVED].now) &&
+           bench::count_listing(&figures[LISTING_LOCK_TRIPS].now, &figures[LISTING_SEAT_TRIPS].now,
+                                &figures[LISTING_KEY_COMMANDS].now) &&
            bench::time_questions(all.factory(), &figures[QUESTION_TIME].now) &&
            print_sharing_times();
 }

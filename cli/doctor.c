@@ -22,14 +22,15 @@ static bool check_all(struct report *report)
     if (report->in_cluster && check_cluster(report)) {
         return true;
     }
+    const dlock_error no_nodes = server->error;
     make_test_key(report, key);
     if (!accepts_key(report, key)) {
         return false;
     }
     if (report->in_cluster) {
         check_strangers(report);
-        say(report, LEVEL_WARNING, "cluster",
-            "only one node is checked: CLUSTER NODES failed (it needs +cluster|nodes)");
+        say(report, LEVEL_WARNING, "cluster", "only one node is checked: CLUSTER NODES failed (%s)",
+            no_nodes.code == DLOCK_REFUSED ? "it needs +cluster|nodes" : no_nodes.text);
     }
     note_works(report, check_locks(report, key));
     check_server(report);

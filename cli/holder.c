@@ -4,7 +4,6 @@
 #include "label.h"
 #include "library.h"
 #include "line.h"
-#include "snapshot.h"
 #include "system.h"
 #include "text.h"
 #include "words.h"
@@ -25,8 +24,9 @@ static void on_event(const dlock_event *event, void *user)
                event->kind == DLOCK_EVENT_RENEWED) {
         holder->trouble[0] = '\0';
         (void)words_take(holder->factory);   /* they explain no later failure */
-    } else if (event->inbox && event->code == DLOCK_REFUSED) {
-        return;   /* locks work without notifications */
+    } else if (event->inbox ? event->code == DLOCK_REFUSED
+                            : look_reads_names(&holder->waiting.look)) {
+        return;   /* locks work without notifications, and without names */
     } else if (event->kind == DLOCK_EVENT_DISCONNECTED && event->text[0] != '\0') {
         if (holder->settings->verbose && strcmp(holder->trouble, event->text) != 0) {
             complain("%s", event->text);
@@ -101,31 +101,33 @@ static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struc
 /* For -v. Prints nothing if the server does not tell, or if the lock has become free. */
 static void tell_holders(const struct holder *holder)
 {
-    struct snapshot snapshot = {.locks = NULL};
-    dlock_error error;
-    if (!holder->settings->no_scripts &&
-        snapshot_of_key(&snapshot, holder->factory, holder->settings->key, &error) &&
-        snapshot.count > 0 && snapshot.locks->info.held) {
-        struct holders_text holders = describe_holders(snapshot.locks);
-        int64_t held_ms = snapshot.locks->held_ms;
+    const struct look *look = &holder->waiting.look;
+    if (look->info.held) {
+        const dlock_listing lock = {.info = look->info, .holders = &look->first, .holder_count = 1};
+        struct holders_text holders = describe_holders(&lock);
+        int64_t held_ms = look_held_ms(look);
         complain("%s is held by %s%s%s%s", holder->settings->key, holders.first, holders.note,
                  held_ms >= 0 ? ", for " : "", held_ms >= 0 ? text_duration(held_ms).text : "");
     }
-    (void)words_take(holder->factory);   /* they explain no later failure */
-    snapshot_free(&snapshot);
 }
 
-static void tell_waiting(const struct holder *holder, const dlock_error *error)
+/* False: `signal` has interrupted it. */
+static bool tell_waiting(struct holder *holder, const dlock_error *error, int64_t until,
+                         struct signal *signal)
 {
     const struct settings *settings = holder->settings;
     complain("waiting for %s: %s", settings->key, error->text);
     words_tell(settings, holder->factory);
     if (error->code == DLOCK_BUSY) {
+        if (!waiting_find_holder(&holder->waiting, until, signal)) {
+            return false;
+        }
         tell_holders(holder);
     }
     if (settings->wait_ms == DLOCK_FOREVER) {
         complain("there is no time limit; -w TIME sets one, and -n does not wait");
     }
+    return true;
 }
 
 /* A single attempt gives TIMEOUT only if the lease was over before its reply came. */
@@ -195,8 +197,9 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
         (why->code != DLOCK_BUSY && (why->code != DLOCK_UNREACHABLE || wait_ms == DLOCK_FOREVER))) {
         return true;
     }
-    if (settings->verbose) {
-        tell_waiting(holder, error);
+    if (settings->verbose &&
+        !tell_waiting(holder, error, wait_ms != DLOCK_FOREVER ? began + wait_ms : NEVER, signal)) {
+        return false;
     }
     if (wait_ms != DLOCK_FOREVER) {
         wait_ms -= clock_ms() - began;

@@ -166,8 +166,14 @@ bool library_question_start(dlock_factory *factory, dlock_lock *request, const c
 {
     static const dlocki_query queries[] = {
         [QUESTION_EXPIRY] = {.command = "PTTL"},
-        [QUESTION_CLIENTS] = {.command = "EVAL", .script = DLOCKI_SCRIPT_CLIENTS, .by_key = true},
-        [QUESTION_NAMES] = {.command = "CLIENT LIST", .reply.only_names = true, .by_key = true},
+        [QUESTION_CLIENTS] = {.command = "EVAL",
+                              .script = DLOCKI_SCRIPT_CLIENTS,
+                              .argument = "0 1",
+                              .by_key = true},
+        [QUESTION_NAMES] = {.command = "CLIENT LIST",
+                            .reply.only_names = true,
+                            .by_key = true,
+                            .is_single = true},
     };
     static dlocki_query query;
     dlocki_request call = dlocki_key_request(DLOCKI_EVENT_QUERY, factory, key, NULL);
@@ -181,19 +187,16 @@ bool library_question_start(dlock_factory *factory, dlock_lock *request, const c
     return dlocki_start(request, &call, ignore_answer, NULL);
 }
 
-/* The time is in the first line, and the sharers follow. */
-int64_t library_read_clients(const char *reply, dlock_client *first)
+struct clients library_read_clients(const char *reply, dlock_client *first)
 {
     dlocki_part rest = {reply, reply + strlen(reply)};
-    dlocki_part time = dlocki_part_next(&rest, '\n');
+    dlocki_heading heading;
+    (void)dlocki_heading_read(&rest, &heading);
     dlocki_part sharer = dlocki_part_next(&rest, '\n');
-    int64_t now_us = 0;
     if (dlocki_strip(&sharer, "s ", "")) {
         (void)dlocki_client_read(sharer, false, first);
     }
-    bool has_time =
-        dlocki_strip(&time, "t ", "") && dlocki_number(time, DLOCKI_NUMBER_MAX, &now_us);
-    return has_time ? now_us : 0;
+    return (struct clients){heading.now_us, heading.has_names};
 }
 
 void library_read_name(const char *reply, dlock_client *client)
@@ -298,19 +301,24 @@ bool library_take_over(dlock_factory *factory, dlock_lock *lock, const char *key
     return dlocki_use_end(factory, &use);
 }
 
-bool library_list(dlock_factory *factory, const char *pattern,
-                  bool (*progress)(size_t found, void *user), dlock_each *each, void *user,
-                  dlock_error *error)
+static bool list_locks(dlock_factory *factory, const char *text, bool is_whole,
+                       struct audience given, dlock_error *error)
 {
-    const dlocki_audience audience = {each, progress, user};
-    return dlocki_list_locks(factory, pattern, true, &audience, error);
+    const dlocki_audience audience = {given.each, given.progress, given.user, given.shows_names,
+                                      given.first_seat};
+    return dlocki_list_locks(factory, text, is_whole, &audience, error);
 }
 
-bool library_describe(dlock_factory *factory, const char *key, dlock_each *each, void *user,
+bool library_list(dlock_factory *factory, const char *pattern, struct audience audience,
+                  dlock_error *error)
+{
+    return list_locks(factory, pattern, true, audience, error);
+}
+
+bool library_describe(dlock_factory *factory, const char *key, struct audience audience,
                       dlock_error *error)
 {
-    const dlocki_audience audience = {each, NULL, user};
-    return dlocki_list_locks(factory, key, false, &audience, error);
+    return list_locks(factory, key, false, audience, error);
 }
 
 void library_rename(dlock_factory *factory, const char *program)

@@ -107,8 +107,13 @@ struct buffer {
 bool library_question_start(dlock_factory *factory, dlock_lock *request, const char *key,
                             enum question question, int server, struct buffer reply);
 
-/* Returns the server's time in microseconds, or 0. If the lock is shared, fills in `first`. */
-int64_t library_read_clients(const char *reply, dlock_client *first);
+struct clients {
+    int64_t now_us;   /* the server's time; 0 = unknown */
+    bool has_names;   /* this user may ask for them     */
+};
+
+/* If the lock is shared, also fills in `first`. */
+struct clients library_read_clients(const char *reply, dlock_client *first);
 
 /* Fills in the name of the client's owner, if the reply has it. */
 void library_read_name(const char *reply, dlock_client *client);
@@ -135,14 +140,23 @@ dlock_error library_renewal_error(const dlock_lock *lock);
 /* Moves the last error that the library could not explain to `text`. False: there is none. */
 bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX]);
 
-/* As dlock_list. `progress` runs after each part of the search, with the number of locks found so
- * far; if it returns false, the listing ends with CANCELLED. It may be NULL. */
-bool library_list(dlock_factory *factory, const char *pattern,
-                  bool (*progress)(size_t found, void *user), dlock_each *each, void *user,
+/* Who receives a listing, and what it needs. */
+struct audience {
+    dlock_each *each;
+    void *user;
+    /* Runs after each part of a search, with the number of locks found so far. May be NULL. */
+    bool (*progress)(size_t found, void *user);
+    /* Will a name of this lock's clients be shown? NULL = always. */
+    bool (*shows_names)(const dlock_listing *lock);
+    int32_t first_seat;   /* lower seats are left out */
+};
+
+/* As dlock_list. */
+bool library_list(dlock_factory *factory, const char *pattern, struct audience audience,
                   dlock_error *error);
 
 /* Calls `each` once, for this key, even if the lock is free. Needs no right to SCAN. */
-bool library_describe(dlock_factory *factory, const char *key, dlock_each *each, void *user,
+bool library_describe(dlock_factory *factory, const char *key, struct audience audience,
                       dlock_error *error);
 
 struct ignored {

@@ -22,10 +22,10 @@ static void ask(struct look *look, enum look_step step, enum question question)
 
 void look_start(struct look *look, bool wants_holder)
 {
+    look->wants_holder = wants_holder;
     if (look->step != LOOK_IDLE || look->is_refused) {
         return;
     }
-    look->wants_holder = wants_holder;
     if (look->settings->no_scripts) {
         look->server = 0;
         look->without_expiry = 0;
@@ -65,8 +65,9 @@ static void note_lock(struct look *look)
 
 static void note_clients(struct look *look)
 {
-    int64_t server_us = library_read_clients(reply_text, &look->first);
-    look->offset_ms = server_us > 0 ? server_us / 1000 - clock_ms() : 0;
+    struct clients clients = library_read_clients(reply_text, &look->first);
+    look->offset_ms = clients.now_us > 0 ? clients.now_us / 1000 - clock_ms() : 0;
+    look->names_due_at = clients.has_names ? look->names_due_at : NEVER;
     look->has_read_clients = true;
 }
 
@@ -118,6 +119,11 @@ bool look_continue(struct look *look)
         ask_about_holder(look);
     }
     return look->step != LOOK_IDLE;
+}
+
+bool look_reads_names(const struct look *look)
+{
+    return look->step == LOOK_NAMES;
 }
 
 int64_t look_held_ms(const struct look *look)

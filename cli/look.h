@@ -29,11 +29,14 @@ struct look {
     int without_expiry;    /* the number of servers that have said so                       */
 };
 
-/* Does nothing while a look is under way. Without `wants_holder` it reads only the expiry. */
+/* Joins a look that is under way. Without `wants_holder` it reads only the expiry. */
 void look_start(struct look *look, bool wants_holder);
 
 /* Call after each dlock_process(). True: the look is still under way. */
 bool look_continue(struct look *look);
+
+/* Is the request for the holder's name under way? Its failure is not worth a message. */
+bool look_reads_names(const struct look *look);
 
 /* For how long the lock has been held; -1 = unknown. */
 int64_t look_held_ms(const struct look *look);

@@ -53,22 +53,39 @@ static bool show_progress(size_t found, void *user)
 }
 
 bool snapshot_of_key(struct snapshot *snapshot, dlock_factory *factory, const char *key,
-                     dlock_error *error)
+                     dlock_error *error, bool (*shows_names)(const dlock_listing *),
+                     int32_t first_seat)
 {
     struct search search = {.snapshot = snapshot};
-    return library_describe(factory, key, add_lock, &search, error);
+    const struct audience audience = {add_lock, &search, NULL, shows_names, first_seat};
+    return library_describe(factory, key, audience, error);
+}
+
+bool snapshot_shows_no_names(const dlock_listing *lock)
+{
+    (void)lock;
+    return false;
+}
+
+/* A line names only the first holder, and only if that holder has no label. */
+static bool line_shows_name(const dlock_listing *lock)
+{
+    return lock->holder_count > 0 && !lock->info.foreign && lock->holders[0].label[0] == '\0';
 }
 
 bool snapshot_take(struct snapshot *snapshot, dlock_factory *factory,
                    const struct settings *settings, bool shows_progress, dlock_error *error)
 {
-    if (settings->key != NULL) {
-        return snapshot_of_key(snapshot, factory, settings->key, error);
-    }
     struct search search = {.snapshot = snapshot, .began = clock_ms(), .shown_at = clock_ms()};
-    bool known = library_list(factory, settings->match,
-                              shows_progress && isatty(STDERR_FILENO) ? show_progress : NULL,
-                              add_lock, &search, error);
+    const struct audience audience = {
+        .each = add_lock,
+        .user = &search,
+        .progress = shows_progress && isatty(STDERR_FILENO) ? show_progress : NULL,
+        .shows_names = settings->prometheus ? snapshot_shows_no_names
+                       : settings->json     ? NULL
+                                            : line_shows_name};
+    bool known = settings->key != NULL ? library_describe(factory, settings->key, audience, error)
+                                       : library_list(factory, settings->match, audience, error);
     if (search.shown_width > 0) {
         fprintf(stderr, "\r%*s\r", search.shown_width, "");
     }

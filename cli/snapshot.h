@@ -11,9 +11,13 @@ struct snapshot {
     size_t capacity;
 };
 
-/* Adds this key's lock, even if it is free. */
+/* Adds this key's lock, even if it is free. The last two arguments are as in a struct audience. */
 bool snapshot_of_key(struct snapshot *snapshot, dlock_factory *factory, const char *key,
-                     dlock_error *error);
+                     dlock_error *error, bool (*shows_names)(const dlock_listing *),
+                     int32_t first_seat);
+
+/* For `shows_names`: no. */
+bool snapshot_shows_no_names(const dlock_listing *lock);
 
 /* Adds the lock of settings->key, or else the held locks that --match selects. `shows_progress`:
  * on standard error, if that is a terminal. */

@@ -10,8 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { READS_MAX = 3 };
-
 static bool is_shared(const dlock_info *lock)
 {
     return lock->held && !lock->foreign && lock->owner[0] == '\0';
@@ -24,71 +22,75 @@ static void add_seat(struct status *status, const dlock_info *seat)
     status->seats[status->seat_count++] = *seat;
 }
 
-/* Each seat takes one request. A holder that releases its seat meanwhile would count as a reader,
- * so the seats are read again if the number of holders has changed. */
-static bool read_seats(dlock_factory *factory, const char *key, struct status *status,
-                       dlock_error *error)
+/* Adds the seats of a part of a shared lock's holders. Returns the seat at which the next part
+ * begins, or 0 if there is none. */
+static int32_t add_seats(struct status *status, const dlock_listing *part)
 {
-    int64_t holders = -1;
-    for (int reads = 0;
-         dlock_inspect(factory, key, 0, &status->lock, error) && is_shared(&status->lock);
-         reads++) {
-        if (status->lock.holders == holders || reads == READS_MAX) {
-            int64_t without_seat = status->lock.holders - status->seat_count;
-            status->readers = without_seat > 0 ? without_seat : 0;
-            return true;
-        }
-        dlock_info seat = {.seat = -1};
-        holders = status->lock.holders;
-        status->seat_count = 0;
-        while (status->seat_count < holders &&
-               dlock_inspect_seat(factory, key, 0, seat.seat + 1, &seat, error)) {
-            add_seat(status, &seat);
-        }
-        if (error->code == DLOCK_REFUSED) {   /* a user with the rights for exclusive locks only */
-            status->incomplete = *error;
-            return true;
-        }
-        if (error->code != DLOCK_OK) {
+    size_t i = 0;
+    for (; i < part->holder_count && part->holders[i].seat >= 0; i++) {
+        const dlock_client *holder = &part->holders[i];
+        dlock_info seat = {.seat = holder->seat,
+                           .remaining_ms = holder->remaining_ms,
+                           .finished = holder->finished};
+        memcpy(seat.owner, holder->owner, sizeof holder->owner);
+        memcpy(seat.label, holder->label, sizeof holder->label);
+        add_seat(status, &seat);
+    }
+    return i == DLOCK_LISTED_MAX ? part->holders[i - 1].seat + 1 : 0;
+}
+
+static bool read_sharers(struct status *status, dlock_factory *factory, const char *key,
+                         dlock_error *error)
+{
+    /* A listing leaves out what the user may not read. An inspect gives the reason. */
+    if (status->details.holder_count == 0 && !dlock_inspect_seat(factory, key, 0, 0, NULL, error) &&
+        error->code != DLOCK_OK) {
+        status->incomplete = *error;
+        return true;
+    }
+    for (int32_t next = add_seats(status, &status->details); next > 0;) {
+        struct snapshot part = {.locks = NULL};
+        if (!snapshot_of_key(&part, factory, key, error, snapshot_shows_no_names, next)) {
             return false;
         }
+        next = add_seats(status, part.locks);
+        snapshot_free(&part);
     }
-    status->seat_count = 0;
-    if (error->code == DLOCK_OK && status->lock.held) {
+    int64_t without_seat = status->lock.holders - status->seat_count;
+    status->readers = without_seat > 0 ? without_seat : 0;
+    return true;
+}
+
+/* The text has no name for a finished job. */
+static bool text_shows_names(const dlock_listing *lock)
+{
+    return lock->waiter_count > 0 || !describe_is_finished(lock);
+}
+
+bool status_read(struct status *status, dlock_factory *factory, const struct settings *settings,
+                 dlock_error *error)
+{
+    const char *key = settings->key;
+    if (!snapshot_of_key(&status->snapshot, factory, key, error,
+                         settings->json ? NULL : text_shows_names, 0)) {
+        return false;
+    }
+    status->details = *status->snapshot.locks;
+    status->lock = status->details.info;
+    if (is_shared(&status->lock)) {
+        return read_sharers(status, factory, key, error);
+    }
+    if (status->lock.foreign) {   /* a listing leaves its value out */
+        dlock_info now;
+        if (dlock_inspect(factory, key, 0, &now, error) && now.foreign) {
+            memcpy(status->lock.owner, now.owner, sizeof now.owner);
+        }
+    }
+    if (status->lock.held) {
         status->lock.seat = 0;   /* as in DLOCK_SEAT */
         add_seat(status, &status->lock);
     }
     return error->code == DLOCK_OK;
-}
-
-static bool is_same_grant(const dlock_info *one, const dlock_info *other)
-{
-    return one->held == other->held && one->foreign == other->foreign &&
-           one->fence == other->fence && (one->foreign || strcmp(one->owner, other->owner) == 0);
-}
-
-/* The details come from later requests. If the holder keeps changing, they are left out rather
- * than shown with the wrong holder. */
-bool status_read(struct status *status, dlock_factory *factory, const char *key, dlock_error *error)
-{
-    for (int reads = 0; reads < READS_MAX; reads++) {
-        status_free(status);
-        if (!read_seats(factory, key, status, error)) {
-            return false;
-        }
-        dlock_error why;
-        if (!snapshot_of_key(&status->snapshot, factory, key, &why)) {
-            status->incomplete = why;
-            break;
-        }
-        if (status->snapshot.count > 0 &&
-            is_same_grant(&status->lock, &status->snapshot.locks->info)) {
-            status->details = *status->snapshot.locks;
-            return true;
-        }
-    }
-    status->details = (dlock_listing){.info = status->lock, .held_ms = -1};
-    return true;
 }
 
 void status_free(struct status *status)
@@ -240,7 +242,7 @@ int status_show(const struct settings *settings)
     dlock_factory *factory = open_factory(settings);
     struct status status = {.seats = NULL};
     dlock_error error;
-    bool known = status_read(&status, factory, settings->key, &error);
+    bool known = status_read(&status, factory, settings, &error);
     bool held = status.lock.held;
     if (status.incomplete.code != DLOCK_OK) {
         complain("cannot list the holders: %s", status.incomplete.text);

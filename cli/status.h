@@ -17,7 +17,8 @@ struct status {
     dlock_error incomplete;   /* why holders are missing; the code OK = they are not */
 };
 
-bool status_read(struct status *status, dlock_factory *factory, const char *key,
+/* Reads the lock of settings->key. */
+bool status_read(struct status *status, dlock_factory *factory, const struct settings *settings,
                  dlock_error *error);
 void status_print(FILE *out, const char *key, const struct status *status);
 void status_free(struct status *status);

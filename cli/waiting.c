@@ -247,20 +247,34 @@ static void tell_skipped(const struct waiting *waiting)
     }
 }
 
-/* The reply to an acquire reveals only some keys that have no expiry: none in a quorum, none
- * without scripts, and none that dlock has set. So this takes one more request. */
-bool waiting_explain_skip(struct waiting *waiting, struct signal *signal)
+static bool await_look(struct waiting *waiting, int64_t until, struct signal *signal)
 {
-    bool names_holder = waiting->is_at_terminal && !waiting->look.settings->verbose;
-    int64_t until = clock_ms() + LAST_LOOK_MS;
-    waiting->draws_at = NEVER;
-    if (names_holder || !waiting->has_told_expiry) {
-        look_start(&waiting->look, names_holder);
-    }
     while (continue_look(waiting) && clock_ms() < until) {
         if (!take_turn(waiting, until, signal)) {
             return false;
         }
+    }
+    return true;
+}
+
+bool waiting_find_holder(struct waiting *waiting, int64_t until, struct signal *signal)
+{
+    look_start(&waiting->look, true);
+    return await_look(waiting, until, signal);
+}
+
+/* The reply to an acquire reveals only some keys that have no expiry: none in a quorum, none
+ * without scripts, and none that dlock has set. So this takes one more request. */
+bool waiting_explain_skip(struct waiting *waiting, struct signal *signal)
+{
+    bool is_verbose = waiting->look.settings->verbose;
+    bool names_holder = waiting->is_at_terminal && !is_verbose;
+    waiting->draws_at = NEVER;
+    if (names_holder || is_verbose || !waiting->has_told_expiry) {
+        look_start(&waiting->look, names_holder || is_verbose);
+    }
+    if (!await_look(waiting, is_verbose ? NEVER : clock_ms() + LAST_LOOK_MS, signal)) {
+        return false;
     }
     if (names_holder) {
         tell_skipped(waiting);

@@ -21,7 +21,7 @@ struct waiting {
 
 void waiting_open(struct waiting *waiting, const struct settings *settings, dlock_factory *factory);
 
-/* Each of the next three functions returns false if `signal` has ended the wait. */
+/* Each of the next four functions returns false if `signal` has ended the wait. */
 
 /* Runs until the acquire on `lock` has ended. Cancels it at the time `until`. */
 bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t until,
@@ -29,7 +29,10 @@ bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t unti
 
 bool waiting_pause(struct waiting *waiting, int64_t until, struct signal *signal);
 
-/* Call if dlock gives up because the lock is held. */
+/* Brings waiting->look up to date, unless the time `until` comes first. */
+bool waiting_find_holder(struct waiting *waiting, int64_t until, struct signal *signal);
+
+/* Call if dlock gives up because the lock is held. With -v, it also finds the holder. */
 bool waiting_explain_skip(struct waiting *waiting, struct signal *signal);
 
 /* Call after each acquire that has failed. */

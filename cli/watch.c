@@ -27,7 +27,7 @@ struct watch {
 static bool read_drawn_key(struct watch *watch)
 {
     struct status status = {.seats = NULL};
-    bool known = status_read(&status, watch->factory, watch->settings->key, &watch->error);
+    bool known = status_read(&status, watch->factory, watch->settings, &watch->error);
     status_free(known ? &watch->status : &status);
     if (known) {
         watch->status = status;

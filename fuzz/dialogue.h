@@ -350,7 +350,7 @@ static void dialogue_acquire(struct dialogue *world, dlock_factory *factory, dlo
 
 static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_lock *lock)
 {
-    const dlocki_audience audience = {dialogue_listed, NULL, world};
+    const dlocki_audience audience = {dialogue_listed, NULL, world, NULL, 0};
     int call = *fuzz_until(&world->input, '\n').at;
     dlock_error error = {0};
     char reply[24];

@@ -489,7 +489,7 @@ typedef struct dlock_info {
 } dlock_info;
 
 /* Reads the state of a lock in one round trip. Returns true if the lock is held, and false with the
- * code OK if it is free. Both results fill in `info`.
+ * code OK if it is free. Both results fill in `info`. A replica gives UNREACHABLE.
  * A `key_length` of 0 means strlen(key). `info` and `error` may be NULL.
  * Blocks: see HOW LONG A CALL TAKES. Thread-safe.
  * Errors: UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
@@ -542,9 +542,10 @@ typedef bool dlock_each(const dlock_listing *lock, void *user);
 /* Calls `each` for every held lock whose key matches `pattern`, in the order of the keys' bytes.
  * The pattern is that of SCAN, such as "orders:*"; NULL matches all keys. It covers all masters of
  * a cluster, and merges a quorum. Another library's lock is listed only while it has a queue.
- * Takes a round trip for every 1000 keys on the server, and two for each lock. Its memory grows
- * only with the number of locks. dlock_stop ends it. Returns true on success, also if `each` has
- * ended it. `error` may be NULL. Thread-safe.
+ * Takes a round trip for every 1000 keys on the largest server, and one for every 64 locks (32 in a
+ * quorum). Its memory grows only with the number of locks. dlock_stop ends it. It fails on a
+ * replica, and while a cluster moves slots. Returns true on success, also if `each` has ended it.
+ * `error` may be NULL. Thread-safe.
  * Errors: UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_list(dlock_factory *factory, const char *pattern, dlock_each *each, void *user,
                           dlock_error *error);

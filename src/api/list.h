@@ -4,13 +4,15 @@
 #include "base/scan.h"
 #include "base/errors.h"
 #include "protocol/clients.h"
-#include "api/inspect.h"
+#include "api/rounds.h"
 #include "api/search.h"
 
 typedef struct dlocki_lister {
     dlocki_search search;
     bool is_whole;      /* it has searched all servers, and is not about one key */
     bool has_names;
+    bool has_ended;     /* `each` wants no more locks */
+    char argument[32];  /* of clients.lua */
     dlock_client holders[DLOCK_LISTED_MAX];
     dlock_client waiters[DLOCK_LISTED_MAX];
     char names[DLOCKI_NAMES_MAX];
@@ -26,16 +28,36 @@ static void dlocki_names_read(dlocki_lister *lister, const dlocki_found_key *key
         dlocki_query query = DLOCK_INIT;
         query.command = "CLIENT LIST";
         query.server = search->stores.numbers[i];
+        query.by_key = query.is_single = query.reply.only_names = true;
         query.reply.bytes = lister->names + length;
         query.reply.size = sizeof lister->names - length;
-        query.reply.only_names = true;
-        (void)dlocki_search_ask(search, &query, key);
-        length += query.reply.length;
+        dlocki_step_add(&search->round, DLOCKI_STEP_ALONE, &query, key->bytes, key->length);
+        dlocki_round_run(&search->round);
+        length += strlen(query.reply.bytes);
         if (length > 0 && search->stores.enough > 0) {
             break;   /* its clients are connected to all servers */
         }
     }
     lister->has_names = true;
+}
+
+/* CLIENT LIST blocks a server with many clients, so it runs only once a name will be shown. */
+static void dlocki_names_add(dlocki_lister *lister, const dlocki_found_key *key,
+                             const dlock_listing *listing)
+{
+    const dlocki_audience *audience = lister->search.audience;
+    size_t i;
+    if (!lister->has_names &&
+        listing->holder_count + listing->waiter_count > listing->info.foreign &&
+        (audience->shows_names == NULL || audience->shows_names(listing))) {
+        dlocki_names_read(lister, key);
+    }
+    for (i = 0; i < listing->holder_count; i++) {
+        dlocki_client_name(lister->names, &lister->holders[i]);
+    }
+    for (i = 0; i < listing->waiter_count; i++) {
+        dlocki_client_name(lister->names, &lister->waiters[i]);
+    }
 }
 
 /* Seats come first; a reader's is -1. */
@@ -45,30 +67,6 @@ static int dlocki_seat_compare(const void *one, const void *other)
     const dlock_client *b = (const dlock_client *)other;
     return a->seat == b->seat ? strcmp(a->owner, b->owner)
                               : ((uint32_t)a->seat < (uint32_t)b->seat ? -1 : 1);
-}
-
-/* Reads the reply of clients.lua. */
-static void dlocki_clients_read(dlocki_lister *lister, dlock_listing *listing, bool is_shared)
-{
-    const char *reply = lister->search.reply;
-    const int64_t fence = (int64_t)listing->info.fence;
-    dlocki_part rest = {reply, reply + strlen(reply)};
-    while (rest.from < rest.to) {
-        dlocki_part line = dlocki_part_next(&rest, '\n');
-        const char letter = *dlocki_part_next(&line, ' ').from;
-        int64_t now_us = 0;
-        if (letter == 't' && dlocki_number(line, DLOCKI_NUMBER_MAX, &now_us) && now_us > 0 &&
-            listing->info.held && !listing->info.foreign && fence >= DLOCKI_FENCE_MIN) {
-            listing->held_ms = dlocki_most(0, now_us - fence) / 1000;
-        } else if (letter == 's' && is_shared && listing->holder_count < DLOCK_LISTED_MAX) {
-            listing->holder_count +=
-                dlocki_client_read(line, false, &lister->holders[listing->holder_count]);
-        } else if (letter == 'w' && listing->waiter_count < DLOCK_LISTED_MAX) {
-            listing->waiter_count +=
-                dlocki_client_read(line, true, &lister->waiters[listing->waiter_count]);
-        }
-    }
-    qsort(lister->holders, listing->holder_count, sizeof *lister->holders, dlocki_seat_compare);
 }
 
 static void dlocki_holder_add(dlock_listing *listing, dlock_client *holder)
@@ -86,68 +84,128 @@ static void dlocki_holder_add(dlock_listing *listing, dlock_client *holder)
     listing->holder_count = 1;
 }
 
-/* Adds the holders and waiters to a listing that has its `info`. */
-static bool dlocki_clients_add(dlocki_lister *lister, const dlocki_found_key *key,
-                               dlock_listing *listing)
+/* Adds the clients in the lines of clients.lua to a listing that has its `info`. */
+static void dlocki_clients_read(dlocki_lister *lister, dlocki_part rest, int64_t now_us,
+                                dlock_listing *listing)
 {
-    dlocki_search *search = &lister->search;
     const dlock_info *info = &listing->info;
     bool is_shared = info->held && !info->foreign && info->owner[0] == 0;
-    bool is_read = false;
-    size_t i;
-    while (!is_read) {
-        dlocki_query query = DLOCK_INIT;
-        query.command = "EVAL";
-        query.script = DLOCKI_SCRIPT_CLIENTS;
-        query.server = search->stores.enough > 0 ? search->stores.numbers[0] : 0;
-        is_read = dlocki_search_ask(search, &query, key);
-        if (!is_read && !dlocki_server_drop(search, 0)) {
-            return false;
-        }
+    if (now_us > 0 && info->held && !info->foreign && (int64_t)info->fence >= DLOCKI_FENCE_MIN) {
+        listing->held_ms = dlocki_most(0, now_us - (int64_t)info->fence) / 1000;
     }
     if (info->held && !is_shared) {
         dlocki_holder_add(listing, lister->holders);
     }
-    dlocki_clients_read(lister, listing, is_shared);
-    if (!lister->has_names && listing->holder_count + listing->waiter_count > 0) {
-        dlocki_names_read(lister, lister->is_whole ? NULL : key);
+    while (rest.from < rest.to) {
+        dlocki_part line = dlocki_part_next(&rest, '\n');
+        const char letter = *dlocki_part_next(&line, ' ').from;
+        if (letter == 's' && is_shared && listing->holder_count < DLOCK_LISTED_MAX) {
+            listing->holder_count +=
+                dlocki_client_read(line, false, &lister->holders[listing->holder_count]);
+        } else if (letter == 'w' && listing->waiter_count < DLOCK_LISTED_MAX) {
+            listing->waiter_count +=
+                dlocki_client_read(line, true, &lister->waiters[listing->waiter_count]);
+        }
     }
-    for (i = 0; i < listing->holder_count; i++) {
-        dlocki_client_name(lister->names, &lister->holders[i]);
+    qsort(lister->holders, listing->holder_count, sizeof *lister->holders, dlocki_seat_compare);
+}
+
+/* Adds clients.lua to the round. Its reply gets the `share` number `at` of the room. A single
+ * request gets all that is left after the shares. */
+static void dlocki_clients_ask(dlocki_lister *lister, size_t at, size_t share,
+                               const dlocki_found_key *key)
+{
+    dlocki_search *search = &lister->search;
+    dlocki_query query = DLOCK_INIT;
+    query.command = "EVAL";
+    query.script = DLOCKI_SCRIPT_CLIENTS;
+    query.argument = lister->argument;
+    query.by_key = true;
+    query.server = search->stores.enough > 0 ? search->stores.numbers[0] : 0;
+    query.reply.bytes = search->replies + at * share;
+    query.reply.size = at < DLOCKI_STEP_ALONE ? share : sizeof search->replies - at * share;
+    dlocki_step_add(&search->round, at, &query, key->bytes, key->length);
+}
+
+/* Passes the lock of step `at` to the audience. In a quorum, its state is that of the inspect in
+ * step `merged`; else both are the same. Since the search, the lock may have been released, and its
+ * key may even hold data. */
+static bool dlocki_lock_report(dlocki_lister *lister, const dlocki_found_key *key, size_t at,
+                               size_t merged)
+{
+    dlocki_search *search = &lister->search;
+    dlocki_round *round = &search->round;
+    dlock_listing listing = {key->bytes,      key->length, DLOCK_INIT,      -1,
+                             lister->holders, 0,           lister->waiters, 0};
+    const dlock_info *info = &listing.info;
+    bool is_quorum = merged != at;
+    dlocki_heading heading = DLOCK_INIT;
+    dlocki_part rest = {search->replies, search->replies};
+    if (!dlocki_step_result(round, merged, &search->why)) {
+        return lister->is_whole && round->steps[merged].cause == DLOCKI_CAUSE_OTHER_TYPE;
     }
-    for (i = 0; i < listing->waiter_count; i++) {
-        dlocki_client_name(lister->names, &lister->waiters[i]);
+    if (dlocki_step_is_cut(&round->steps[at])) {
+        at = DLOCKI_STEP_ALONE;
+        dlocki_clients_ask(lister, at, DLOCKI_SHARE_BYTES, key);
+        dlocki_round_run(round);
     }
+    if (dlocki_step_result(round, at, &search->why)) {
+        rest.from = round->steps[at].query.reply.bytes;
+        rest.to = rest.from + round->steps[at].query.reply.length;
+        if (!dlocki_heading_read(&rest, &heading)) {
+            return dlocki_say(&search->why, DLOCK_PROTOCOL, 0, "The server %s.",
+                              dlocki_says_garbage);
+        }
+    } else if (!is_quorum || round->steps[at].cause != DLOCKI_CAUSE_OTHER_TYPE) {
+        return false;
+    }
+    listing.info = is_quorum ? round->steps[merged].info : heading.info;
+    if (lister->is_whole && (!info->held || (info->foreign && info->waiters == 0))) {
+        return true;
+    }
+    dlocki_clients_read(lister, rest, heading.now_us, &listing);
+    if (heading.has_names) {
+        dlocki_names_add(lister, key, &listing);
+    }
+    if (!dlocki_search_goes_on(search)) {
+        return false;
+    }
+    lister->has_ended = !search->audience->each(&listing, search->audience->user);
     return true;
 }
 
-/* Since the search, a lock may have been released, and its key may even hold data. */
+/* If the quorum's server that describes the clients fails, the next one continues at that lock. */
 static bool dlocki_keys_describe(dlocki_lister *lister)
 {
     dlocki_search *search = &lister->search;
-    size_t i;
-    for (i = 0; i < search->key_count; i++) {
-        const dlocki_found_key *key = &search->keys[i];
-        dlock_listing listing = {key->bytes,      key->length, DLOCK_INIT,      -1,
-                                 lister->holders, 0,           lister->waiters, 0};
-        const dlock_info *info = &listing.info;
-        int cause = DLOCKI_CAUSE_NONE;
-        if (i > 0 && dlocki_found_compare(key - 1, key) == 0) {
-            continue;
-        }
-        (void)dlocki_inspect(search->factory, key->bytes, key->length, -1, &listing.info,
-                             &search->why, &cause);
-        if (lister->is_whole &&
-            (search->why.code == DLOCK_OK
-                 ? !info->held || (info->foreign && info->waiters == 0)
-                 : search->why.code == DLOCK_REFUSED && cause == DLOCKI_CAUSE_OTHER_TYPE)) {
-            continue;
-        }
-        if (search->why.code != DLOCK_OK || !dlocki_clients_add(lister, key, &listing)) {
+    dlocki_round *round = &search->round;
+    size_t steps = search->stores.enough > 0 ? 2 : 1;   /* for each lock */
+    size_t done = 0;
+    while (done < search->key_count && !lister->has_ended) {
+        const dlocki_found_key *keys = &search->keys[done];
+        size_t count = (size_t)dlocki_most(
+            1, dlocki_least((int64_t)(round->width / steps), (int64_t)(search->key_count - done)));
+        size_t i;
+        if (!dlocki_search_goes_on(search)) {
             return false;
         }
-        if (!search->audience->each(&listing, search->audience->user)) {
-            break;
+        for (i = 0; i < count; i++) {
+            dlocki_clients_ask(lister, i * steps,
+                               DLOCKI_STEP_ALONE / (count * steps) * DLOCKI_SHARE_BYTES, &keys[i]);
+            if (steps > 1) {
+                dlocki_step_add(round, i * steps + 1, NULL, keys[i].bytes, keys[i].length);
+            }
+        }
+        dlocki_round_run(round);
+        for (i = 0; i < count && !lister->has_ended; i++, done++) {
+            size_t merged = i * steps + steps - 1;
+            if (!dlocki_lock_report(lister, &keys[i], i * steps, merged)) {
+                if (round->handles[merged]._result.code != DLOCK_OK ||
+                    !dlocki_server_drop(search, 0)) {
+                    return false;
+                }
+                break;
+            }
         }
     }
     return true;
@@ -156,21 +214,19 @@ static bool dlocki_keys_describe(dlocki_lister *lister)
 static bool dlocki_lister_run(dlocki_lister *lister, const char *text)
 {
     dlocki_search *search = &lister->search;
-    dlocki_found_key given = DLOCK_INIT;
     dlocki_found_key *key;
-    given.length = strlen(text);
-    memcpy(given.bytes, text, given.length);
-    if (!dlocki_servers_find(search, lister->is_whole)) {
-        return false;
-    }
+    (void)snprintf(lister->argument, sizeof lister->argument, "%d %d",
+                   (int)search->audience->first_seat, DLOCK_LISTED_MAX);
     if (lister->is_whole) {
-        return dlocki_keys_find(search, &given) && dlocki_keys_describe(lister);
+        return dlocki_search_goes_on(search) && dlocki_keys_find(search, text) &&
+               dlocki_keys_describe(lister);
     }
     key = dlocki_key_add(search);
     if (key != NULL) {
-        *key = given;
+        key->length = strlen(text);
+        memcpy(key->bytes, text, key->length + 1);
     }
-    return key != NULL && dlocki_keys_describe(lister);
+    return key != NULL && dlocki_servers_find(search, false) && dlocki_keys_describe(lister);
 }
 
 /* `text` is a pattern if `is_whole`, and else one key. The whole listing counts as one call, so
@@ -196,10 +252,15 @@ static bool dlocki_list_locks(dlock_factory *factory, const char *text, bool is_
     lister = (dlocki_lister *)dlocki_allocate(factory, sizeof *lister);
     answer = lister != NULL || dlocki_say_memory(error);
     if (lister != NULL) {
-        lister->search.factory = factory;
+        lister->search.round.factory = factory;
+        lister->search.round.life = use.life;
         lister->search.audience = audience;
         lister->is_whole = is_whole;
         answer = dlocki_lister_run(lister, text);
+        if (!dlocki_life_is_ours(use.life)) {   /* the factory's allocator may be gone */
+            (void)dlocki_say_argument(error, DLOCKI_SAYS_FORKED);
+            return dlocki_use_drop(&use);
+        }
         if (answer) {
             dlocki_say_ok(&lister->search.why);
         }
@@ -217,6 +278,6 @@ static bool dlocki_list_locks(dlock_factory *factory, const char *text, bool is_
 DLOCK_DEF bool dlock_list(dlock_factory *factory, const char *pattern, dlock_each *each, void *user,
                           dlock_error *error)
 {
-    const dlocki_audience audience = {each, NULL, user};
+    const dlocki_audience audience = {each, NULL, user, NULL, 0};
     return dlocki_list_locks(factory, pattern, true, &audience, error);
 }

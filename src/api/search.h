@@ -8,13 +8,15 @@
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "servers/cluster.h"
-#include "api/inspect.h"
+#include "api/rounds.h"
 
-/* Who receives a listing. */
+/* Who receives a listing, and what it needs. */
 typedef struct dlocki_audience {
     dlock_each *each;
-    bool (*progress)(size_t found, void *user);   /* may be NULL; false cancels */
+    bool (*progress)(size_t found, void *user);   /* may be NULL; false cancels      */
     void *user;
+    bool (*shows_names)(const dlock_listing *);   /* of this lock's clients; NULL = yes */
+    int32_t first_seat;                           /* lower seats are left out        */
 } dlocki_audience;
 
 typedef struct dlocki_found_key {
@@ -22,80 +24,94 @@ typedef struct dlocki_found_key {
     char bytes[DLOCK_KEY_MAX + 1];
 } dlocki_found_key;
 
+/* The search on one server. */
+typedef struct dlocki_scan {
+    int way;             /* DLOCKI_LUA_SCAN_ASKS and so on                   */
+    bool is_untouched;   /* its script runs with CLIENT NO-TOUCH on          */
+    char cursors[44];    /* as in scan.lua; "" at the start                  */
+    char argument[80];
+} dlocki_scan;
+
+/* The places of a server's steps in a round. */
+enum { DLOCKI_STEP_ON, DLOCKI_STEP_SCAN, DLOCKI_STEP_OFF, DLOCKI_STEP_ROLE, DLOCKI_SCAN_STEPS };
+
 typedef struct dlocki_search {
-    dlock_factory *factory;
+    dlocki_round round;
     const dlocki_audience *audience;
     dlock_error why;
+    bool has_masters;       /* it is a cluster, whose keys are spread over them */
     dlocki_stores stores;   /* those that fail are removed */
+    dlocki_scan scans[DLOCKI_MEMBERS_MAX + 1];   /* by the server's number */
+    size_t scan_width;      /* the most servers in a round */
     dlocki_found_key *keys;
     size_t key_count;
     size_t key_room;
-    char reply[2 * DLOCKI_SCAN_COUNT * (DLOCK_KEY_MAX + 64)];
+    char words[DLOCKI_STEP_ALONE + 1][256];   /* the replies to plain commands */
+    /* A share for each step, and more than the longest reply: percent codes triple a key. */
+    char replies[DLOCKI_STEP_ALONE * DLOCKI_SHARE_BYTES +
+                 2 * DLOCKI_SCAN_COUNT * (3 * DLOCK_KEY_MAX + 64)];
 } dlocki_search;
 
+/* Call after each round or callback: it may have stopped the factory, or forked. */
 static bool dlocki_search_goes_on(dlocki_search *search)
 {
-    return dlocki_load(&search->factory->waits.stopped) == 0 ||
-           dlocki_say(&search->why, DLOCK_CANCELLED, 0, "%s", dlock_code_text(DLOCK_CANCELLED));
+    return dlocki_life_is_ours(search->round.life) &&
+           (dlocki_load(&search->round.factory->waits.stopped) == 0 ||
+            dlocki_say(&search->why, DLOCK_CANCELLED, 0, "%s", dlock_code_text(DLOCK_CANCELLED)));
 }
 
-/* Sends a query, about `key` unless that is NULL. Without a buffer of its own, the reply goes to
- * the search's. */
-static bool dlocki_search_ask(dlocki_search *search, dlocki_query *query,
-                              const dlocki_found_key *key)
+static void dlocki_command_add(dlocki_search *search, size_t at, int server, const char *command,
+                               const char *argument)
 {
-    if (query->reply.bytes == NULL) {
-        query->reply.bytes = search->reply;
-        query->reply.size = sizeof search->reply;
-        search->reply[0] = 0;
-    }
-    query->by_key = key != NULL;
-    return dlocki_search_goes_on(search) &&
-           dlocki_question(search->factory, key != NULL ? key->bytes : NULL,
-                           key != NULL ? key->length : 0, DLOCKI_EVENT_QUERY, query, &search->why);
+    dlocki_query query = DLOCK_INIT;
+    query.command = command;
+    query.server = server;
+    query.reply.bytes = search->words[at];
+    query.reply.size = sizeof search->words[at];
+    dlocki_step_add(&search->round, at, &query, argument, 0);
+}
+
+/* A refusal is no failure here: the listing can do without these commands. */
+static bool dlocki_command_result(dlocki_search *search, size_t at)
+{
+    return dlocki_step_result(&search->round, at, &search->why) ||
+           search->why.code == DLOCK_REFUSED;
 }
 
 static bool dlocki_search_say(dlocki_search *search, const char *command)
 {
-    dlocki_query query = DLOCK_INIT;
-    query.command = command;
-    return dlocki_search_ask(search, &query, NULL);
+    dlocki_command_add(search, DLOCKI_STEP_ALONE, 0, command, NULL);
+    dlocki_round_run(&search->round);
+    return dlocki_search_goes_on(search) && dlocki_command_result(search, DLOCKI_STEP_ALONE);
 }
 
-/* Reads a cluster's map again, because a former master would show no locks. No redirection would
- * reveal that a plain URL leads into a cluster, so the server is asked. */
-static bool dlocki_masters_learn(dlocki_search *search, bool *is_cluster)
+/* Reads a cluster's map again, because a former master would show no locks. */
+static bool dlocki_masters_learn(dlocki_search *search)
 {
-    dlock_factory *factory = search->factory;
+    dlock_factory *factory = search->round.factory;
     bool has_map;
-    if (dlocki_may_be_cluster(factory)) {
-        *is_cluster = dlocki_search_say(search, "CLUSTER INFO");
-        if (!*is_cluster && search->why.code != DLOCK_REFUSED) {
-            return false;
-        }
-    }
     dlocki_factory_lock(factory);
-    factory->strange_error[0] = 0;   /* it only says that there is no cluster */
-    has_map = dlocki_map_refresh(factory, *is_cluster);
+    has_map = dlocki_map_refresh(factory, search->has_masters);
     dlocki_factory_unlock(factory);
-    return !has_map || dlocki_search_say(search, "PING") || search->why.code == DLOCK_REFUSED;
+    search->has_masters = search->has_masters || has_map;
+    return !has_map || dlocki_search_say(search, "PING");
 }
 
 /* Lists the servers of a quorum, the masters of a cluster, or the only server. */
 static bool dlocki_servers_find(dlocki_search *search, bool of_all_keys)
 {
-    dlock_factory *factory = search->factory;
+    dlock_factory *factory = search->round.factory;
     dlocki_stores *stores = &search->stores;
-    bool is_cluster = false;
-    if (of_all_keys && !dlocki_masters_learn(search, &is_cluster)) {
+    if (of_all_keys && !dlocki_masters_learn(search)) {
         return false;
     }
+    memset(stores, 0, sizeof *stores);
     dlocki_factory_lock(factory);
     if (factory->layout != NULL) {
         factory->layout->stores(factory, of_all_keys, stores);
     }
     dlocki_factory_unlock(factory);
-    if (stores->count == 0 && (is_cluster || stores->are_unknown)) {
+    if (stores->count == 0 && (search->has_masters || stores->are_unknown)) {
         return dlocki_say(&search->why, DLOCK_REFUSED, 0,
                           "The cluster does not name its masters. To list locks, this user needs "
                           "the right to CLUSTER SLOTS: +cluster|slots.");
@@ -110,7 +126,7 @@ static dlocki_found_key *dlocki_key_add(dlocki_search *search)
     if (search->key_count == search->key_room) {
         size_t room = search->key_room > 0 ? 2 * search->key_room : 16;
         void *more = room <= SIZE_MAX / sizeof *search->keys
-                         ? dlocki_allocate(search->factory, room * sizeof *search->keys)
+                         ? dlocki_allocate(search->round.factory, room * sizeof *search->keys)
                          : NULL;
         if (more == NULL) {
             (void)dlocki_say_memory(&search->why);
@@ -118,7 +134,7 @@ static dlocki_found_key *dlocki_key_add(dlocki_search *search)
         }
         if (search->keys != NULL) {
             memcpy(more, search->keys, search->key_count * sizeof *search->keys);
-            dlocki_deallocate(search->factory, search->keys, 0);
+            dlocki_deallocate(search->round.factory, search->keys, 0);
         }
         search->keys = (dlocki_found_key *)more;
         search->key_room = room;
@@ -126,54 +142,107 @@ static dlocki_found_key *dlocki_key_add(dlocki_search *search)
     return &search->keys[search->key_count++];
 }
 
-/* Reads the reply of scan.lua: the next cursor, and the keys. */
-static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, char *cursor,
-                             size_t size)
+static bool dlocki_say_moving(dlock_error *why)
+{
+    return dlocki_say(why, DLOCK_UNREACHABLE, 0,
+                      "The cluster is moving slots, or has masters that are not in dlock's map. "
+                      "A listing could miss locks.");
+}
+
+/* Reads the reply of scan.lua: the next cursors, and the keys. */
+static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, dlocki_scan *scan)
 {
     dlocki_part rest = {reply->bytes, reply->bytes + reply->length};
     const dlocki_part first = dlocki_part_next(&rest, '\n');
     bool is_valid = reply->length + 1 < reply->size && first.from < first.to &&
-                    strspn(first.from, "0123456789") == dlocki_length(first) &&
-                    dlocki_length(first) < size;
-    if (dlocki_begins(first, "denied")) {
+                    strspn(first.from, "0123456789 x") == dlocki_length(first) &&
+                    dlocki_length(first) < sizeof scan->cursors;
+    if (dlocki_begins(first, "offer") && !scan->is_untouched && scan->way == DLOCKI_LUA_SCAN_ASKS) {
+        scan->is_untouched = true;   /* a proxy may still refuse it, so the next round tries */
+        return true;
+    } else if (dlocki_begins(first, "denied")) {
         return dlocki_say(&search->why, DLOCK_REFUSED, 0,
                           "The server does not allow SCAN. To list locks, this user needs +scan.");
+    } else if (dlocki_begins(first, "long")) {
+        return dlocki_say(&search->why, DLOCK_REFUSED, 0,
+                          "A lock's key is longer than %d bytes. Raise DLOCK_KEY_MAX, or use a "
+                          "pattern that leaves it out.",
+                          DLOCK_KEY_MAX);
+    } else if (dlocki_begins(first, "moving")) {
+        return dlocki_say_moving(&search->why);
     }
-    dlocki_part_print(first, cursor, size);
+    dlocki_part_print(first, scan->cursors, sizeof scan->cursors);
+    scan->way = scan->is_untouched ? DLOCKI_LUA_SCAN_UNTOUCHED : DLOCKI_LUA_SCAN_SPARING;
     while (is_valid && rest.from < rest.to) {
+        dlocki_part line = dlocki_part_next(&rest, '\n');
         dlocki_found_key *key = dlocki_key_add(search);
         if (key == NULL) {
             return false;
         }
         memset(key, 0, sizeof *key);   /* an invalid key of another server may have been here */
-        is_valid =
-            dlocki_decode(dlocki_part_next(&rest, '\n'), key->bytes, DLOCK_KEY_MAX, &key->length) &&
-            key->length > 0;
+        is_valid = dlocki_strip(&line, "k", "") &&
+                   dlocki_decode(line, key->bytes, DLOCK_KEY_MAX, &key->length) && key->length > 0;
         search->key_count -= !is_valid;
     }
     return is_valid || dlocki_say(&search->why, DLOCK_PROTOCOL, 0,
                                   "The server's reply to SCAN is invalid, or too long.");
 }
 
-static bool dlocki_server_scan(dlocki_search *search, int server, const dlocki_found_key *pattern)
+/* Adds a server's steps to the round, in which it is number `place` of `count`. CLIENT NO-TOUCH is
+ * on only for the script, because the connection also renews locks. HELLO needs no right, and fails
+ * on a replica. */
+static void dlocki_scan_add(dlocki_search *search, int server, size_t place, size_t count,
+                            const char *pattern)
 {
-    const dlocki_audience *audience = search->audience;
-    char cursor[24] = "0";
-    do {
-        dlocki_query query = DLOCK_INIT;
-        query.command = "SCAN";
-        query.script = DLOCKI_SCRIPT_SCAN;
-        query.server = server;
-        query.cursor = cursor;
-        if (!dlocki_search_ask(search, &query, pattern) ||
-            !dlocki_scan_read(search, &query.reply, cursor, sizeof cursor)) {
-            return false;
+    dlocki_scan *scan = &search->scans[server];
+    size_t at = place * DLOCKI_SCAN_STEPS;
+    dlocki_query query = DLOCK_INIT;
+    (void)snprintf(scan->argument, sizeof scan->argument, "%d %d %d %s", DLOCK_KEY_MAX,
+                   search->has_masters ? search->stores.count : 0, scan->way,
+                   scan->cursors[0] != 0 ? scan->cursors : "0 0");
+    query.command = "SCAN";
+    query.script = DLOCKI_SCRIPT_SCAN;
+    query.argument = scan->argument;
+    query.server = server;
+    query.is_single = scan->is_untouched;
+    query.reply.size = sizeof search->replies / count;
+    query.reply.bytes = search->replies + place * query.reply.size;
+    if (scan->is_untouched) {
+        dlocki_command_add(search, at + DLOCKI_STEP_ON, server, "CLIENT NO-TOUCH", "ON");
+    }
+    dlocki_step_add(&search->round, at + DLOCKI_STEP_SCAN, &query, pattern, 0);
+    if (scan->is_untouched) {
+        dlocki_command_add(search, at + DLOCKI_STEP_OFF, server, "CLIENT NO-TOUCH", "OFF");
+    }
+    dlocki_command_add(search, at + DLOCKI_STEP_ROLE, server, "HELLO", NULL);
+}
+
+/* Reads the results of the server's steps, which begin at `at`. */
+static bool dlocki_scan_conclude(dlocki_search *search, dlocki_scan *scan, size_t at)
+{
+    const dlocki_step *step = &search->round.steps[at + DLOCKI_STEP_SCAN];
+    if (!dlocki_command_result(search, at + DLOCKI_STEP_ROLE)) {
+        return false;
+    }
+    if (!dlocki_step_result(&search->round, at + DLOCKI_STEP_SCAN, &search->why)) {
+        if (dlocki_is_vague(step->cause)) {
+            dlocki_append(&search->why, " To list locks, a script must read undeclared keys.");
         }
-        if (audience->progress != NULL && !audience->progress(search->key_count, audience->user)) {
-            return dlocki_say(&search->why, DLOCK_CANCELLED, 0, "The listing was cancelled.");
+        return false;
+    }
+    if (scan->is_untouched) {
+        bool was_a_try = scan->way == DLOCKI_LUA_SCAN_ASKS;
+        scan->is_untouched = dlocki_step_result(&search->round, at + DLOCKI_STEP_ON, &search->why);
+        scan->way = scan->is_untouched ? DLOCKI_LUA_SCAN_UNTOUCHED : DLOCKI_LUA_SCAN_SPARING;
+        if (was_a_try) {
+            return true;
         }
-    } while (strcmp(cursor, "0") != 0);
-    return true;
+    }
+    if (dlocki_step_is_cut(step) && step->query.reply.size < sizeof search->replies) {
+        search->scan_width = 1;   /* the same part is searched again, with all the room */
+        return true;
+    }
+    return dlocki_scan_read(search, &step->query.reply, scan);
 }
 
 /* Forgets a server that has failed. False: no other server can replace it. */
@@ -197,19 +266,69 @@ static int dlocki_found_compare(const void *one, const void *other)
     return order != 0 ? order : (a->length > b->length) - (a->length < b->length);
 }
 
-/* Collects and sorts the keys. SCAN and a quorum may each give a key several times. */
-static bool dlocki_keys_find(dlocki_search *search, const dlocki_found_key *pattern)
+/* Searches all servers side by side, a part of their keys in each round. */
+static bool dlocki_servers_scan(dlocki_search *search, const char *pattern)
 {
-    int place = 0;
-    while (place < search->stores.count) {
-        if (dlocki_server_scan(search, search->stores.numbers[place], pattern)) {
-            place++;
-        } else if (!dlocki_server_drop(search, place)) {
-            return false;
+    const dlocki_audience *audience = search->audience;
+    const dlocki_stores *stores = &search->stores;
+    int places[DLOCKI_FLIGHT_MAX / DLOCKI_SCAN_STEPS];
+    search->scan_width = sizeof places / sizeof *places;
+    while (dlocki_search_goes_on(search)) {
+        size_t count = 0;
+        size_t i;
+        int place;
+        for (place = 0; place < stores->count && count < search->scan_width; place++) {
+            places[count] = place;
+            count += strcmp(search->scans[stores->numbers[place]].cursors, "x x") != 0;
         }
+        if (count == 0) {
+            return true;
+        }
+        for (i = 0; i < count; i++) {
+            dlocki_scan_add(search, stores->numbers[places[i]], i, count, pattern);
+        }
+        dlocki_round_run(&search->round);
+        while (count-- > 0) {   /* backwards, because a drop moves the last server */
+            dlocki_scan *scan = &search->scans[stores->numbers[places[count]]];
+            if (!dlocki_search_goes_on(search) ||
+                (!dlocki_scan_conclude(search, scan, count * DLOCKI_SCAN_STEPS) &&
+                 !dlocki_server_drop(search, places[count]))) {
+                return false;
+            }
+        }
+        if (audience->progress != NULL && !audience->progress(search->key_count, audience->user)) {
+            return dlocki_say(&search->why, DLOCK_CANCELLED, 0, "The listing was cancelled.");
+        }
+    }
+    return false;
+}
+
+/* Collects and sorts the keys. No redirection would reveal that a plain URL leads into a cluster,
+ * so the server is asked. A cluster's map must be the same afterwards. */
+static bool dlocki_keys_find(dlocki_search *search, const char *pattern)
+{
+    uint64_t map;
+    size_t kept = 0;
+    size_t i;
+    if (dlocki_may_be_cluster(search->round.factory) && !dlocki_search_say(search, "HELLO")) {
+        return false;
+    }
+    search->has_masters = strstr(search->words[DLOCKI_STEP_ALONE], "\nmode\ncluster\n") != NULL;
+    if (!dlocki_servers_find(search, true) || !dlocki_servers_scan(search, pattern)) {
+        return false;
+    }
+    map = search->stores.map;
+    if (search->has_masters && !dlocki_servers_find(search, true)) {
+        return false;
     }
     if (search->key_count > 1) {
         qsort(search->keys, search->key_count, sizeof *search->keys, dlocki_found_compare);
     }
-    return true;
+    for (i = 0; i < search->key_count; i++) {   /* a key may have been found several times */
+        if (kept == 0 || dlocki_found_compare(&search->keys[kept - 1], &search->keys[i]) != 0) {
+            memmove(&search->keys[kept++], &search->keys[i], sizeof *search->keys);
+        }
+    }
+    search->key_count = kept;
+    return map == search->stores.map || dlocki_say_moving(&search->why);
 }

@@ -46,6 +46,7 @@ typedef struct dlocki_stores {
     int numbers[DLOCKI_MEMBERS_MAX];   /* as in dlocki_query                                  */
     int enough;                        /* any this many know every lock; 0 = the keys differ  */
     bool are_unknown;                  /* there are several, but they have not been named     */
+    uint64_t map;                      /* a checksum of which server has which keys           */
 } dlocki_stores;
 
 /* Hooks of a factory that has several nodes. The last three may be NULL. */

@@ -195,7 +195,8 @@ static unsigned dlocki_in_command(dlocki_record *lock, const dlocki_event *in)
     case DLOCKI_EVENT_OVERDUE:
         lock->_unsure = lock->_unsure || in->kind != DLOCKI_EVENT_CUT_UNSENT;
         /* A second break would take the lock from the next holder. */
-        if ((lock->_phase == DLOCKI_PHASE_BREAK && lock->_unsure) || !dlocki_may_resend(lock)) {
+        if ((lock->_phase == DLOCKI_PHASE_BREAK && lock->_unsure) || !dlocki_may_resend(lock) ||
+            (lock->_phase == DLOCKI_PHASE_QUERY && lock->_subject.query->is_single)) {
             return dlocki_command_fail(lock, in, DLOCK_UNREACHABLE);
         }
         return dlocki_bounce(lock, in);

@@ -49,6 +49,8 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.crowded = lock->_place > 0;
     } else if (lock->_phase == DLOCKI_PHASE_QUERY) {
         command.query = lock->_subject.query;
+        command.whole = command.query->script != 0;   /* or each of a round would get NOSCRIPT */
+        command.kind = command.whole ? DLOCKI_COMMAND_LIST : DLOCKI_COMMAND_QUERY;
     } else if (lock->_phase == DLOCKI_PHASE_ASK && dlocki_queues(lock)) {
         command.letter = dlocki_letter(lock, subscribed);
         command.score = lock->_score;

@@ -138,3 +138,40 @@ static bool dlocki_client_read(dlocki_part line, bool waits, dlock_client *clien
     }
     return true;
 }
+
+/* The first line of a reply of clients.lua. */
+typedef struct dlocki_heading {
+    dlock_info info;   /* without another library's value */
+    int64_t now_us;    /* 0 = unknown                     */
+    bool has_names;    /* this user may run CLIENT LIST   */
+} dlocki_heading;
+
+/* Cuts that line off the reply. False: it is malformed. */
+static bool dlocki_heading_read(dlocki_part *reply, dlocki_heading *heading)
+{
+    dlocki_part line = dlocki_part_next(reply, '\n');
+    dlock_info *info = &heading->info;
+    int64_t numbers[6];
+    dlocki_part owner;
+    int i;
+    memset(heading, 0, sizeof *heading);
+    for (i = 0; i < 6; i++) {
+        if (!dlocki_number(dlocki_part_next(&line, ' '), DLOCKI_NUMBER_MAX, &numbers[i])) {
+            return false;
+        }
+    }
+    owner = dlocki_part_next(&line, ' ');
+    info->held = numbers[0] > 0;
+    info->remaining_ms = info->held ? numbers[0] - 2 : 0;
+    info->fence = (uint64_t)numbers[1];
+    info->waiters = numbers[2];
+    info->holders = numbers[3];
+    info->seat = -1;
+    info->foreign = owner.from < owner.to && !dlocki_is_owner(owner.from, dlocki_length(owner));
+    dlocki_part_print(owner, info->owner, info->foreign ? 1 : sizeof info->owner);
+    info->finished = dlocki_label_read(info->label, line.from,
+                                       dlocki_length(line) < 64 ? dlocki_length(line) : 64);
+    heading->now_us = numbers[4];
+    heading->has_names = numbers[5] != 0;
+    return true;
+}

@@ -32,7 +32,8 @@ enum dlocki_command_kind {
     DLOCKI_COMMAND_RELEASE,
     DLOCKI_COMMAND_INSPECT,
     DLOCKI_COMMAND_BREAK,
-    DLOCKI_COMMAND_QUERY     /* dlock_server_command; the key is its argument          */
+    DLOCKI_COMMAND_QUERY,    /* dlock_server_command; the key is its argument          */
+    DLOCKI_COMMAND_LIST      /* a query that runs a script                             */
 };
 
 /* Receives a whole reply as text, one element on each line. What does not fit is cut off. */
@@ -48,9 +49,10 @@ typedef struct dlocki_query {
     const char *command;
     dlocki_text reply;
     int script;            /* runs instead of the command; 0 = none                        */
-    const char *cursor;    /* for DLOCKI_SCRIPT_SCAN, whose key is the pattern             */
+    const char *argument;  /* of the script; DLOCKI_SCRIPT_SCAN gets its pattern as a key  */
     int server;            /* a quorum's node or a cluster's member, from 1; 0 = any       */
     bool by_key;           /* it goes to its key's server, and the key is not its argument */
+    bool is_single;        /* it is not sent again after a connection has failed           */
 } dlocki_query;
 
 /* How a lock is released where scripts are forbidden, in the order in which they are tried. */
@@ -202,7 +204,7 @@ static inline int dlocki_script_of(const dlocki_command *command)
         return DLOCKI_SCRIPT_INSPECT;
     case DLOCKI_COMMAND_BREAK:
         return DLOCKI_SCRIPT_BREAK;
-    case DLOCKI_COMMAND_QUERY:
+    case DLOCKI_COMMAND_LIST:
         return command->query->script;
     default:
         return DLOCKI_SCRIPT_NONE;
@@ -406,11 +408,8 @@ static void dlocki_put_query(dlocki_out *out, const dlocki_command *command)
 static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *command)
 {
     bool scans = command->query->script == DLOCKI_SCRIPT_SCAN;
-    dlocki_put_script(out, command, scans ? 0 : 4, scans ? 3 : 0);
-    if (scans) {
-        dlocki_put_text(out, command->query->cursor);
-        dlocki_put_number(out, DLOCK_KEY_MAX);
-    }
+    dlocki_put_script(out, command, scans ? 0 : 4, scans ? 2 : 1);
+    dlocki_put_text(out, command->query->argument);
 }
 
 static void dlocki_put_break(dlocki_out *out, const dlocki_command *command)
@@ -470,7 +469,10 @@ static bool dlocki_put_command(dlocki_out *out, const dlocki_command *command)
         }
         break;
     case DLOCKI_COMMAND_QUERY:
-        (command->query->script != 0 ? dlocki_put_query_script : dlocki_put_query)(out, command);
+        dlocki_put_query(out, command);
+        break;
+    case DLOCKI_COMMAND_LIST:
+        dlocki_put_query_script(out, command);
         break;
     case DLOCKI_COMMAND_BREAK:
         dlocki_put_break(out, command);

@@ -35,6 +35,11 @@
 #define DLOCKI_LUA_NEEDS_NO_CLOCK (-1)  /* the score in its ask */
 #define DLOCKI_LUA_UNKNOWN_TIME 1     /* the time in a reply, if TIME has failed */
 
+/* How a search reads the keys. */
+#define DLOCKI_LUA_SCAN_ASKS 0       /* only 'offer', if the user may run CLIENT NO-TOUCH */
+#define DLOCKI_LUA_SCAN_SPARING 1    /* it reads as few values as it can */
+#define DLOCKI_LUA_SCAN_UNTOUCHED 2  /* CLIENT NO-TOUCH is on */
+
 #define DLOCKI_LUA_NO_SEAT (-1)
 #define DLOCKI_LUA_TEXT_MAX 64  /* bytes of a holder or a label in the reply of inspect */
 
@@ -689,6 +694,33 @@ static const char dlocki_lua_finish_release[] =
     "end\n";
 #define DLOCKI_INCLUDE_FINISH_RELEASE DLOCKI_INCLUDE_MARK "\024"
 
+/* src/scripts/shared/may_call.lua */
+static const char dlocki_lua_may_call[] =
+    /* May this user run the command? A denied one would be an entry in ACL LOG, even if its */
+    /* error is caught. Before Redis 7 a script cannot ask, and the answer is `unknown`. */
+    "local function may_call(unknown, ...)\n"
+      "if not redis.acl_check_cmd then return unknown end\n"
+      "local exists, may = pcall(redis.acl_check_cmd, ...)\n"
+      "return exists and may\n"
+    "end\n";
+#define DLOCKI_INCLUDE_MAY_CALL DLOCKI_INCLUDE_MARK "\025"
+
+/* src/scripts/shared/replica_error.lua */
+static const char dlocki_lua_replica_error[] =
+    /* Returns an error reply on a replica, which may lack a lock that is held. */
+    /* Without INFO, a replica shows by rejecting a write. This one changes nothing. */
+    "local function replica_error()\n"
+      DLOCKI_INCLUDE_MAY_CALL
+      "local role = may_call(false, 'INFO', 'replication') and try('INFO', 'replication')\n"
+      "if type(role) ~= 'string' then\n"
+        "role = may_call(true, 'ZREM', queue_key, '') and try('ZREM', queue_key, '')\n"
+        "role = type(role) == 'table' and role.err or ''\n"
+      "end\n"
+      "return (string.find(role, 'role:slave') or string.find(role, 'READONLY')) and\n"
+        "{err = 'READONLY This server is a replica.'}\n"
+    "end\n";
+#define DLOCKI_INCLUDE_REPLICA_ERROR DLOCKI_INCLUDE_MARK "\026"
+
 /* src/scripts/shared/leave_mark.lua */
 static const char dlocki_lua_leave_mark[] =
     /* Records a quorum's break, which has this `number` on all servers, and succeeds within */
@@ -710,7 +742,7 @@ static const char dlocki_lua_leave_mark[] =
       DLOCKI_INCLUDE_KEEP_FENCE
       "keep_fence(ends - now_ms + 86400000)\n"  /* DLOCKI_MARK_MS */
     "end\n";
-#define DLOCKI_INCLUDE_LEAVE_MARK DLOCKI_INCLUDE_MARK "\025"
+#define DLOCKI_INCLUDE_LEAVE_MARK DLOCKI_INCLUDE_MARK "\027"
 
 /* src/scripts/break.lua */
 static const char dlocki_lua_break[] =
@@ -726,6 +758,7 @@ static const char dlocki_lua_break[] =
     DLOCKI_INCLUDE_COMMON_FENCE
     DLOCKI_INCLUDE_SERVE_QUEUE
     DLOCKI_INCLUDE_FINISH_RELEASE
+    DLOCKI_INCLUDE_REPLICA_ERROR
     DLOCKI_INCLUDE_LEAVE_MARK
 
     /* A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes. */
@@ -753,7 +786,7 @@ static const char dlocki_lua_break[] =
 
     "local now, no_clock = read_clock()\n"
     "local unmarked = mark and (no_clock or leave_mark(mark, span, now))\n"
-    "if not holder then return unmarked or 0 end\n"
+    "if not holder then return unmarked or replica_error() or 0 end\n"
 
     "local owners = {holder}\n"
     "if common_fence(holder) then\n"
@@ -779,54 +812,7 @@ static const char dlocki_lua_label_of[] =
       "if string.sub(stored, 1, #holder + 1) ~= holder .. ' ' then return '' end\n"
       "return string.sub(stored, #holder + 2, #holder + 1 + 64)\n"  /* TEXT_MAX */
     "end\n";
-#define DLOCKI_INCLUDE_LABEL_OF DLOCKI_INCLUDE_MARK "\026"
-
-/* src/scripts/clients.lua */
-static const char dlocki_lua_clients[] =
-    DLOCKI_INCLUDE_PRELUDE
-    /* Lists a lock's sharers and waiters. KEYS: lock, queue, fence, label. Replies with lines: */
-    /*   t now                          the server's time, if this user may read it */
-    /*   s owner seat+1 lease label     a sharer; 0 for a reader */
-    /*   w owner kind waited is_dead    a waiter, in the order of the queue */
-    /* What this user may not read is left out. */
-    DLOCKI_INCLUDE_READ_CLOCK
-    DLOCKI_INCLUDE_COMMON_FENCE
-    DLOCKI_INCLUDE_PARSE_TICKET
-    DLOCKI_INCLUDE_LABEL_OF
-
-    "local now = read_clock()\n"
-    "local lines = {'t ' .. (now or 0)}\n"
-    "if not now then return lines end\n"
-
-    "local function add(format, ...)\n"
-      "lines[#lines + 1] = string.format(format, ...)\n"
-    "end\n"
-
-    "if common_fence(try('GETRANGE', lock_key, '0', '36')) then\n"  /* DLOCKI_OWNER_LENGTH */
-      "local sharers = try('ZRANGEBYSCORE', fence_key, '-inf', '(-' .. now, 'WITHSCORES',\n"
-        "'LIMIT', '0', '500')\n"  /* DLOCK_LISTED_MAX */
-      "for i = 1, #sharers, 2 do\n"
-        "local owner, ends = sharers[i], -sharers[i + 1]\n"
-        "local score = tonumber(try('ZSCORE', fence_key, string.sub(owner, 5)) or nil)\n"
-        /* NO_SEAT, DLOCKI_SEATS, DLOCKI_SEATS */
-        "local seat = math.floor(score or (-1) - 1048576) + 1048576\n"
-        "local label = score and label_of(owner, try('HGET', KEYS[4], seat)) or ''\n"
-        "add('s %s %.0f %.0f %s', owner, seat + 1, (ends - now) / 1000,\n"
-          "(string.gsub(label, '%c', '?')))\n"
-      "end\n"
-    "end\n"
-
-    /* DLOCK_LISTED_MAX */
-    "local tickets = try('ZRANGE', queue_key, '0', 500 - 1, 'WITHSCORES')\n"
-    "for i = 1, #tickets, 2 do\n"
-      "local owner, _, kind = parse_ticket(tickets[i])\n"
-      "if owner then\n"
-        "local heard = try('PUBSUB', 'NUMSUB', 'dlock:' .. string.sub(owner, 5, 20))[2]\n"
-        "add('w %s %s %.0f %s', owner, kind or 'g', math.max(0, (now - tickets[i + 1]) / 1000),\n"
-          "tonumber(heard) == 0 and '1' or '0')\n"
-      "end\n"
-    "end\n"
-    "return lines\n";
+#define DLOCKI_INCLUDE_LABEL_OF DLOCKI_INCLUDE_MARK "\030"
 
 /* src/scripts/inspect.lua */
 static const char dlocki_lua_inspect[] =
@@ -839,6 +825,11 @@ static const char dlocki_lua_inspect[] =
 
     DLOCKI_INCLUDE_COMMON_FENCE
     DLOCKI_INCLUDE_LABEL_OF
+    DLOCKI_INCLUDE_MAY_CALL
+    DLOCKI_INCLUDE_REPLICA_ERROR
+
+    "local no_master = replica_error()\n"
+    "if no_master then return no_master end\n"
 
     /* Returns the first seat from `seat` on that has a live holder, its owner and its lease. */
     "local function next_seated(seat, now)\n"
@@ -858,13 +849,15 @@ static const char dlocki_lua_inspect[] =
     "local lease = call('PTTL', lock_key)\n"
     /* Kvrocks: nil */
     "local holder = call('GETRANGE', lock_key, '0', 64 - 1) or ''\n"  /* TEXT_MAX */
-    "local fence, stored_label = common_fence(holder), try('GET', label_key)\n"
+    "local fence = common_fence(holder)\n"
+    "local stored_label = not fence and try('GET', label_key)\n"
     "local holders, seat\n"
     "if fence then\n"
       DLOCKI_INCLUDE_READ_CLOCK
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
-      "holder, holders = '', tonumber(try('ZCOUNT', fence_key, '-inf', '(-' .. now)) or 1\n"
+      "holder, holders = '', may_call(true, 'ZCOUNT', fence_key, '0', '0') and\n"
+        "tonumber(try('ZCOUNT', fence_key, '-inf', '(-' .. now)) or 1\n"
       "if from_seat then seat, holder, lease = next_seated(from_seat, now) end\n"
       "stored_label = seat and try('HGET', label_key, seat)\n"
     "elseif from_seat == '0' and lease ~= (-2) then\n"  /* NO_KEY */
@@ -876,6 +869,89 @@ static const char dlocki_lua_inspect[] =
     "if fence < 1 or fence >= 9007199254740992 then fence = 0 end\n"  /* DLOCKI_EXACT */
     "local waiters = tonumber(try('ZCARD', queue_key)) or 0\n"
     "return {lease, fence, waiters, holder, label_of(holder, stored_label), holders, seat}\n";
+#define DLOCKI_INCLUDE_INSPECT DLOCKI_INCLUDE_MARK "\031"
+
+/* src/scripts/clients.lua */
+static const char dlocki_lua_clients[] =
+    DLOCKI_INCLUDE_PRELUDE
+    /* Describes a lock, its sharers and its waiters. KEYS: lock, queue, fence, label. */
+    /* ARGV: the first seat to list, and the most sharers and waiters, in one string. */
+    /* Replies with lines: */
+    /*   lease+2 fence waiters holders now names owner label */
+    /*       as from inspect. `now` is the server's time, or 0; `names` is 1 if this user may */
+    /*       run CLIENT LIST; the owner is '?' for another library's value */
+    /*   s owner seat+1 lease label     a sharer; 0 for a reader */
+    /*   w owner kind waited is_dead    a waiter, in the order of the queue */
+    /* The sharers and waiters that this user may not read are left out. */
+    "local first_seat, most = string.match(ARGV[1], '(%d+) (%d+)')\n"
+    "local function inspect(ARGV)\n"  /* luacheck: no unused args */
+      DLOCKI_INCLUDE_INSPECT
+    "end\n"
+    "local lock = inspect({})\n"
+    "if lock.err then return lock end\n"
+
+    DLOCKI_INCLUDE_READ_CLOCK
+    DLOCKI_INCLUDE_PARSE_TICKET
+    DLOCKI_INCLUDE_LABEL_OF
+    DLOCKI_INCLUDE_MAY_CALL
+
+    "local lines = {}\n"
+    "local function add(format, ...)\n"
+      "lines[#lines + 1] = string.format(format, ...)\n"
+    "end\n"
+    "local function printable(label) return (string.gsub(label, '%c', '?')) end\n"
+    "local function read(...) return may_call(true, ...) and try(...) or {} end\n"
+
+    "local now = may_call(true, 'TIME') and read_clock()\n"
+    "local is_alone = lock[1] ~= (-2) and not lock[6]\n"  /* NO_KEY */
+    /* DLOCKI_OWNER_LENGTH */
+    "local holder = #lock[4] == 36 and string.match(lock[4], '^dl1%-%x+$')\n"
+    "add('%.0f %.0f %.0f %.0f %s %s %s %s',\n"
+      "math.min(lock[1] + 2, 9007199254740992 - 1), lock[2], lock[3],\n"  /* DLOCKI_EXACT */
+      "lock[6] or is_alone and 1 or 0, now or '0',\n"
+      "may_call(true, 'CLIENT', 'LIST') and '1' or '0',\n"
+      "holder or is_alone and '?' or '', printable(lock[5]))\n"
+    "if not now then return lines end\n"
+
+    "local function add_sharer(owner, seat, ends)\n"
+      "if ends <= now + 0 or #lines > most + 0 then return end\n"
+      /* NO_SEAT */
+      "local label = seat ~= (-1) and label_of(owner, read('HGET', KEYS[4], seat)) or ''\n"
+      "add('s %s %.0f %.0f %s', owner, seat + 1, (ends - now) / 1000, printable(label))\n"
+    "end\n"
+
+    /* Seats whose lease has ended take no line, so this may need several parts. */
+    "local from = lock[6] and first_seat - 1048576\n"  /* DLOCKI_SEATS */
+    "while from and #lines <= most + 0 do\n"
+      "local seats =\n"
+        "read('ZRANGEBYSCORE', fence_key, from, '(0', 'WITHSCORES', 'LIMIT', '0', most)\n"
+      "from = nil\n"
+      "for i = 1, #seats, 2 do\n"
+        "local owner, score = 'dl1-' .. seats[i], math.floor(seats[i + 1])\n"
+        /* DLOCKI_SEATS */
+        "add_sharer(owner, score + 1048576, -(call('ZSCORE', fence_key, owner) or 0))\n"
+        "from = score + 1\n"
+      "end\n"
+    "end\n"
+    "local leases = lock[6] and #lines <= most + 0 and lock[6] >= #lines and\n"
+      "read('ZRANGEBYSCORE', fence_key, '-inf', '(-' .. now, 'WITHSCORES', 'LIMIT', '0', most)\n"
+    "for i = 1, leases and #leases or 0, 2 do\n"
+      "if not call('ZSCORE', fence_key, string.sub(leases[i], 5)) then\n"
+        "add_sharer(leases[i], (-1), -leases[i + 1])\n"  /* NO_SEAT */
+      "end\n"
+    "end\n"
+
+    "local tickets =\n"
+      "lock[3] > 0 and read('ZRANGE', queue_key, '0', most - 1, 'WITHSCORES') or {}\n"
+    "for i = 1, #tickets, 2 do\n"
+      "local owner, _, kind = parse_ticket(tickets[i])\n"
+      "if owner then\n"
+        "local heard = read('PUBSUB', 'NUMSUB', 'dlock:' .. string.sub(owner, 5, 20))[2]\n"
+        "add('w %s %s %.0f %s', owner, kind or 'g', math.max(0, (now - tickets[i + 1]) / 1000),\n"
+          "tonumber(heard) == 0 and '1' or '0')\n"
+      "end\n"
+    "end\n"
+    "return lines\n";
 
 /* src/scripts/shared/count_sharers.lua */
 static const char dlocki_lua_count_sharers[] =
@@ -892,7 +968,7 @@ static const char dlocki_lua_count_sharers[] =
       "if type(count) == 'table' then return nil, count end\n"
       "return count\n"
     "end\n";
-#define DLOCKI_INCLUDE_COUNT_SHARERS DLOCKI_INCLUDE_MARK "\027"
+#define DLOCKI_INCLUDE_COUNT_SHARERS DLOCKI_INCLUDE_MARK "\032"
 
 /* src/scripts/join.lua */
 static const char dlocki_lua_join[] =
@@ -1013,7 +1089,7 @@ static const char dlocki_lua_trim_fence[] =
         "try('PEXPIRE', fence_key, span)\n"
       "end\n"
     "end\n";
-#define DLOCKI_INCLUDE_TRIM_FENCE DLOCKI_INCLUDE_MARK "\030"
+#define DLOCKI_INCLUDE_TRIM_FENCE DLOCKI_INCLUDE_MARK "\033"
 
 /* src/scripts/release.lua */
 static const char dlocki_lua_release[] =
@@ -1100,54 +1176,158 @@ static const char dlocki_lua_release[] =
     DLOCKI_INCLUDE_FINISH_RELEASE
     "return flags + finish_release(stop, before, count, inbox)\n";
 
+/* src/scripts/shared/lock_test.lua */
+static const char dlocki_lua_lock_test[] =
+    /* Returns a function that says whether a string is a lock with an expiry, and whether that */
+    /* function also takes keys of other types. Reading a value counts as a use of its key, and */
+    /* misleads eviction. So unless `is_untouched`, tests that do not count come first. */
+    "local function lock_test(is_untouched)\n"
+      DLOCKI_INCLUDE_MAY_CALL
+      "local function expires(key) return call('PTTL', key) >= 0 end\n"
+      "local function has_owner(key)\n"
+        "local value = call('GETRANGE', key, '0', '36') or ''\n"  /* DLOCKI_OWNER_LENGTH */
+        "return #value == 36 and string.find(value, '^dl1%-%x+$')\n"  /* DLOCKI_OWNER_LENGTH */
+      "end\n"
+      "if is_untouched then return function(key) return has_owner(key) and expires(key) end end\n"
+
+      "local tests = {expires}\n"
+      "local function add_test(name, word, passes)\n"
+        "local may_all = may_call(false, name, word, '')\n"
+        "tests[#tests + 1] = function(key)\n"
+          "return not (may_all or may_call(false, name, word, key)) or\n"
+            "passes(call(name, word, key) or 0, #key)\n"
+        "end\n"
+        "return may_all\n"
+      "end\n"
+      /* Redis 7.0 always embeds an owner, and adds 34 bytes or more. Later versions vary. */
+      "local is_7_0 = redis.acl_check_cmd and (redis['REDIS_VERSION_NUM'] or 0x70200) < 0x70200\n"
+      "local least = is_7_0 and 36 + 34 or 0\n"  /* DLOCKI_OWNER_LENGTH */
+      "local takes_any_type =\n"
+        "is_7_0 and add_test('OBJECT', 'ENCODING', function(is) return is == 'embstr' end)\n"
+      "add_test('MEMORY', 'USAGE', function(size, length)\n"
+        "return size >= length + least and size < 2 * length + 160\n"
+      "end)\n"
+      "return function(key)\n"
+        "for i = 1, #tests do\n"
+          "local test = tests[i]\n"
+          "if not test(key) then\n"  /* the next key is likely to fail the same test */
+            "tests[i], tests[1] = tests[1], test\n"
+            "return false\n"
+          "end\n"
+        "end\n"
+        "return has_owner(key)\n"
+      "end, takes_any_type\n"
+    "end\n";
+#define DLOCKI_INCLUDE_LOCK_TEST DLOCKI_INCLUDE_MARK "\034"
+
 /* src/scripts/scan.lua */
 static const char dlocki_lua_scan[] =
     DLOCKI_INCLUDE_PRELUDE
     /* Searches a part of the server's keys for held locks. It has no KEYS, because it finds */
-    /* them. ARGV: a pattern, the cursor of SCAN, and the length of the longest key. */
-    /* Replies {next cursor, key, ...} with percent codes for control bytes and '%'; or */
-    /* {'denied'}. Keys that this user may not read are left out. */
-    "local pattern, cursor, longest = ARGV[1], ARGV[2], ARGV[3] + 0\n"
+    /* them. ARGV: a pattern, and these words in one string: */
+    /*   the length of the longest key; the number of a cluster's masters, or 0; the way to */
+    /*   read (SCAN_ASKS and so on); the cursors for locks and for helper keys, 'x' once done. */
+    /* Replies {both cursors, 'k' .. key, ...} with percent codes for control bytes and '%'; */
+    /* or with one word: offer, denied, long or moving. */
+    /* Only the keys that this user may not use are left out. Any other error is a failure. */
+    DLOCKI_INCLUDE_MAY_CALL
+    DLOCKI_INCLUDE_LOCK_TEST
+    "local pattern = ARGV[1]\n"
+    "local longest, masters, way, cursor, helper_cursor =\n"
+      "string.match(ARGV[2], '(%d+) (%d+) (%d+) (%S+) (%S+)')\n"
+    "local is_cluster, is_whole, reply = masters ~= '0', pattern == '*', {''}\n"
+    "if way + 0 == 0 and may_call(false, 'CLIENT', 'NO-TOUCH', 'ON') then\n"  /* SCAN_ASKS */
+      "return {'offer'}\n"
+    "end\n"
 
-    /* DLOCKI_SCAN_COUNT */
-    "local found = try('SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000')\n"
-    "if found.err then return {'denied'} end\n"
+    /* Either command tests the key. A user who lacks the other one must get its error. */
+    "local function may_use(key)\n"
+      "if redis.acl_check_cmd then\n"
+        "return may_call(true, 'GETRANGE', key, '0', '0') or\n"
+          "may_call(true, 'EVAL', '', '1', key)\n"
+      "end\n"
+      "local exists = try('EXISTS', key)\n"  /* Redis 6.2 can only try */
+      "return type(exists) ~= 'table' or not string.find(exists.err, 'access at least')\n"
+    "end\n"
+    "local may_use_all = may_use('')\n"
 
-    /* The same names as in protocol/keys.h. */
+    /* The same names as in protocol/keys.h. nil: a cluster has them in another slot. */
     "local function helper_of(key, name)\n"
-      "return string.find(key, '^[^{]*{[^}]+}') and key .. ':dlock:' .. name or\n"
-        "'{' .. key .. '}:' .. name\n"
+      "if string.find(key, '^[^{]*{[^}]+}') then return key .. ':dlock:' .. name end\n"
+      "if not (is_cluster and string.find(key, '}')) then return '{' .. key .. '}:' .. name end\n"
     "end\n"
 
-    /* Reading a value counts as a use of its key, and would mislead eviction. So data without */
-    /* an expiry is not read. Another library's lock shows only by its queue. */
-    "local function is_lock(key)\n"
-      "local lease = try('PTTL', key)\n"
-      "if lease == (-1) then\n"  /* NO_EXPIRY */
-        "if try('EXISTS', helper_of(key, 'fence'), helper_of(key, 'queue')) == 0 then\n"
-          "return false\n"
+    /* Another library's lock shows only by its queue, and a lock that never expires only by */
+    /* its fence. The queue counts twice. */
+    "local function has_helpers(key)\n"
+      "local queue, fence = helper_of(key, 'queue'), helper_of(key, 'fence')\n"
+      "local score = queue and (may_use_all or may_use(queue) and may_use(fence)) and\n"
+        "call('EXISTS', queue, queue, fence) or 0\n"
+      "local lease = score > 0 and call('PTTL', key)\n"
+      "return lease == (-1) or score > 1 and lease ~= (-2)\n"  /* NO_EXPIRY, NO_KEY */
+    "end\n"
+
+    "local function add(key)\n"
+      "if #key > longest + 0 then error('long', 0) end\n"
+      "reply[#reply + 1] = 'k' .. string.gsub(key, '[%c%%]', function(byte)\n"
+        "return string.format('%%%02x', string.byte(byte))\n"
+      "end)\n"
+    "end\n"
+
+    /* Returns the keys, and the next cursor. */
+    "local function scan(from, ...)\n"
+      "if from == 'x' then return {}, from end\n"
+      "local found = try('SCAN', from, 'COUNT', '1000', ...)\n"  /* DLOCKI_SCAN_COUNT */
+      "if found.err then error('denied', 0) end\n"
+      "return found[2], found[1] .. '' == '0' and 'x' or found[1] .. ''\n"
+    "end\n"
+
+    /* A second SCAN for helper keys is cheaper than a lookup for each key, but cannot apply a */
+    /* pattern. If the test takes keys of any type, one SCAN serves for both. */
+    "local function search()\n"
+      "local suffix = ':[qf][ue][en][uc]e'\n"  /* queue or fence */
+      "local keys, next_cursor, names\n"
+      "local is_lock, takes_any_type = lock_test(way + 0 == 2)\n"  /* SCAN_UNTOUCHED */
+      "if is_whole and takes_any_type then\n"
+        "keys, next_cursor = scan(cursor)\n"
+        "names, helper_cursor = keys, next_cursor\n"
+      "else\n"
+        "keys, next_cursor = scan(cursor, 'MATCH', pattern, 'TYPE', 'string')\n"
+        "names, helper_cursor =\n"
+          "scan(is_whole and helper_cursor or 'x', 'MATCH', '*' .. suffix, 'TYPE', 'zset')\n"
+      "end\n"
+      "for i = 1, #keys do\n"
+        "local key = keys[i]\n"
+        "if (may_use_all or may_use(key)) and\n"
+          "(is_lock(key) or not is_whole and has_helpers(key)) then\n"
+          "add(key)\n"
         "end\n"
-      "elseif type(lease) ~= 'number' then\n"
-        "return false\n"
       "end\n"
-      "local value = try('GETRANGE', key, '0', '36')\n"  /* DLOCKI_OWNER_LENGTH */
-      "if type(value) ~= 'string' then return false end\n"
-      "return #value == 36 and string.find(value, '^dl1%-%x+$') or\n"  /* DLOCKI_OWNER_LENGTH */
-        "try('EXISTS', helper_of(key, 'queue')) == 1\n"
+      "local find, match = string.find, string.match\n"
+      "for i = 1, #names do\n"
+        "local name = names[i]\n"
+        "local key = find(name, suffix, -6) and\n"
+          "(match(name, '^(.+):dlock:%l+$') or match(name, '^{(.+)}:'))\n"
+        "if key and helper_of(key, string.sub(name, -5)) == name and\n"
+          "(may_use_all or may_use(key)) and has_helpers(key) then\n"
+          "add(key)\n"
+        "end\n"
+      "end\n"
+      "reply[1] = next_cursor .. ' ' .. helper_cursor\n"
+      /* A key can move to a master that was searched already, or that is not in the map. */
+      "local nodes = is_cluster and (cursor == '0' or next_cursor == 'x') and\n"
+        "may_call(false, 'CLUSTER', 'NODES') and try('CLUSTER', 'NODES')\n"
+      "if type(nodes) == 'string' and (string.find(nodes, ' %[%d+%-[<>]') or\n"
+        "select(2, string.gsub(nodes, 'connected %d', '')) > masters + 0) then\n"
+        "error('moving', 0)\n"
+      "end\n"
     "end\n"
 
-    "local function coded(byte)\n"
-      "return string.format('%%%02x', string.byte(byte))\n"
-    "end\n"
-
-    "local reply, keys = {found[1] .. ''}, found[2]\n"
-    "for i = 1, #keys do\n"
-      "local key = keys[i]\n"
-      "if #key <= longest and is_lock(key) then\n"
-        "reply[#reply + 1] = string.gsub(key, '[%c%%]', coded)\n"
-      "end\n"
-    "end\n"
-    "return reply\n";
+    "local has_searched, why = pcall(search)\n"
+    "if has_searched then return reply end\n"
+    "why = type(why) == 'table' and why.err or why\n"
+    "if string.find(why, 'non local key') then return {'moving'} end\n"
+    "return string.find(why, '^%l+$') and {why} or {err = why}\n";
 
 static const char *const dlocki_lua_included[] = {
     "",
@@ -1171,21 +1351,25 @@ static const char *const dlocki_lua_included[] = {
     dlocki_lua_label_seat,
     dlocki_lua_prolong,
     dlocki_lua_finish_release,
+    dlocki_lua_may_call,
+    dlocki_lua_replica_error,
     dlocki_lua_leave_mark,
     dlocki_lua_label_of,
+    dlocki_lua_inspect,
     dlocki_lua_count_sharers,
     dlocki_lua_trim_fence,
+    dlocki_lua_lock_test,
 };
 
 #define DLOCKI_LUA_ACQUIRE_SHA1 "690a0787dc05ac00e9eafb472b4fe58ce0570af5"
 #define DLOCKI_LUA_ADOPT_SHA1 "e179313ad04b2749b9404d1350d1e38996215930"
-#define DLOCKI_LUA_BREAK_SHA1 "fa8d2f761de460fc2fabb5cae2caf9ee9cbbfa5f"
-#define DLOCKI_LUA_CLIENTS_SHA1 "f946b25a46fb92656d660f2b74a12f563e76aa8f"
+#define DLOCKI_LUA_BREAK_SHA1 "538f0aadaf76bc8bf815319bf9758c933a3d902f"
+#define DLOCKI_LUA_CLIENTS_SHA1 "36c6a73e1a553c57ed89d6029f0c8dc7701e3f62"
 #define DLOCKI_LUA_EXTEND_SHA1 "730af58055307c11296aafadf5d82e7404128c72"
-#define DLOCKI_LUA_INSPECT_SHA1 "e8e12f502e23c45f3ca39325868a2b1f25de6cb1"
+#define DLOCKI_LUA_INSPECT_SHA1 "ed598e94110ad54cd9aab2ffeed08df2ef79302c"
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
 #define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
 #define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
-#define DLOCKI_LUA_SCAN_SHA1 "0728084646c2d587cdb64949e91f42919a9b83d7"
+#define DLOCKI_LUA_SCAN_SHA1 "79a149b8ec46635e704a387b5586d7311037f792"
 #define DLOCKI_SCRIPT_MAX ((size_t)14528)   /* bytes of the longest script */
 /* clang-format on */

@@ -12,7 +12,7 @@ typedef struct dlocki_reply {
     int count;     /* of an array                                                    */
     bool strange;  /* none of our commands has a reply of this shape                 */
     bool is_long;  /* the command may be answered by an array of any length          */
-    bool is_map;   /* and by arrays within arrays: see dlocki_reply_map              */
+    bool is_map;   /* and the arrays within it are wanted: see dlocki_reply_map      */
     size_t most_fed;   /* the most bytes that the reader's buffer has held           */
     dlocki_text *copy;   /* NULL: only the beginning is kept, in the members below   */
     int64_t values[DLOCKI_VALUE_MAX];   /* an integer, or those in an array          */
@@ -45,11 +45,23 @@ static void dlocki_names_copy(dlocki_text *copy, const char *bytes, size_t count
     }
 }
 
-/* Appends a value to the copy of the reply. False: its index is too large for `values`. */
+static int dlocki_reply_depth(const redisReadTask *task)
+{
+    int depth = 0;
+    for (; task->parent != NULL; task = task->parent) {
+        depth++;
+    }
+    return depth;
+}
+
+/* Appends a value to the copy of the reply. False: it has no place in `values`. */
 static bool dlocki_reply_copy(const redisReadTask *task, const char *bytes, size_t count)
 {
     dlocki_text *copy = ((dlocki_reply *)task->privdata)->copy;
     int index = task->parent != NULL ? task->idx : 0;
+    if (dlocki_reply_depth(task) > 1) {   /* the modules in the reply to HELLO */
+        return false;
+    }
     if (copy != NULL && copy->only_names) {
         dlocki_names_copy(copy, bytes, count);
     } else if (copy != NULL) {
@@ -64,15 +76,6 @@ static bool dlocki_reply_copy(const redisReadTask *task, const char *bytes, size
         copy->bytes[copy->length] = 0;
     }
     return index < DLOCKI_VALUE_MAX;
-}
-
-static int dlocki_reply_depth(const redisReadTask *task)
-{
-    int depth = 0;
-    for (; task->parent != NULL; task = task->parent) {
-        depth++;
-    }
-    return depth;
 }
 
 /* CLUSTER SLOTS replies with {first, last, {host, port, id, ...}, ...} for each range of slots.
@@ -131,7 +134,7 @@ static void *dlocki_reply_array(const redisReadTask *task, int count)
 #endif
 {
     dlocki_reply *reply = (dlocki_reply *)task->privdata;
-    if (reply->is_map && task->parent != NULL && dlocki_reply_depth(task) <= 3) {
+    if (reply->is_long && task->parent != NULL && dlocki_reply_depth(task) <= 3) {
         return reply;
     }
     if (task->parent != NULL || task->type != REDIS_REPLY_ARRAY ||
@@ -166,6 +169,9 @@ static void *dlocki_reply_nil(const redisReadTask *task)
     dlocki_reply *reply = (dlocki_reply *)task->privdata;
     if (reply->is_map && task->parent != NULL) {
         return dlocki_reply_map(task, "", 0);
+    }
+    if (reply->is_long && task->parent != NULL) {   /* the modules in Kvrocks' reply to HELLO */
+        return reply;
     }
     if (task->parent != NULL || task->type == REDIS_REPLY_NIL) {   /* RESP3 has a type for it */
         return dlocki_reply_strange(task);

@@ -362,16 +362,27 @@ static void dlocki_judge_mark(const dlocki_reply *reply, dlocki_verdict *verdict
 /* Is the reply to this command wanted as text, whatever its shape? */
 static bool dlocki_is_query(int kind)
 {
-    return kind == DLOCKI_COMMAND_QUERY || kind == DLOCKI_COMMAND_EPOCH ||
-           kind == DLOCKI_COMMAND_MAP || kind == DLOCKI_COMMAND_SELF;
+    return kind == DLOCKI_COMMAND_QUERY || kind == DLOCKI_COMMAND_LIST ||
+           kind == DLOCKI_COMMAND_EPOCH || kind == DLOCKI_COMMAND_MAP ||
+           kind == DLOCKI_COMMAND_SELF;
 }
 
 /* Any reply but an error is fine. Error texts that speak of locks get a general replacement. */
-static void dlocki_judge_query(const dlocki_reply *reply, dlocki_verdict *verdict)
+static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_judge_query(int kind,
+                                                                  const dlocki_reply *reply,
+                                                                  dlocki_verdict *verdict)
 {
     verdict->kind = DLOCKI_VERDICT_FINE;
+    if (reply->type == REDIS_REPLY_ERROR && kind == DLOCKI_COMMAND_LIST) {   /* it is about locks */
+        dlocki_judge_error(reply->text, verdict);
+        return;
+    }
     if (reply->type == REDIS_REPLY_ERROR) {
         dlocki_classify(reply->text, verdict);
+    } else if (reply->type == REDIS_REPLY_ARRAY && reply->copy != NULL &&
+               (strstr(reply->copy->bytes, "standalone\nrole\nreplica") != NULL ||
+                strstr(reply->copy->bytes, "standalone\nrole\nslave") != NULL)) {
+        dlocki_classify("READONLY", verdict);   /* the reply to HELLO */
     }
     if (dlocki_is_vague(verdict->cause) || verdict->cause == DLOCKI_CAUSE_DENIED) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
@@ -424,7 +435,7 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
     memset(&verdict, 0, sizeof verdict);
     verdict.kind = DLOCKI_VERDICT_GARBAGE;
     if (dlocki_is_query(kind)) {
-        dlocki_judge_query(reply, &verdict);
+        dlocki_judge_query(kind, reply, &verdict);
         return verdict;
     }
     if (reply->type == REDIS_REPLY_ERROR) {

@@ -9,6 +9,7 @@ local read_clock = include 'shared/read_clock'
 local common_fence = include 'shared/common_fence'
 local serve_queue = include 'shared/serve_queue'
 local finish_release = include 'shared/finish_release'
+local replica_error = include 'shared/replica_error'
 local leave_mark = include 'shared/leave_mark'
 
 -- A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes.
@@ -36,7 +37,7 @@ end
 
 local now, no_clock = read_clock()
 local unmarked = mark and (no_clock or leave_mark(mark, span, now))
-if not holder then return unmarked or 0 end
+if not holder then return unmarked or replica_error() or 0 end
 
 local owners = {holder}
 if common_fence(holder) then

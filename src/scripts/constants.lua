@@ -30,5 +30,10 @@ NO_KEY = -2
 NEEDS_NO_CLOCK = -1  -- the score in its ask
 UNKNOWN_TIME = 1     -- the time in a reply, if TIME has failed
 
+-- How a search reads the keys.
+SCAN_ASKS = 0       -- only 'offer', if the user may run CLIENT NO-TOUCH
+SCAN_SPARING = 1    -- it reads as few values as it can
+SCAN_UNTOUCHED = 2  -- CLIENT NO-TOUCH is on
+
 NO_SEAT = -1
 TEXT_MAX = 64  -- bytes of a holder or a label in the reply of inspect

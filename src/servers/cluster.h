@@ -215,6 +215,7 @@ static void dlocki_cluster_stores(const dlock_factory *factory, bool of_all_keys
     int i;
     for (i = 0; of_all_keys && cluster->mapped && i < DLOCKI_SLOTS; i++) {
         int number = cluster->masters[i];
+        stores->map = (stores->map + (unsigned)number) * DLOCKI_MIXER;
         if (number > 0 && !is_master[number]) {
             is_master[number] = true;
             stores->numbers[stores->count++] = number;

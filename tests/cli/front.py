@@ -2,8 +2,9 @@
 
     front.py SOCKET SERVER_SOCKET RULES
 
-The file RULES has the name of that command, a blank, and the bytes of the reply. It is read for
-each command. Only clients that wait for each reply get their replies in order.
+The file RULES has the name of that command, such as EVAL or CLIENT|LIST, a blank, and the bytes of
+the reply. It is read for each command. Only clients that wait for each reply get their replies in
+order.
 """
 import contextlib
 import socket
@@ -33,7 +34,7 @@ class Client(socketserver.StreamRequestHandler):
                 words = [self.read_word() for _ in range(int(head[1:]))]
                 with open(rules_path, "rb") as rules:
                     name, reply = rules.read().split(b" ", 1)
-                if words[0].split()[1] == name:
+                if name in (b"|".join(w.split(b"\r\n")[1] for w in words[:n]) for n in (1, 2)):
                     self.wfile.write(reply)
                 else:
                     server.sendall(head + b"".join(words))

@@ -83,13 +83,21 @@ export DLOCK_URL="unix://$work/front.sock"
 replies EVALSHA '-ERR tenant is suspended\r\n'
 run 20 "$dlock" "$key" true
 check 'an unknown error: the words need -v' eval 'says "-v shows" && ! says tenant'
-for action in "$key true" "status $key" "break $key"; do
+for action in "status $key" "$key true" "break $key"; do
+    [ "$action" = "status $key" ] && first=EVAL || first=EVALSHA
+    replies "$first" '-ERR tenant is suspended\r\n'
     # shellcheck disable=SC2086 # words
     run 20 "$dlock" -v $action
     check "an unknown error: -v $action shows it" says 'the server said: ERR tenant is suspended'
 done
 run 60 "$dlock" doctor
 check 'an unknown error: doctor shows it' says 'the server said: ERR tenant is suspended'
+
+redis set nameless "dl1-$(printf '%032d' 0 | tr 0 a)" ex 600 >/dev/null
+replies 'CLIENT|LIST' 'garbage\r\n'
+run 20 "$dlock" -v -n nameless true
+check "-v: a failed request for the holder's name prints nothing" \
+    eval 'says "held by (name unavailable)" && ! says invalid'
 
 replies EVALSHA "-ERR \\033[2J\\0233 $(printf '%0300d' 0 | tr 0 x)\\r\\n"
 run 20 "$dlock" -v "$key" true

@@ -72,6 +72,34 @@ redis set theirs token px 600000 >/dev/null
 status --json theirs
 check "another library's lock: keeps its value in owner" json 'j["owner"] == "token"'
 
+# ----------------------------------------------------------------------------------------- cost
+
+statistic() { redis info everything | tr -d '\r' | sed -n "s/^$1://p"; }
+redis config resetstat >/dev/null
+status --match 'job:*'
+status --prometheus
+status job:a
+run 20 "$dlock" -v -n job:a true
+check 'CLIENT LIST runs only for a name that is shown' \
+    eval 'says "held by" && is "$(statistic "cmdstat_client|list")" ""'
+
+# 700 seats, of which the lease of every seventh has ended, and a reader.
+redis eval 'local now = redis.call("TIME")[1] * 1000000
+    redis.call("SET", "seats", string.format("dl1-%032.0f", now), "EX", 600)
+    for i = 0, 700 do
+        local digits = string.format("%032d", i)
+        local ends = now + (i % 7 == 6 and -1 or 600) * 1000000
+        redis.call("ZADD", "{seats}:fence", string.format("%.0f", -ends), "dl1-" .. digits)
+        if i < 700 then redis.call("ZADD", "{seats}:fence", i - 1048576, digits) end
+    end' 0 >/dev/null
+redis config resetstat >/dev/null
+status --json seats
+check 'many seats: all are listed' \
+    json '[s["seat"] for s in j["seats"]] == [i for i in range(700) if i % 7 != 6] and
+    j["readers"] == 1'
+check 'many seats: few round trips' [ "$(statistic total_reads_processed)" -le 20 ]
+redis del seats '{seats}:fence' >/dev/null
+
 # --------------------------------------------------------------------------------- hostile keys
 
 owner=$(redis get job:a)

@@ -2,6 +2,7 @@
 #include "tests/support/library.h"
 #include "tests/servers/nodes.h"
 
+#include <sys/wait.h>
 #include <unistd.h>
 
 enum { ONE_SERVER, CLUSTER, QUORUM, SET_UPS, SEEN_MAX = 40, CLIENTS_MAX = 4 };
@@ -155,46 +156,304 @@ static void a_quorum_lists_what_a_majority_holds(void **state)
 static void data_is_not_listed(void **state)
 {
     (void)state;
-    begin(ONE_SERVER);
-    hold(2);
-    (void)ask(0, "SET session secret EX 1000");
-    (void)ask(0, "SET forever secret");
-    (void)ask(0, "RPUSH list secret");
-    (void)ask(0, "SET theirs secret EX 1000");
-    (void)ask(0, "ZADD {theirs}:queue 1 ticket");
-    (void)ask(0, "PERSIST orders:01");
-    assert_int_equal(list(NULL), 3);
-    assert_int_equal(seen[1].lock.info.remaining_ms, -1);
-    assert_string_equal(seen[2].key, "theirs");
-    assert_true(seen[2].lock.info.foreign);
-    assert_string_equal(seen[2].lock.info.owner, "");
-    assert_string_equal(seen[2].holders[0].owner, "");
-    assert_null(strstr(ask(0, "INFO commandstats"), "cmdstat_keys"));
-    end();
+    for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
+        begin(set_up);
+        hold(2);
+        for (int i = 0; i < nodes.count; i++) {
+            while (strcmp(ask(i, "EXISTS orders:00 orders:01"), "2") != 0) {
+                (void)loop_for(factory, 10);
+            }
+            (void)ask(i, "SET session secret EX 1000");
+            (void)ask(i, "SET forever secret");
+            (void)ask(i, "RPUSH list secret");
+            (void)ask(i, "SET theirs secret EX 1000");
+            (void)ask(i, "ZADD {theirs}:queue 1 ticket");
+            (void)ask(i, "PERSIST orders:01");
+        }
+        for (int way = 0; way < 3; way++) {   /* each finds the helper keys differently */
+            assert_int_equal(list(way == 1 ? "*r*" : NULL), 3);
+            assert_int_equal(seen[1].lock.info.remaining_ms, -1);
+            assert_string_equal(seen[2].key, "theirs");
+            assert_true(seen[2].lock.info.foreign);
+            assert_string_equal(seen[2].lock.info.owner, "");
+            assert_string_equal(seen[2].holders[0].owner, "");
+            for (int i = 0; i < nodes.count; i++) {
+                (void)ask(i, "ACL SETUSER default -object");
+            }
+        }
+        assert_null(strstr(ask(0, "INFO commandstats"), "cmdstat_keys"));
+        end();
+    }
 }
 
-/* Runs after the search, and before the second lock is described. */
-static bool keep_and_replace_the_next(const dlock_listing *lock, void *server_count)
+static bool count_lock(const dlock_listing *lock, void *user)
 {
-    for (int i = 0; seen_count == 0 && i < *(const int *)server_count; i++) {
-        (void)ask(i, "DEL orders:01");
-        (void)ask(i, "RPUSH orders:01 data");
+    (void)user;
+    seen_count++;
+    seen[0].lock = *lock;
+    return true;
+}
+
+static int count_locks(const char *pattern)
+{
+    seen_count = 0;
+    (void)dlock_list(operator_, pattern, count_lock, NULL, &error);
+    assert_string_equal(error.text, "");
+    return seen_count;
+}
+
+/* Runs after the search, and before the last lock is described in a later round. */
+static bool count_and_replace_the_last(const dlock_listing *lock, void *user)
+{
+    for (int i = 0; seen_count == 0 && i < nodes.count; i++) {
+        (void)ask(i, "DEL orders:99");
+        (void)ask(i, "RPUSH orders:99 data");
     }
-    return keep(lock, NULL);
+    return count_lock(lock, user);
 }
 
 static void a_key_that_has_become_data_since_the_search_is_skipped(void **state)
 {
     (void)state;
-    for (int server_count = 1; server_count <= 3; server_count += 2) {
-        begin(server_count == 1 ? ONE_SERVER : QUORUM);
-        hold(3);
+    for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
+        begin(set_up);
+        hold(150);
         seen_count = 0;
-        assert_true(dlock_list(operator_, NULL, keep_and_replace_the_next, &server_count, &error));
-        assert_int_equal(seen_count, 2);
-        assert_string_equal(seen[1].key, "orders:02");
+        assert_true(dlock_list(operator_, NULL, count_and_replace_the_last, NULL, &error));
+        assert_int_equal(seen_count, 149);
         end();
     }
+}
+
+static void run_script(int node, const char *script)
+{
+    assert_done(nodes_ask(&nodes, node, NULL, 0, "EVAL %s 0", script));
+}
+
+/* A number in INFO, such as "total_error_replies:"; 0 if it is not there. */
+static long statistic(int node, const char *name)
+{
+    static char text[32768];
+    assert_done(nodes_ask(&nodes, node, text, sizeof text, "INFO everything"));
+    const char *found = strstr(text, name);
+    return found != NULL ? strtol(found + strlen(name), NULL, 10) : 0;
+}
+
+static int master_count(void)
+{
+    return nodes.plan.masters > 0 ? nodes.plan.masters : nodes.count;
+}
+
+static void ask_all(const char *command)
+{
+    for (int i = 0; i < nodes.count; i++) {
+        (void)ask(i, command);
+    }
+}
+
+/* The rights of docs/operations.md, for the keys "orders:*". */
+static void become_documented_user(void)
+{
+    char url[NODES_URL_MAX];
+    ask_all("ACL SETUSER locker on >secret ~orders:* ~{orders:* &dlock:* +eval +evalsha +get "
+            "+getrange +set +del +exists +pexpire +pttl +time +zadd +zincrby +zrem +zcard +zrange "
+            "+zrank +zscore +zpopmin +publish +subscribe +pubsub|numsub +ping +select "
+            "+client|setname +scan +cluster|slots +asking");
+    (void)snprintf(url, sizeof url, "redis://locker:secret@127.0.0.1:%d", nodes.members[0].port);
+    dlock_close(operator_);
+    operator_ = open_factory(url, &config);
+}
+
+/* Under LFU, the first use of a key always raises its counter. */
+static void a_listing_does_not_count_as_a_use_of_data(void **state)
+{
+    static const char *const writes[] = {"SET {d}long %0100d EX 999",
+                                         "SET {d}number 100000%d EX 999", "SET {d}forever a%d",
+                                         "HSET {d}hash a %d", "SET {d}short %036d EX 999"};
+    const dlock_options bare = {.expiry_ms = AMPLE_MS, .no_fence = true};
+    (void)state;
+    for (int set_up = 0; set_up < SET_UPS; set_up++) {
+        dlock_lock lock = DLOCK_INIT;
+        begin(set_up);
+        int node = set_up == CLUSTER ? nodes_master(&nodes, nodes_slot(&nodes, "d")) : 0;
+        bool can_spare_all = nodes_ask(&nodes, node, NULL, 0, "CLIENT NO-TOUCH OFF");
+        ask_all("CONFIG SET maxmemory-policy allkeys-lfu lfu-decay-time 0");
+        for (size_t i = 0; i < COUNT(writes); i++) {
+            assert_done(nodes_ask(&nodes, node, NULL, 0, writes[i], 0));
+        }
+        (void)ask(node, "EXPIRE {d}hash 999");
+        assert_yes(dlock_acquire(factory, &lock, "{d}lock", &bare), &lock);
+        assert_int_equal(list(NULL), 1);
+        assert_int_equal(list("{d}*"), 1);
+        assert_string_equal(ask(node, "OBJECT FREQ {d}long"), "5");
+        assert_string_equal(ask(node, "OBJECT FREQ {d}number"), "5");
+        assert_string_equal(ask(node, "OBJECT FREQ {d}forever"), "5");
+        assert_string_equal(ask(node, "OBJECT FREQ {d}hash"), "6");
+        assert_true(!can_spare_all || strcmp(ask(node, "OBJECT FREQ {d}short"), "5") == 0);
+        assert_null(strstr(ask(node, "CLIENT LIST"), "flags=T"));
+        end();
+    }
+}
+
+static void a_listing_provokes_no_error(void **state)
+{
+    const dlock_options modes[] = {{.expiry_ms = AMPLE_MS, .no_fence = true},
+                                   {.expiry_ms = AMPLE_MS, .holders = 2, .label = "seat"}};
+    (void)state;
+    for (int set_up = 0; set_up < SET_UPS; set_up++) {
+        dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
+        begin(set_up);
+        hold(10);
+        assert_yes(dlock_acquire(factory, &locks[0], "orders:bare", &modes[0]), &locks[0]);
+        assert_yes(dlock_acquire(factory, &locks[1], "orders:seat", &modes[set_up != QUORUM]),
+                   &locks[1]);
+        int node = set_up == CLUSTER ? nodes_master(&nodes, nodes_slot(&nodes, "data}")) : 0;
+        (void)ask(node, "SET data} value EX 999");
+        dlock_forget(&locks[0]);
+        assert_int_equal(list(NULL), 12);   /* the other factory's last replies arrive */
+        ask_all("CONFIG RESETSTAT");
+        assert_int_equal(list(NULL), 12);
+        assert_int_equal(list("*a*"), 2);
+        if (set_up != QUORUM) {
+            become_documented_user();
+            assert_int_equal(list(NULL), 12);
+        }
+        for (int i = 0; i < nodes.count; i++) {
+            assert_int_equal(statistic(i, "total_error_replies:"), 0);
+        }
+        end();
+    }
+}
+
+/* The server reads once for each round trip. Its own INFO is one more. A quorum's commands are
+ * sent to one server as the replies of the others make room, so it reads more often. */
+static void many_locks_share_their_round_trips(void **state)
+{
+    (void)state;
+    for (int set_up = 0; set_up < SET_UPS; set_up++) {
+        begin(set_up);
+        hold(400);
+        dlock_stop(factory);
+        ask_all("CONFIG RESETSTAT");
+        assert_int_equal(count_locks(NULL), 400);
+        assert_in_range(statistic(0, "total_reads_processed:"), 1, set_up == QUORUM ? 40 : 22);
+        end();
+    }
+}
+
+static void assert_is_replica(bool answer, const dlock_error *why)
+{
+    assert_false(answer);
+    assert_int_equal(why->code, DLOCK_UNREACHABLE);
+    assert_non_null(strstr(why->text, "replica"));
+}
+
+/* The replica never reaches its master, so it has no keys. */
+static void a_replica_cannot_say_that_a_lock_is_free(void **state)
+{
+    const dlock_options briefly = {.wait_ms = 1};
+    (void)state;
+    assert_done(nodes_open(&nodes, &(struct nodes_plan){.servers = 2}));
+    (void)ask(1, "ACL SETUSER default -psync -sync");
+    assert_done(nodes_ask(&nodes, 0, NULL, 0, "REPLICAOF 127.0.0.1 %d", nodes.members[1].port));
+    operator_ = open_factory(nodes_url_of(&nodes, 0, (char[NODES_URL_MAX]){""}), &config);
+    for (int is_limited = 0; is_limited < 2; is_limited++) {
+        dlock_lock watch = DLOCK_INIT;
+        dlock_info info = DLOCK_INIT;
+        assert_is_replica(dlock_list(operator_, NULL, keep, NULL, &error), &error);
+        assert_is_replica(dlock_inspect(operator_, "orders:1", 0, NULL, &error), &error);
+        assert_is_replica(dlock_break(operator_, "orders:1", 0, &error), &error);
+        bool changed = dlock_watch(operator_, &watch, "orders:1", &info, &briefly);
+        assert_is_replica(changed, dlock_why(&watch));
+        become_documented_user();
+    }
+    (void)ask(0, "REPLICAOF NO ONE");
+    assert_int_equal(list(NULL), 0);
+    end();
+}
+
+static void a_quorum_does_not_count_a_server_that_has_become_a_replica(void **state)
+{
+    (void)state;
+    begin(QUORUM);
+    assert_int_equal(list(NULL), 0);
+    (void)ask(2, "ACL SETUSER default -psync -sync");
+    for (int i = 0; i < 2; i++) {
+        assert_done(nodes_ask(&nodes, i, NULL, 0, "REPLICAOF 127.0.0.1 %d", nodes.members[2].port));
+    }
+    assert_is_replica(dlock_list(operator_, NULL, keep, NULL, &error), &error);
+    end();
+}
+
+static void assert_is_moving(bool answer)
+{
+    assert_false(answer);
+    assert_int_equal(error.code, DLOCK_UNREACHABLE);
+    assert_non_null(strstr(error.text, "moving"));
+}
+
+static bool move_the_slot(size_t found, void *user)
+{
+    struct nodes_move *move = user;
+    (void)found;
+    if (move->from != move->to) {
+        assert_done(nodes_move_begin(&nodes, move) && nodes_move_end(&nodes, move) &&
+                    nodes_settle(&nodes, AMPLE_MS));
+        move->from = move->to;
+    }
+    return true;
+}
+
+static void a_listing_fails_while_a_slot_moves(void **state)
+{
+    (void)state;
+    begin(CLUSTER);
+    hold(1);
+    struct nodes_move move = {.slot = nodes_slot(&nodes, "orders:00")};
+    move.from = nodes_master(&nodes, move.slot);
+    move.to = (move.from + 1) % master_count();
+    const dlocki_audience audience = {keep, move_the_slot, &move, NULL, 0};
+    assert_is_moving(dlocki_list_locks(operator_, "*", true, &audience, &error));
+    assert_int_equal(list(NULL), 1);
+    move.to = (move.from + 1) % master_count();
+    assert_done(nodes_move_begin(&nodes, &move));
+    assert_is_moving(dlock_list(operator_, "none:*", keep, NULL, &error));
+    assert_int_equal(nodes_move_key(&nodes, &move, "orders:00"), 1);
+    become_documented_user();   /* who may not run CLUSTER NODES */
+    assert_is_moving(dlock_list(operator_, NULL, keep, NULL, &error));
+    end();
+}
+
+static void a_lock_that_cannot_be_read_fails_the_listing(void **state)
+{
+    (void)state;
+    begin(ONE_SERVER);
+    hold(1);
+    run_script(0, "redis.call('SET', string.rep('k', 257), redis.call('GET', 'orders:00'), "
+                  "'EX', 999)");
+    assert_false(dlock_list(operator_, NULL, keep, NULL, &error));
+    assert_non_null(strstr(error.text, "DLOCK_KEY_MAX"));
+    assert_int_equal(list("orders:*"), 1);
+    (void)ask(0, "ACL SETUSER default -getrange");
+    assert_false(dlock_list(operator_, "orders:*", keep, NULL, &error));
+    assert_int_equal(error.code, DLOCK_REFUSED);
+    end();
+}
+
+/* A reply that is longer than its share of the buffer is asked for again. */
+static void the_longest_keys_and_queues_are_listed(void **state)
+{
+    (void)state;
+    begin(QUORUM);
+    for (int i = 0; i < nodes.count; i++) {
+        run_script(i, "for i = 1, 1200 do redis.call('SET', string.rep('\\0', 252) .. (1000 + i), "
+                      "'dl1-' .. string.rep('a', 32), 'EX', 999) end "
+                      "for i = 1, 500 do redis.call('ZADD', '{' .. string.rep('\\0', 252) .. "
+                      "'2200}:queue', i, string.format('dl1-%032d 9 g', i)) end");
+    }
+    assert_int_equal(count_locks(NULL), 1200);
+    assert_int_equal(seen[0].lock.waiter_count, 500);
+    end();
 }
 
 static void sharers_and_waiters_are_described(void **state)
@@ -275,6 +534,20 @@ static void names_are_found_among_many_connections(void **state)
     end();
 }
 
+/* CLUSTER NODES is this long if a cluster's slots are scattered. */
+static void a_server_command_may_have_a_long_reply(void **state)
+{
+    static char text[200000];
+    (void)state;
+    begin(ONE_SERVER);
+    memset(text, 'x', 150000);
+    assert_done(nodes_ask(&nodes, 0, NULL, 0, "CONFIG SET masteruser %s", text));
+    assert_true(
+        dlock_server_command(operator_, "CONFIG GET", "masteruser", text, sizeof text, &error));
+    assert_int_equal(strlen(text), strlen("masteruser\n") + 150000);
+    end();
+}
+
 static void close_operator(const dlock_event *event, void *user)
 {
     (void)event;
@@ -290,6 +563,50 @@ static void a_callback_may_close_the_factory_during_a_listing(void **state)
     operator_ = open_factory(nodes.url, &(dlock_config){.on_event = close_operator});
     assert_false(dlock_list(operator_, NULL, keep, NULL, &error) || error.code != DLOCK_CANCELLED);
     operator_ = NULL;
+    end();
+}
+
+static pid_t child = -1;
+
+static void fork_once(void)
+{
+    if (child < 0 && (child = fork()) == 0) {
+        dlock_close(operator_);
+    }
+}
+
+static bool fork_in_each(const dlock_listing *lock, void *user)
+{
+    fork_once();
+    return count_lock(lock, user);
+}
+
+static void fork_in_on_event(const dlock_event *event, void *user)
+{
+    (void)event;
+    (void)user;
+    fork_once();
+}
+
+static void a_listing_ends_in_a_child_that_a_callback_has_forked(void **state)
+{
+    dlock_config forks = config;
+    (void)state;
+    forks.on_event = fork_in_on_event;
+    begin(ONE_SERVER);
+    hold(3);
+    for (int i = 0; i < 2; i++) {
+        int status = -1;
+        bool answer = dlock_list(operator_, NULL, fork_in_each, NULL, &error);
+        if (child == 0) {
+            _exit(answer || error.code != DLOCK_ARGUMENT);
+        }
+        assert_true(answer && waitpid(child, &status, 0) == child && status == 0);
+        dlock_close(operator_);
+        operator_ = i == 0 ? open_factory(nodes.url, &forks) : NULL;
+        child = -1;
+    }
+    assert_int_equal(seen_count, 6);
     end();
 }
 
@@ -388,10 +705,20 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_quorum_lists_what_a_majority_holds),
         cmocka_unit_test(data_is_not_listed),
         cmocka_unit_test(a_key_that_has_become_data_since_the_search_is_skipped),
+        cmocka_unit_test(a_listing_does_not_count_as_a_use_of_data),
+        cmocka_unit_test(a_listing_provokes_no_error),
+        cmocka_unit_test(many_locks_share_their_round_trips),
+        cmocka_unit_test(a_replica_cannot_say_that_a_lock_is_free),
+        cmocka_unit_test(a_quorum_does_not_count_a_server_that_has_become_a_replica),
+        cmocka_unit_test(a_listing_fails_while_a_slot_moves),
+        cmocka_unit_test(a_lock_that_cannot_be_read_fails_the_listing),
+        cmocka_unit_test(the_longest_keys_and_queues_are_listed),
         cmocka_unit_test(sharers_and_waiters_are_described),
         cmocka_unit_test(missing_rights_are_named_or_cost_only_the_names),
         cmocka_unit_test(names_are_found_among_many_connections),
+        cmocka_unit_test(a_server_command_may_have_a_long_reply),
         cmocka_unit_test(a_callback_may_close_the_factory_during_a_listing),
+        cmocka_unit_test(a_listing_ends_in_a_child_that_a_callback_has_forked),
         cmocka_unit_test(a_label_costs_no_command),
         cmocka_unit_test(a_break_refuses_plain_data_unless_it_is_forced),
     };
