@@ -77,7 +77,7 @@ build() {
 }
 compile() { build "$@" -c -o "$work/object.o"; }
 
-# link FLAGS SOURCE...: without zig's own runtime, which takes longer to build than everything else.
+# link FLAGS SOURCE...: without zig's own runtimes, which take longer to build than everything else.
 link() {
     options=$1
     shift
@@ -85,7 +85,7 @@ link() {
     for file; do
         build cc $options -c -o "$work/${file##*/}.o" "$file" || return
     done
-    "$zig" build-exe -target "$target" -fno-compiler-rt -fno-stack-protector -lc \
+    "$zig" build-exe -target "$target" -fno-compiler-rt -fno-ubsan-rt -fno-stack-protector -lc \
         -femit-bin="$work/program" "$work"/*.c.o "$work/stubs.o"
 }
 
