@@ -66,7 +66,12 @@ enum { COMMANDS = sizeof commands / sizeof *commands };
 /* Is `name` what a command's first word, or its first two, say? */
 static bool command_is(const char *name, int argc, const char *const *argv, const size_t *lengths)
 {
-    size_t first = strcspn(name, "|");
+    size_t first;
+    /* Each command is compared with most names, so the first letter decides quickly. */
+    if (lengths[0] == 0 || (argv[0][0] | ('a' - 'A')) != name[0]) {
+        return false;
+    }
+    first = strcspn(name, "|");
     if (lengths[0] != first || strncasecmp(name, argv[0], first) != 0) {
         return false;
     }
