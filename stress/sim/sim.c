@@ -44,11 +44,12 @@ static struct settings {
     int64_t quorum;
     bool wanted[KINDS];
     enum kind kind;
+    bool mixed;        /* no kind was chosen */
     bool trials;
     bool first;
     const char *faults;
     bool chosen[FAULT_COUNT];
-} settings = {.seed = -1, .seeds = -1, .seconds = -1, .faults = "all"};
+} settings = {.seed = -1, .seeds = -1, .seconds = -1, .mixed = true, .faults = "all"};
 
 static const char usage[] =
     "usage: sim [options]\n"
@@ -62,6 +63,7 @@ static const char usage[] =
     "  --seconds N     run for N seconds, with new seeds each time (default: 60)\n"
     "  --seeds N       run seeds 1 to N instead\n"
     "  --seed N        run only this seed, and print every step\n"
+    "  --plain         run only lives with one server and exclusive locks\n"
     "  --sentinels     run only lives with sentinels and failovers\n"
     "  --shared        run only lives with readers, writers and permits\n"
     "  --cluster       run only lives in a cluster, with moving slots and failovers\n"
@@ -104,6 +106,7 @@ static const struct setting options[] = {
     {"seconds", .number = &settings.seconds, 1},
     {"seeds", .number = &settings.seeds, 1},
     {"seed", .number = &settings.seed, 0},   /* the only one that is told */
+    {"plain", .given = &settings.wanted[KIND_PLAIN]},
     {"sentinels", .given = &settings.wanted[KIND_SENTINELS]},
     {"faults", .text = &settings.faults},
     {"list-faults", .list = list_faults},
@@ -150,12 +153,14 @@ static bool choose_kind(void)
     settings.wanted[KIND_QUORUM_3] = settings.quorum == 3;
     settings.wanted[KIND_QUORUM_5] = settings.quorum == 5;
     for (enum kind kind = 0; kind < KINDS; kind++) {
-        if (settings.wanted[kind] && settings.kind != KIND_PLAIN) {
-            complain("%s and%s exclude each other; see sim --help", kinds[settings.kind].option + 1,
-                     kinds[kind].option);
+        if (settings.wanted[kind] && !settings.mixed) {
+            complain("choose only one kind of life; see sim --help");
             return false;
         }
-        settings.kind = settings.wanted[kind] ? kind : settings.kind;
+        if (settings.wanted[kind]) {
+            settings.kind = kind;
+            settings.mixed = false;
+        }
     }
     return true;
 }
@@ -270,8 +275,7 @@ static void live_all(void)
             break;
         }
         for (enum kind kind = 0; kind < KINDS && run.broken < broken_max; kind++) {
-            if (settings.kind == KIND_PLAIN ? run.next % kinds[kind].every == 0
-                                            : kind == settings.kind) {
+            if (settings.mixed ? run.next % kinds[kind].every == 0 : kind == settings.kind) {
                 live(run.next, kind);
             }
         }
@@ -321,7 +325,7 @@ static void print_table(void)
            counts->lives[settings.kind], run.first, run.next - 1,
            (double)(now_ms() - run.began_ms) / 1000, (double)counts->simulated_us / 3.6e9,
            counts->commands, counts->digests[settings.kind]);
-    for (int i = KIND_PLAIN + 1; i < KINDS && settings.kind == KIND_PLAIN; i++) {
+    for (int i = KIND_PLAIN + 1; i < KINDS && settings.mixed; i++) {
         printf("%-10s %" PRIu64 " more lives with them, digest %016" PRIx64 "\n", kinds[i].name,
                counts->lives[i], counts->digests[i]);
     }

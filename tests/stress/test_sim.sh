@@ -29,7 +29,7 @@ check '--list-faults: names them' says '^failover '
 
 for arguments in --seeds '--seeds 0' '--seeds x' '--seeds 3x' '--seconds 0' '--seed -1' --what now \
     '--faults what' '--faults cut,,' '--seed 1 --seeds 2' '--seconds 1 --seeds 2' \
-    '--shared --sentinels' '--quorum 4' '--cluster --quorum 3'; do
+    '--shared --sentinels' '--quorum 4' '--cluster --quorum 3' '--plain --shared'; do
     # shellcheck disable=SC2086 # several words are meant
     run 300 "$sim" $arguments
     check "$arguments: status 2" is "$status" 2
@@ -61,6 +61,10 @@ check '--seeds: the same lives every time' is "$(digest "$out")" "$all"
 
 alone=$("$sim" --seeds 40 2>/dev/null </dev/null | sed -n 's/.*digest \([0-9a-f]*\).*/\1/p')
 check '--seeds: the same with a standard input' is "$alone" "$all"
+
+run 300 "$sim" --seeds 40 --plain
+check '--plain: the same plain lives, and no others' \
+    is "$(digest "$out")" "$(echo "$all" | head -n 1)"
 
 run 300 "$sim" --seed 7
 check '--seed: status 0' is "$status" 0

@@ -34,13 +34,20 @@ SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels
 # The queue ends with the engine's suites, and a processor would idle beside a slow one.
 SLOW_ENGINE := $(addprefix test_engine_,patience tls told replies awake random renew)
 
+# For so few seeds, optimizing the suites takes longer than it saves.
+CHECK_REST_COMPUTING := $(filter-out $(SEEDED:%=build/release/%),$(REST_COMPUTING)) \
+    $(SEEDED:%=build/debug/%)
+# For the release programs here, gcc -O2 already compiles the header with fatal warnings: as C with
+# TLS (mutex) and without (sim), and as C++ without (bench/quick).
+CHECK_LINT := $(MAKE) --no-print-directory lint LINT_OPTIMIZED=c++11-tls
+
 CHECK_COMPUTING := \
-    --computing 'lint MAKEFLAGS=' 'lint: $(MAKE) --no-print-directory lint' \
+    --computing 'lint MAKEFLAGS=' 'lint: $(CHECK_LINT)' \
     --computing mutants 'quick: tools/mutants.sh $(CHECK_MUTANTS)' \
     --computing sim \
     $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
-    'plain: build/release/sim --seeds 500' \
-    --computing '$(CHECK_REST)' $(REST_COMPUTING) \
+    'plain: build/release/sim --seeds 500 --plain' \
+    --computing '$(CHECK_REST)' $(CHECK_REST_COMPUTING) \
     --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \
     --computing 'fuzz FUZZ_SECONDS=10' \
     $(foreach target,$(TARGETS),'$(target): fuzz/run.sh build/check-fuzz $(target)') \

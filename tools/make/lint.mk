@@ -29,7 +29,8 @@ STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*
     -DDLOCKI_WARNINGS -MMD -MP -MF $(@:.o=.d) -MT $@ $(HIREDIS_CFLAGS) $<
 # Some warnings of gcc come from its optimizer; those of clang do not. The optimizer is slow and is
 # the same for every standard, so it runs once for each language, with and without TLS.
-GCC_MODE = $(if $(filter c99 c17-tls c++11-tls c++20,$*),-c -o $@,-fsyntax-only)
+LINT_OPTIMIZED := c99 c17-tls c++11-tls c++20
+GCC_MODE = $(if $(filter $(LINT_OPTIMIZED),$*),-c -o $@,-fsyntax-only)
 # These checks are about the file's own code, so they leave out the bodies of the implementation.
 WITHOUT_BODIES := $(filter-out $(OWN_SUITES),$(OWN)) $(OWNXX) \
     $(filter $(addprefix %/,$(LINKED:=.o)),$(OWN_SUITES))
