@@ -2,7 +2,7 @@
 # stress/sim, the simulator: what it says and how it ends; that a seed is the same life every time;
 # and that it sees a lock that is none.
 #
-#     sh tests/stress/test_sim.sh build/sim
+#     sh tests/stress/test_sim.sh build/release/sim
 #
 # About a minute. Needs timeout and a C compiler; starts no server.
 set -u
@@ -120,16 +120,13 @@ check 'SIGINT: a verdict all the same' says '^verdict: good'
 cflags="-std=gnu11 -I. ${HIREDIS_CFLAGS:-}"
 cflags="$cflags $(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)"
 libs="${HIREDIS_LIBS:--lhiredis} $(pkg-config --libs lua5.1 2>/dev/null || echo -llua5.1)"
+libs="${CFLAGS:-} ${LDFLAGS:-} $libs" # the objects were built with these
 
-# Only kernel.c contains the library, so the other files are compiled once.
-compile_the_world() {
-    for file in stress/sim/*.c stress/shared/program/program.c tests/model/model.c; do
-        # shellcheck disable=SC2086 # words
-        [ "$file" = stress/sim/kernel.c ] ||
-            ${CC:-cc} $cflags -c -o "$work/${file##*/}.o" "$file" >"$out" 2>&1 || return 1
-    done
-}
-check 'the simulator compiles' compile_the_world
+# Only kernel.c contains the library, so the other objects of the simulator are used again.
+world=
+for file in stress/sim/*.c stress/shared/program/*.c tests/model/model.c; do
+    [ "$file" = stress/sim/kernel.c ] || world="$world ${sim%/*}/${file%.c}.o"
+done
 
 # broken NAME SED: builds the simulator with a header that SED has changed.
 broken() {
@@ -137,7 +134,7 @@ broken() {
     sed "$2" dlock.h >"$work/$1/dlock.h"
     # shellcheck disable=SC2086 # words
     ! cmp -s dlock.h "$work/$1/dlock.h" &&
-        ${CC:-cc} "-I$work/$1" $cflags -o "$work/$1/sim" stress/sim/kernel.c "$work"/*.o $libs \
+        ${CC:-cc} "-I$work/$1" $cflags -o "$work/$1/sim" stress/sim/kernel.c $world $libs \
             -lm -lpthread >"$out" 2>&1
 }
 
