@@ -1,11 +1,14 @@
 #!/bin/sh
 # Compiles the small programs in compile/ in every way that the header promises to support, with
 # warnings as errors, and runs most. What must not compile has to say why. With QUICK set, each
-# compiler takes half of the variants that differ only in a macro or in the mix of C and C++.
+# compiler takes half of the variants that differ only in a macro or in the mix of C and C++, and
+# the standards that `make lint` parses with more warnings are left out.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/building/compile.sh
 mkdir "$work/gcc" "$work/clang"
+c_in_lint='c11 c17' cxx_in_lint='c++17 c++20'
+[ -z "$QUICK" ] || c_in_lint='' cxx_in_lint=''
 
 files() {
     works "$c: two files, C and C" unit_with.c unit_without.c
@@ -44,13 +47,13 @@ suite() {
     for c_std in c99 c2x gnu17; do
         works "$c -std=$c_std" calls.c
     done
-    for c_std in c11 c17 gnu99; do
+    for c_std in $c_in_lint gnu99; do
         parses "$c -std=$c_std" calls.c
     done
     for cxx_std in c++11 c++2b; do
         works "$cxx -std=$cxx_std" calls.cc
     done
-    for cxx_std in c++14 c++17 c++20 gnu++11; do
+    for cxx_std in c++14 $cxx_in_lint gnu++11; do
         parses "$cxx -std=$cxx_std" calls.cc
     done
 

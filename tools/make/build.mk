@@ -28,6 +28,9 @@ coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-u
 # gcc, and line numbers are enough for the reports of sanitizers.
 check-asan_FLAGS = $(asan_FLAGS) -g1
 check-fuzz_FLAGS := $(fuzz_FLAGS) -O0 -g1
+# These call little of the implementation, and clang skips the static functions that are not called.
+build/check-fuzz/fuzz/pem.o build/check-asan/tests/unit/test_transport.o: \
+    OUR_FLAGS += -DDLOCK_STATIC
 BY_CLANG := build/fuzz/% build/coverage/% build/check-asan/% build/check-fuzz/%
 $(BY_CLANG): override CC := clang
 $(BY_CLANG): override CXX := clang++

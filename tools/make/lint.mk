@@ -14,7 +14,8 @@ LINT := $(foreach c,gcc clang,$(foreach std,c99 c11 c17,build/lint/$(c)-$(std).o
 LINT += $(LINT:%.o=%-tls.o)
 LINT += $(foreach c,g++ clang++,$(foreach std,c++11 c++20,build/lint/layer-$(c)-$(std).o))
 OTHERS := $(filter-out fuzz/% tests/building/% tests/windows/%,$(SOURCES))
-# `make check` builds the programs in tests/ and stress/ with fatal warnings, so they are left out.
+# `make check` builds bench/quick and the programs in tests/ and stress/ with fatal warnings, so
+# they are left out.
 IN_PROGRAMS := $(foreach file,$(filter tests/% stress/%,$(OTHERS)),$(if $(OWNER_$(file)),$(file)))
 # But it builds these suites only with clang.
 OWN_SUITES := $(foreach name,$(filter-out $(CORE_TESTS) $(THREADED),$(call TESTS_IN,live engine)), \
@@ -22,7 +23,7 @@ OWN_SUITES := $(foreach name,$(filter-out $(CORE_TESTS) $(THREADED),$(call TESTS
 OWN := $(patsubst %.c,build/lint/%.o,$(filter-out $(IN_PROGRAMS),$(filter %.c,$(OTHERS)))) \
     $(OWN_SUITES)
 OWNXX := $(patsubst %.cc,build/lint/%.o, \
-    $(filter-out tests/cxx/% tests/programs/%,$(filter %.cc,$(OTHERS))))
+    $(filter-out tests/cxx/% tests/programs/% bench/quick.cc,$(filter %.cc,$(OTHERS))))
 # Less: OpenSSL's macros make these casts and calls.
 LINT_TLS := -DDLOCK_TLS -Wno-cast-qual -Wno-used-but-marked-unused
 STRICT = $(if $(filter %-tls,$*),$(LINT_TLS)) -D_POSIX_C_SOURCE=200809L -std=$(*:%-tls=%) -I. \
