@@ -19,6 +19,7 @@
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
+#include "cancels.h"
 #include "crowds.h"
 #include "layer.h"
 #include "listing.h"
@@ -39,6 +40,7 @@ enum {
     TIMED_SECONDS = 5,
     CONTENDERS = 4,
     WAITING = 5000,    /* handles beside the one that is counted                          */
+    CANCELS = 50,
     SHARERS = 64
 };
 
@@ -55,11 +57,15 @@ enum {
     INSTRUCTIONS_CROWDED,
     INSTRUCTIONS_CXX_LOCK,
     INSTRUCTIONS_CXX_MUTEX,
+    INSTRUCTIONS_CANCEL,
+    INSTRUCTIONS_TOKEN,
+    INSTRUCTIONS_STATS,
     ALLOCATIONS,
     COMMANDS,
     SERVER_INSTRUCTIONS,
     SERVER_INSTRUCTIONS_CONTENDED,
     SERVER_INSTRUCTIONS_EXTEND,
+    SERVER_INSTRUCTIONS_MINUTE,
     SERVER_TIME,
     SERVER_TIME_CONTENDED,
     SHARED_INSTRUCTIONS, /* one figure for each of SHARINGS */
@@ -86,11 +92,15 @@ figure figures[FIGURES] = {
     {"instructions_crowded", 0, NAN, "", "", ""},
     {"instructions_cxx_lock", 3, NAN, "", "", ""},
     {"instructions_cxx_mutex", 3, NAN, "", "", ""},
+    {"instructions_cancel", 2, NAN, "", "", ""},
+    {"instructions_token", 2, NAN, "", "", ""},
+    {"instructions_stats", 2, NAN, "", "", ""},
     {"allocations", 0, NAN, "", "", ""},
     {"commands", 2, NAN, "", "", ""},
     {"server_instructions", 0, NAN, "", "", ""},
     {"server_instructions_contended", 0, NAN, "", "", ""},
     {"server_instructions_extend", 0, NAN, "", "", ""},
+    {"server_instructions_minute", 2, NAN, "", "", ""},
     {"server_time", 2, NAN, "", "", ""},
     {"server_time_contended", 2, NAN, "", "", ""},
     {"server_instructions_reader", 2, NAN, "", "", ""},
@@ -441,6 +451,12 @@ extern "C" __attribute__((noinline)) bool quick_counted(dlock_factory *factory, 
     return run_pairs(factory, key, options, COUNTED);
 }
 
+extern "C" __attribute__((noinline)) bool quick_counted_among(bench::waiters *calls, int figure)
+{
+    return figure == INSTRUCTIONS_STATS ? bench::get_stats(calls->factory(), CANCELS)
+                                        : calls->cancel(CANCELS, figure == INSTRUCTIONS_TOKEN);
+}
+
 extern "C" __attribute__((noinline)) bool quick_counted_layer(layer *through, bool is_mutex)
 {
     return is_mutex ? through->mutex_pairs(COUNTED) : through->lock_pairs(COUNTED);
@@ -449,8 +465,24 @@ extern "C" __attribute__((noinline)) bool quick_counted_layer(layer *through, bo
 namespace {
 
 /* How this program calls itself. */
-const char *const CLIENTS[] = {"--default", "--no-fence", "--crowded",
-                               "--lock",    "--mutex",    "--like-mutex"};
+const char *const CLIENTS[] = {"--default", "--no-fence",   "--crowded", "--lock",
+                               "--mutex",   "--like-mutex", "--among"};
+
+/* Each of the three figures is counted beside few calls, and then beside many. */
+bool run_among(const char *url)
+{
+    bench::waiters few(url, "orders:55", 200, false);
+    bench::waiters many(url, "orders:56", WAITING, false);
+    for (int figure = INSTRUCTIONS_CANCEL; figure <= INSTRUCTIONS_STATS; figure++) {
+        for (bench::waiters *calls : {&few, &many}) {
+            quick_counted_among(calls, figure);
+        }
+    }
+    if (!failure.empty()) {
+        fprintf(stderr, "%s\n", failure.c_str());
+    }
+    return failure.empty();
+}
 
 /* One of the handles holds the lock. The others do not retry while instructions are counted. */
 bool fill(crowd *handles)
@@ -466,6 +498,9 @@ bool fill(crowd *handles)
 int be_counted(const std::string &way, const char *url)
 {
     bool crowded = way == CLIENTS[2];
+    if (way == CLIENTS[6]) {
+        return run_among(url) ? 0 : 1;
+    }
     if (way == CLIENTS[3] || way == CLIENTS[4]) {
         layer through(url);
         bool is_mutex = way == CLIENTS[4];
@@ -506,7 +541,7 @@ bool count_client(const bench::server &server)
     for (const char *way : CLIENTS) {
         std::vector<std::string> words =
             callgrind(server.directory() + "/client" + way, "--toggle-collect=quick_counted*");
-        words.insert(words.end(), {self, way, server.url()});
+        words.insert(words.end(), {"--dump-after=quick_counted_among", self, way, server.url()});
         good = good && all.start(become, &words);
     }
     if (!good || !all.end_well()) {
@@ -514,8 +549,13 @@ bool count_client(const bench::server &server)
         return false;
     }
     std::vector<double> counts;
-    for (const char *way : CLIENTS) {
-        counts.push_back(counted_in(server.directory() + "/client" + way) / COUNTED);
+    for (int i = 0; i < 6; i++) {
+        counts.push_back(counted_in(server.directory() + "/client" + CLIENTS[i]) / COUNTED);
+    }
+    for (int i = 0; i < 3; i++) {
+        const std::string dumps = server.directory() + "/client" + CLIENTS[6] + ".";
+        figures[INSTRUCTIONS_CANCEL + i].now = counted_in(dumps + std::to_string(2 * i + 2)) /
+                                               counted_in(dumps + std::to_string(2 * i + 1));
     }
     figures[INSTRUCTIONS].now = counts[0];
     figures[INSTRUCTIONS_NO_FENCE].now = counts[1];
@@ -559,6 +599,12 @@ bool count_server(const std::string &file, bool *within_limits)
         alone = way == ALONE ? counted : alone;
         keep_least(figures[figure++], counted);
     }
+    dlock_options minute = dlock_options();
+    minute.expiry_ms = 60000;
+    batch minutes = [&](int pairs) {
+        return run_pairs(all.factory(), "orders:42", &minute, pairs);
+    };
+    keep_least(figures[SERVER_INSTRUCTIONS_MINUTE], count(minutes) / alone);
     sharers others(server.url().c_str(), SHARERS);
     figure = SHARED_INSTRUCTIONS;
     for (const batch &run : others.batches()) {

@@ -111,7 +111,7 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
     if (!dlocki_random_draw(factory, random)) {
         return dlocki_say(error, DLOCK_UNREACHABLE, 0, "The system provides no random numbers.");
     }
-    dlocki_hex(random, sizeof random, factory->id);
+    dlocki_hex(random, 'a', factory->id);
     if (config->client_name == NULL && factory->client_name[0] == 0 &&
         factory->kernel->identify != NULL) {
         dlocki_factory_name(factory, NULL);

@@ -26,15 +26,21 @@ static const char *dlocki_find(dlocki_part part, char wanted, bool last)
     return found;
 }
 
-/* Writes two lower-case hex digits per byte, and no NUL. */
-static void dlocki_hex(const unsigned char *bytes, size_t count, char *to)
+/* Writes eight random bytes as 16 digits, with the letters from `ten` on, and no NUL. Every acquire
+ * needs this, so it spreads four bytes over a word, and converts them at once. */
+static inline void dlocki_hex(const unsigned char *bytes, char ten, char *to)
 {
-    static const char digits[] = "0123456789abcdef";
+    const uint64_t ones = UINT64_C(0x0101010101010101);
     size_t i;
-    for (i = 0; i < count; i++) {
-        size_t byte = bytes[i];
-        to[2 * i] = digits[byte >> 4];
-        to[2 * i + 1] = digits[byte & 15];
+    for (i = 0; i < 8; i += 4) {
+        uint32_t four;
+        uint64_t word;
+        memcpy(&four, bytes + i, sizeof four);
+        word = (four | (uint64_t)four << 16) & UINT64_C(0x0000ffff0000ffff);
+        word = (word | word << 8) & UINT64_C(0x00ff00ff00ff00ff);
+        word = (word >> 4 | word << 8) & 15 * ones;
+        word += '0' * ones + ((word + 6 * ones) >> 4 & ones) * (uint64_t)(ten - '0' - 10);
+        memcpy(to + 2 * i, &word, sizeof word);
     }
 }
 
@@ -200,19 +206,16 @@ static bool dlocki_among(const char *words, dlocki_part name)
 
 static size_t dlocki_digits(int64_t number, char *to)
 {
-    char backwards[20];
+    char text[20];
     uint64_t rest = number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
-    size_t count = 0;
-    size_t length = 0;
+    size_t from = sizeof text;
     do {
-        backwards[count++] = (char)('0' + rest % 10);
+        text[--from] = (char)('0' + rest % 10);
         rest /= 10;
     } while (rest > 0);
     if (number < 0) {
-        to[length++] = '-';
+        text[--from] = '-';
     }
-    while (count > 0) {
-        to[length++] = backwards[--count];
-    }
-    return length;
+    memcpy(to, text + from, sizeof text - from);
+    return sizeof text - from;
 }

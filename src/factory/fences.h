@@ -43,13 +43,14 @@ static int64_t dlocki_fence_span(const dlocki_record *lock)
            (lock->_fence_keep_ms > 0 ? lock->_fence_keep_ms : DLOCKI_FENCE_LEAST_MS);
 }
 
-/* The time to which a release shortens that expiry; 0 = it is not worth it. */
+/* The time to which a release shortens that expiry; 0 = it is not worth the server's time. With a
+ * lease of a minute, 1,000 new keys a second level off at 29 MB without it. */
 static inline int64_t dlocki_fence_trim(const dlocki_record *lock)
 {
     if (lock->_fence_keep_ms != DLOCKI_KEEP_BRIEF) {
         return dlocki_most(lock->_fence_keep_ms, 0);
     }
-    return lock->_lease_ms > DLOCKI_FENCE_LEAST_MS / 2 && dlocki_is_fenced(lock)
+    return lock->_lease_ms > DLOCKI_FENCE_LEAST_MS && dlocki_is_fenced(lock)
                ? DLOCKI_FENCE_LEAST_MS
                : 0;
 }

@@ -85,7 +85,8 @@ static void dlocki_begin(dlock_factory *factory, dlocki_record *lock, int call, 
     lock->_call = call;
     lock->_arrival = ++factory->handles.arrivals;
     dlocki_feed(factory, lock, &in);
-    if (lock->_in_phase.list == &factory->handles.pending && dlocki_is_cancelled(factory, lock)) {
+    if ((call != DLOCKI_EVENT_RELEASE || lock->_batch != NULL) &&
+        lock->_in_phase.list == &factory->handles.pending && dlocki_is_cancelled(factory, lock)) {
         dlocki_feed_kind(factory, lock, DLOCKI_EVENT_CANCEL, NULL);   /* cancelled during set-up */
     }
 }

@@ -52,6 +52,16 @@ static void a_busy_factory_leaves_no_long_lived_key(void **state)
     assert_fence_stays(A_DAY, A_DAY);
 }
 
+static void only_a_lease_of_over_a_minute_costs_the_release_a_trim(void **state)
+{
+    (void)state;
+    dlock_factory *factory = made_busy(first_factory());
+    lock_a_new_key(factory, OPTIONS(.expiry_ms = A_MINUTE));
+    assert_fence_stays(135000, 135000);
+    lock_a_new_key(factory, OPTIONS(.expiry_ms = A_MINUTE + 1));
+    assert_fence_stays(A_MINUTE, A_MINUTE);
+}
+
 static void a_busy_factory_does_not_shorten_anothers_day(void **state)
 {
     (void)state;
@@ -162,6 +172,7 @@ static int fence_key_tests(void)
     const struct CMUnitTest tests[] = {
         SCENE(one_lock_a_second_keeps_its_fence_for_a_day),
         SCENE(a_busy_factory_leaves_no_long_lived_key),
+        SCENE(only_a_lease_of_over_a_minute_costs_the_release_a_trim),
         SCENE(a_busy_factory_does_not_shorten_anothers_day),
         SCENE(a_hand_off_keeps_the_fence_as_the_waiter_wants),
         SCENE(a_sharer_that_joins_keeps_the_fence_as_it_wants),
