@@ -174,8 +174,8 @@ THREADS
     from a callback, blocks the factory for all threads. To end a wait, use dlock_cancel().
 
     In a callback, dlock_close() cancels all waits, stops renewals, and returns. The same thread
-    does the rest after the callback, before the call that ran it returns. What callbacks are to
-    receive must stay valid until then.
+    does the rest after the callback, before the call that ran it returns; other threads' calls may
+    return earlier. What callbacks are to receive must stay valid until then.
 
     A factory belongs to the process that opened it. After fork(), the child holds no locks, and its
     calls fail with ARGUMENT. The child should call dlock_close(), which sends nothing there, and

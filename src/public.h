@@ -242,10 +242,11 @@ struct dlock_lock {
     struct dlocki_record *_record;
     int64_t _lost_seal;               /* the last _seal that a question has found lost            */
     /* Which callbacks may still be using it, even if it names no lock; all atomic. */
+    int _has_on_lost;                 /* 0 = no on_lost can be running for it                     */
     dlocki_ref _factory;              /* of its last call                                         */
     int64_t _answered;                /* the _seal with which `done` has last received it         */
-    dlocki_ref _teller;               /* the factory whose on_lost has made a call on it,         */
-    int64_t _told;                    /* and the _seal of that lost lock; 0 = none                */
+    dlocki_ref _teller;               /* the factory of that `done`, or of the next on_lost       */
+    int64_t _told;                    /* the _seal whose on_lost has made a call on it; 0 = none  */
     /* What the program may read, or point to, even when the record is gone. */
     struct {
         uint64_t fence;
@@ -451,8 +452,9 @@ DLOCK_DEF bool dlock_release_start(dlock_lock *lock, dlock_done *done, void *use
 /* For a handle that is no longer wanted, as when a client hangs up: ends its non-blocking call, and
  * gives up its lock as dlock_release_start does without `done`. Afterwards no callback receives the
  * handle, which is unused and may be freed. Waits only for a `done` or on_lost that another thread
- * is running for this handle. Accepts a handle in any state, and NULL. A blocking call in another
- * thread is only cancelled, and keeps the handle until it returns. */
+ * is running for this handle, and cancels that callback's acquires on it. Accepts NULL.
+ * Two other users can keep the handle beyond the return: a blocking call in another thread, which
+ * is cancelled; and a running `done`, if you call this from on_lost or on_event. */
 DLOCK_DEF void dlock_abandon(dlock_lock *lock);
 
 /* Returns true while a call is in progress or its `done` has yet to run. No I/O. Thread-safe. */
@@ -659,8 +661,10 @@ DLOCK_DEF void dlocki_async_acquire(dlock_factory *factory, dlock_lock *lock, co
 DLOCK_DEF void dlocki_async_release(dlock_lock *lock);
 /* Sets a started call's `done`. False: the call is over, and its result is in the handle. */
 DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user);
+/* As dlock_abandon. True: it has kept a `done` from running. */
+DLOCK_DEF bool dlocki_abandon(dlock_lock *lock);
 /* Blocks until the handle has no pending call. A started call then ends in this thread. */
-DLOCK_DEF void dlocki_async_wait(dlock_lock *lock);
+DLOCK_DEF void dlocki_async_wait(dlock_lock *lock, bool cancels);
 DLOCK_DEF void dlocki_ref_get(const dlock_factory *factory, dlocki_ref *ref);
 /* Does the factory belong to the parent process? */
 DLOCK_DEF bool dlocki_is_inherited(const dlocki_ref *ref);

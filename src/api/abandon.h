@@ -2,6 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/threads.h"
+#include "base/system.h"
 #include "machine/phases.h"
 #include "factory/state.h"
 #include "factory/lists.h"
@@ -9,49 +10,58 @@
 #include "factory/binding.h"
 #include "net/send.h"
 #include "run/waits.h"
+#include "run/callbacks.h"
 #include "api/handles.h"
 #include "api/verbs.h"
 
-/* Is another thread in a callback for this handle? on_lost does not wait for `done`, because a
- * release in that `done` would wait for on_lost. */
+/* Must this thread wait for a callback that has the handle? on_lost and on_event never wait for
+ * `done`, because a call in that `done` may be waiting for them. */
 static bool dlocki_is_called_back(const dlock_factory *factory, const dlock_lock *handle)
 {
     const dlocki_callbacks *callbacks = &factory->callbacks;
-    if (dlocki_is_told(factory, handle)) {
-        return !dlocki_thread_is_self(callbacks->teller);
-    }
-    return callbacks->answered != 0 &&
-           callbacks->answered == dlocki_load_instant(&handle->_answered) &&
-           !dlocki_thread_is_self(callbacks->processor);
+    bool is_answered = callbacks->answered != 0 && !dlocki_thread_is_self(callbacks->processor) &&
+                       callbacks->answered == dlocki_load_instant(&handle->_answered);
+    return (is_answered || dlocki_is_told(factory, handle)) && !dlocki_is_telling(factory);
 }
 
-/* Waits for the handle's callbacks, and returns its factory as dlocki_ref_lock does. A callback may
- * be waiting for a lock with this handle, and may move on to another factory. */
-static dlock_factory *dlocki_callbacks_await(dlock_lock *handle)
+/* As dlocki_ref_lock, but NULL also if a callback there has the handle, which sets `is_busy`. */
+static dlock_factory *dlocki_idle_lock(const dlocki_ref *ref, const dlock_lock *handle,
+                                       bool *is_busy)
 {
-    dlock_factory *factory;
-    while ((factory = dlocki_ref_lock(&handle->_factory)) != NULL) {
-        if (dlocki_is_called_back(factory, handle)) {
-            dlock_cancel(handle);
-            dlocki_factory_sleep(factory, &factory->waits.told);
-        } else if (dlocki_load_instant(&handle->_factory.seal) == factory->ref.seal) {
-            break;
-        }
+    dlock_factory *factory = dlocki_ref_lock(ref);
+    if (factory != NULL && dlocki_is_called_back(factory, handle)) {
         dlocki_ref_unlock(factory);
+        *is_busy = true;
+        return NULL;
     }
     return factory;
 }
 
-/* If the handle has a started call, returns its record with the mutex locked; else NULL. Either way
- * no `done` is running for the handle in another thread. */
+/* Waits for the handle's callbacks, and returns its factory as dlocki_ref_lock does. It polls,
+ * because a callback may begin an acquire with the handle at any time, and on any factory. */
+static dlock_factory *dlocki_callbacks_end(dlock_lock *handle)
+{
+    for (;;) {
+        int64_t seal = dlocki_load_instant(&handle->_factory.seal);
+        bool is_busy = false;
+        dlocki_ref_unlock(dlocki_idle_lock(&handle->_teller, handle, &is_busy));
+        dlock_factory *factory = dlocki_idle_lock(&handle->_factory, handle, &is_busy);
+        if (!is_busy && seal == dlocki_load_instant(&handle->_factory.seal)) {
+            return factory;
+        }
+        dlocki_ref_unlock(factory);
+        dlock_cancel(handle);
+        dlocki_nap();
+    }
+}
+
+/* If the handle has a started call, returns its record with the mutex locked; else NULL. */
 static dlocki_record *dlocki_started_seize(dlock_lock *handle)
 {
-    dlock_factory *factory = dlocki_callbacks_await(handle);
+    dlock_factory *factory = dlocki_callbacks_end(handle);
     dlocki_record *lock = DLOCKI_LOAD(dlocki_record *, &handle->_record);
-    if (factory == NULL) {
-        return NULL;
-    }
-    if (lock != NULL && dlocki_load_instant(&handle->_seal) == dlocki_seal_of(factory, lock) &&
+    int64_t seal = dlocki_load_instant(&handle->_seal);
+    if (factory != NULL && seal != 0 && seal == dlocki_seal_of(factory, lock) &&
         lock->_caller == handle && lock->_done != NULL) {
         dlocki_gate_leave(factory->ref.gate);
         return lock;
@@ -74,20 +84,16 @@ static void dlocki_give_up(dlock_factory *factory, dlocki_record *lock)
     }
 }
 
-DLOCK_DEF void dlock_abandon(dlock_lock *lock)
+DLOCK_DEF bool dlocki_abandon(dlock_lock *lock)
 {
-    dlocki_record *record;
+    dlocki_record *record = dlocki_started_seize(lock);
+    const bool is_started = record != NULL;
     int names;
-    if (lock == NULL) {
-        return;
-    }
-    (void)dlocki_on_lost_await_at(&lock->_teller, lock);
-    record = dlocki_started_seize(lock);
-    if (record == NULL && !dlocki_claim(lock)) {
+    if (!is_started && !dlocki_claim(lock)) {
         dlock_cancel(lock);
-        return;
+        return false;
     }
-    record = record != NULL ? record : dlocki_record_reach(lock, lock, &names);
+    record = is_started ? record : dlocki_record_reach(lock, lock, &names);
     if (record != NULL) {
         dlock_factory *factory = record->_factory;
         if (record->_caller == NULL || record->_caller == lock) {
@@ -102,4 +108,12 @@ DLOCK_DEF void dlock_abandon(dlock_lock *lock)
     dlocki_unbind(lock, DLOCKI_PHASE_UNUSED);
     dlocki_say_ok(&lock->_result);
     dlocki_store(&lock->_claim, DLOCKI_CLAIM_FREE);
+    return is_started;
+}
+
+DLOCK_DEF void dlock_abandon(dlock_lock *lock)
+{
+    if (lock != NULL) {
+        (void)dlocki_abandon(lock);
+    }
 }

@@ -116,14 +116,14 @@ static void dlocki_call_take_over(dlock_factory *factory, dlocki_record *lock)
     done(handle, answer, user);
 }
 
-DLOCK_DEF void dlocki_async_wait(dlock_lock *lock)
+DLOCK_DEF void dlocki_async_wait(dlock_lock *lock, bool cancels)
 {
     while (dlock_is_pending(lock)) {
-        dlocki_record *record = dlocki_started_lock(lock);
+        dlocki_record *record;
+        dlock_cancel(cancels ? lock : NULL);
+        record = dlocki_started_lock(lock);
         if (record != NULL) {
             dlocki_call_take_over(record->_factory, record);
-        } else if (dlocki_on_lost_await_at(&lock->_factory, lock)) {
-            return;   /* as after exit() in on_lost: the call is waiting for this thread */
         } else if (dlock_is_pending(lock)) {   /* a blocking call of another thread */
             dlocki_nap();
         }
@@ -155,16 +155,14 @@ DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,
     dlock_factory *factory = dlocki_ref_lock(ref);
     dlocki_loss loss = {{NULL, NULL, NULL}, lock, options};
     bool is_queued = factory != NULL && factory->callbacks.thread.runs != 0 &&
-                     !dlocki_is_self(&factory->callbacks.thread);
+                     !dlocki_is_self(&factory->callbacks.thread) && !dlocki_is_telling(factory);
     if (is_queued) {
         dlocki_list_append(&factory->callbacks.losses, &loss.item);
     }
     while (loss.item.list != NULL) {
         dlocki_factory_sleep(factory, &factory->waits.told);
     }
-    if (factory != NULL) {
-        dlocki_ref_unlock(factory);
-    }
+    dlocki_ref_unlock(factory);
     if (!is_queued) {
         options->on_lost(lock, options->user);
     }

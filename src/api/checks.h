@@ -146,7 +146,10 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
     } else {
         dlocki_reset(handle);   /* first: the caller may free the handle after any failure */
     }
-    fault = fault != NULL ? fault : dlocki_options_fault(options);
+    if (fault == NULL) {
+        dlocki_ref_copy(&handle->_factory, &factory->ref);   /* early, for a child that is forked */
+        fault = dlocki_options_fault(options);
+    }
     if (fault == NULL) {
         fault = dlocki_layout_fault(factory, request->call, options->holders,
                                     dlocki_expiry_of(options));
@@ -199,6 +202,7 @@ static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
     dlocki_handle_start(request->factory, lock,
                         request->options != NULL ? request->options : &dlocki_no_options);
     lock->_address = lock->_options.on_lost != NULL ? handle : NULL;
+    dlocki_store(&handle->_has_on_lost, lock->_address != NULL || handle->_told != 0);
     memcpy(lock->_key, length > 0 ? request->key : "", length);
     lock->_key_length = (unsigned short)length;
     if (request->subject != NULL) {

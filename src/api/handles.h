@@ -11,6 +11,7 @@
 #include "factory/calls.h"
 #include "factory/binding.h"
 #include "run/waits.h"
+#include "run/callbacks.h"
 #include "run/driving.h"
 
 /* What a handle names. */
@@ -65,10 +66,13 @@ static dlock_factory *dlocki_ref_lock(const dlocki_ref *ref)
     return gate->life->factory;
 }
 
+/* Accepts NULL. */
 static void dlocki_ref_unlock(dlock_factory *factory)
 {
-    dlocki_factory_unlock(factory);
-    dlocki_gate_leave(factory->ref.gate);
+    if (factory != NULL) {
+        dlocki_factory_unlock(factory);
+        dlocki_gate_leave(factory->ref.gate);
+    }
 }
 
 DLOCK_DEF bool dlocki_is_inherited(const dlocki_ref *ref)
@@ -114,7 +118,7 @@ static bool dlocki_is_told(const dlock_factory *factory, const dlock_lock *handl
 /* Waits until no other thread runs the handle's on_lost. True: this thread is running it. */
 static bool dlocki_on_lost_await(dlock_factory *factory, const dlock_lock *handle)
 {
-    while (dlocki_is_told(factory, handle) && !dlocki_thread_is_self(factory->callbacks.teller)) {
+    while (dlocki_is_told(factory, handle) && !dlocki_is_telling(factory)) {
         dlocki_factory_sleep(factory, &factory->waits.told);
     }
     return dlocki_is_told(factory, handle);
@@ -125,9 +129,7 @@ static bool dlocki_on_lost_await_at(const dlocki_ref *ref, const dlock_lock *han
 {
     dlock_factory *factory = dlocki_ref_lock(ref);
     bool is_inside = factory != NULL && dlocki_on_lost_await(factory, handle);
-    if (factory != NULL) {
-        dlocki_ref_unlock(factory);
-    }
+    dlocki_ref_unlock(factory);
     return is_inside;
 }
 
@@ -164,29 +166,38 @@ static inline dlocki_record *dlocki_record_lock(const dlock_lock *handle, int *n
     return dlocki_record_reach(handle, NULL, names);
 }
 
-static bool dlocki_claim_slowly(dlock_lock *handle, bool has_claim)
+/* Waits for on_lost before it takes the claim, so that on_lost can still use the handle. One that
+ * begins in between has the claim at the first try, or else must do without the handle. */
+static bool dlocki_claim_slowly(dlock_lock *handle)
 {
+    bool has_claim = false;
+    int tries;
+    for (tries = 0; tries < 2 && !has_claim; tries++) {
+        if (dlocki_load_instant(&handle->_seal) != 0) {
+            (void)dlocki_on_lost_await_at(&handle->_factory, handle);
+        }
+        if (dlocki_load_instant(&handle->_told) != 0) {
+            (void)dlocki_on_lost_await_at(&handle->_teller, handle);
+        }
+        has_claim = dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM);
+    }
     if (!has_claim && dlocki_is_inherited(&handle->_factory)) {   /* that call is the parent's */
         dlocki_store(&handle->_claim, DLOCKI_CLAIM_FIRM);
         (void)dlocki_say_argument(&handle->_result, DLOCKI_SAYS_FORKED);
-    } else if (!has_claim) {   /* that call may be on_lost's */
-        (void)dlocki_on_lost_await_at(&handle->_factory, handle);
-        (void)dlocki_on_lost_await_at(&handle->_teller, handle);
-        if (!dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
-            return false;
-        }
+        has_claim = true;
     }
-    if (!dlocki_on_lost_await_at(&handle->_teller, handle)) {
+    if (has_claim && handle->_told != 0 && !dlocki_on_lost_await_at(&handle->_teller, handle)) {
         dlocki_store_instant(&handle->_told, 0);
     }
-    return true;
+    return has_claim;
 }
 
 /* The first step of every call on a handle. False: it has a call already. */
 static inline bool dlocki_claim(dlock_lock *handle)
 {
-    bool has_claim = dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM);
-    return (has_claim && handle->_told == 0) || dlocki_claim_slowly(handle, has_claim);
+    return (dlocki_load(&handle->_has_on_lost) == 0 &&
+            dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) ||
+           dlocki_claim_slowly(handle);
 }
 
 /* Questions take a const handle, but note in it what would be lost with the record. */
@@ -334,6 +345,7 @@ static void dlocki_assign(dlock_lock *to, const dlock_lock *from)
     to->_loss = from->_loss;
     dlocki_store(&to->_last_phase, from->_last_phase);
     dlocki_store_instant(&to->_lost_seal, dlocki_load_instant(&from->_lost_seal));
+    dlocki_store(&to->_has_on_lost, from->_has_on_lost != 0 || to->_told != 0);
     dlocki_ref_copy(&to->_factory, &from->_factory);
     DLOCKI_STORE(&to->_gate, from->_gate);
     DLOCKI_STORE(&to->_record, from->_record);

@@ -51,7 +51,7 @@ DLOCK_DEF void dlock_process(dlock_factory *factory)
     dlocki_factory_lock(factory);
     dlocki_use_begin(factory, &use);
     if (!factory->closing) {
-        bool tells = !callbacks->telling || !dlocki_thread_is_self(callbacks->teller);
+        bool tells = !dlocki_is_telling(factory);
         bool calls = tells && !callbacks->processing;
         uint64_t seen = callbacks->risen;
         callbacks->has_loop = true;

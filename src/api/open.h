@@ -134,9 +134,8 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
     factory->loop_fd = -1;
     factory->crew.renewer_waker.read_fd = factory->crew.renewer_waker.write_fd = -1;
     dlocki_mutex_open(&factory->waits.mutex);
-    dlocki_condition_open(&factory->waits.left);
     dlocki_condition_open(&factory->waits.told);
-    dlocki_condition_open(&factory->waits.tellable);
+    dlocki_condition_open(&factory->waits.changed);
     dlocki_condition_open(&factory->waits.answered);
     return true;
 }

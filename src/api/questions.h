@@ -106,12 +106,16 @@ DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)
 
 DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
 {
-    int phase = dlocki_peek(lock, false).phase;
+    int phase;
+    if (dlocki_load(&lock->_has_on_lost) != 0) {
+        dlocki_ref_unlock(dlocki_callbacks_end(lock));
+    }
+    phase = dlocki_peek(lock, false).phase;
     if (DLOCKI_HOLDS(phase) || phase == DLOCKI_PHASE_LOST) {
         (void)dlock_release(lock);
     }
     if (dlock_is_pending(lock) || dlocki_peek(lock, false).names == DLOCKI_NAMES_RECORD ||
         dlocki_load_instant(&lock->_told) != 0) {
-        dlock_abandon(lock);   /* a callback may still have the handle */
+        dlock_abandon(lock);   /* a callback may still get the handle */
     }
 }

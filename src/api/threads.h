@@ -57,7 +57,7 @@ static bool dlocki_serve(dlock_factory *factory, dlocki_own_thread *self)
     return true;
 }
 
-/* Runs on_lost and on_event. During a close it pauses until the locks are released. */
+/* Runs on_lost and on_event. It ends last, so that it also runs those of a close. */
 static void *dlocki_callback_thread(void *argument)
 {
     dlock_factory *factory = (dlock_factory *)argument;
@@ -65,8 +65,8 @@ static void *dlocki_callback_thread(void *argument)
     dlocki_own_thread *self = &callbacks->thread;
     dlocki_factory_lock(factory);
     while (!self->ends || dlocki_has_news(factory)) {
-        if (!dlocki_has_news(factory) || callbacks->telling || factory->closing != self->ends) {
-            dlocki_factory_sleep(factory, &factory->waits.tellable);
+        if (!dlocki_has_news(factory) || callbacks->telling) {
+            dlocki_factory_sleep(factory, &factory->waits.changed);
         } else if (!dlocki_serve(factory, self)) {
             return NULL;
         }

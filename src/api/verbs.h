@@ -139,7 +139,8 @@ static bool dlocki_perform(dlock_lock *handle, const dlocki_request *request)
         if (!answer || request->done == NULL) {
             dlocki_settle(factory, lock);
         }
-        if (!dlocki_use_end(factory, &use) && answer && request->call != DLOCKI_EVENT_RELEASE) {
+        if (!dlocki_use_end(factory, &use) && answer && request->call != DLOCKI_EVENT_RELEASE &&
+            request->call != DLOCKI_EVENT_LEAVE) {
             answer = dlocki_say(&handle->_result, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
         }
     }

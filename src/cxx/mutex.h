@@ -57,10 +57,7 @@ public:
     void release() noexcept
     {
         for (place *at = &first_; at != nullptr; at = at->next) {
-            dlock_cancel(&at->held.handle);
-        }
-        for (place *at = &first_; at != nullptr; at = at->next) {
-            dlocki_async_wait(&at->held.handle);
+            dlocki_async_wait(&at->held.handle, true);
             for (int ms = 0; at->state == place::LEAVING && ms < 10000; ms++) {
                 std::this_thread::sleep_for(std::chrono::milliseconds(1));
             }

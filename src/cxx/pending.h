@@ -11,7 +11,7 @@ namespace detail {
 inline void move_handle(dlock_lock *to, dlock_lock *from) noexcept
 {
     while (!dlock_move(to, from)) {
-        dlocki_async_wait(from);
+        dlocki_async_wait(from, false);
     }
 }
 
@@ -30,13 +30,12 @@ struct holding {
     /* Afterwards the handle may be freed, even if on_lost has made a call on it meanwhile. */
     void release() noexcept
     {
-        const bool is_empty = detail::load(handle._seal) == 0 && detail::load(handle._claim) == 0 &&
-                              detail::load(handle._told) == 0;
-        if (is_empty || dlock_release(&handle)) {
+        const bool is_plain =
+            (detail::load(handle._claim) | detail::load(handle._has_on_lost)) == 0;
+        if (is_plain && (detail::load(handle._seal) == 0 || dlock_release(&handle))) {
             return;   /* the two common cases */
         }
-        dlock_cancel(&handle);
-        dlocki_async_wait(&handle);
+        dlocki_async_wait(&handle, true);
         dlocki_scope_end(&handle);
     }
 
@@ -64,18 +63,20 @@ struct call {
         return false;
     }
 
-    /* The result is no longer wanted. A release runs to its end, or it would be sent twice. */
-    static void abandon(const std::shared_ptr<call> &it) noexcept
+    /* The result is no longer wanted. A release runs to its end, or it would be sent twice.
+     * False: it is too late, because the receiver has the result or is getting it. */
+    static bool abandon(const std::shared_ptr<call> &it) noexcept
     {
         if (!it || it->is_delivered.exchange(true)) {
-            return;
+            return false;
         }
-        if (!it->is_release) {
-            dlock_abandon(&it->held.handle);
-            it->self.reset();
-        } else if (!it->is_subscribed) {
+        dlock_lock *handle = &it->held.handle;
+        if (dlocki_is_inherited(&handle->_factory) || (!it->is_release && dlocki_abandon(handle))) {
+            it->self.reset();   /* `done` will not run */
+        } else if (it->is_release && !it->is_subscribed) {
             (void)subscribe(it);
         }
+        return true;
     }
 
     static void done(dlock_lock *, bool, void *user) noexcept
@@ -127,8 +128,10 @@ public:
     }
     ~future()
     {
-        if (this->valid()) {   /* else it was read, or has become a plain std::future */
-            detail::call::abandon(call_);
+        /* If it is not valid, it was read, or has become a plain std::future. The thread that has
+         * delivered a lock may still share it, so it is taken out here. */
+        if (this->valid() && !detail::call::abandon(call_) && call_ && !is_inherited()) {
+            (void)std::future<T>::get();
         }
     }
     T get() { return finish() ? std::future<T>::get() : inherited(); }
@@ -138,6 +141,14 @@ public:
             std::future<T>::wait();
         }
     }
+    template <class Duration> std::future_status wait_for(const Duration &time) const
+    {
+        return is_inherited() ? std::future_status::ready : std::future<T>::wait_for(time);
+    }
+    template <class Time> std::future_status wait_until(const Time &end) const
+    {
+        return is_inherited() ? std::future_status::ready : std::future<T>::wait_until(end);
+    }
 
 private:
     template <class> friend class pending;
@@ -146,14 +157,17 @@ private:
     {
     }
 
-    /* False in a forked child, where no result arrives, even if the parent was delivering it. */
+    /* In a forked child no result arrives, even if the parent was delivering it. */
+    bool is_inherited() const noexcept
+    {
+        return call_ && dlocki_is_inherited(&call_->held.handle._factory);
+    }
     bool finish() const noexcept
     {
-        if (!call_ || !this->valid()) {
-            return true;
+        if (call_) {
+            dlocki_async_wait(&call_->held.handle, false);
         }
-        dlocki_async_wait(&call_->held.handle);
-        return !dlocki_is_inherited(&call_->held.handle._factory);
+        return !is_inherited();
     }
     static T inherited() noexcept
     {
@@ -179,7 +193,7 @@ public:
         call_.swap(other.call_);
         return *this;
     }
-    ~pending() { detail::call::abandon(call_); }
+    ~pending() { (void)detail::call::abandon(call_); }
 
     /* The function takes a T, and must not throw. */
     template <class Function> void then(Function function)

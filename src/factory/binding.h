@@ -76,7 +76,6 @@ static inline dlocki_record *dlocki_bind(dlock_factory *factory, dlock_lock *han
     lock->_reclaim_at = 0;
     lock->_caller = handle;
     handle->_loss.code = DLOCK_OK;
-    dlocki_ref_copy(&handle->_factory, &factory->ref);
     DLOCKI_STORE(&handle->_gate, lock->_gate);
     DLOCKI_STORE(&handle->_record, lock);
     dlocki_store_instant(&handle->_epoch, factory->ref.epoch);

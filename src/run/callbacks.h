@@ -24,6 +24,12 @@ static void dlocki_lead_pass(dlock_factory *factory)
     }
 }
 
+/* Is this thread inside on_lost or on_event? */
+static bool dlocki_is_telling(const dlock_factory *factory)
+{
+    return factory->callbacks.telling && dlocki_thread_is_self(factory->callbacks.teller);
+}
+
 /* The event is a copy, so that it stays valid if a forked child closes the factory. */
 static void dlocki_on_event_call(dlock_factory *factory)
 {
@@ -159,6 +165,9 @@ static bool dlocki_done_call(dlock_factory *factory)
         lock->_done = NULL;
         callbacks->answered = dlocki_seal_of(factory, lock);
         dlocki_store_instant(&handle->_answered, callbacks->answered);
+        if (handle->_told == 0) {
+            dlocki_ref_copy(&handle->_teller, &factory->ref);
+        }
         dlocki_settle(factory, lock);
         dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
         dlocki_factory_unlock(factory);
@@ -167,7 +176,6 @@ static bool dlocki_done_call(dlock_factory *factory)
             return false;
         }
         callbacks->answered = 0;
-        dlocki_condition_wake_all(&factory->waits.told);
         factory->now = factory->kernel->now(factory->context);
         more = more && factory->now < until && callbacks->done.first != NULL;
     }

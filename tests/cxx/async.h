@@ -129,6 +129,11 @@ inline void a_dropped_future_does_not_wait_for_the_result_thread(scene &s)
     }
     SOON(!s.has("k"));
     stage = 2;
+    for (int i = 0; i < 100; i++) {   /* the result thread may still have the promise */
+        CHECK(locks.acquire_async("k").future().wait_for(ms(AMPLE_MS)) ==
+              std::future_status::ready);
+        CHECK(!s.has("k"));
+    }
 }
 
 inline void a_dropped_release_is_sent_once(scene &s)
@@ -212,7 +217,9 @@ inline void a_forked_child_does_not_wait_for_its_parents_calls(scene &s)
     s.occupy("k");
     dlock::future<dlock::lock> waits = locks.acquire_async("k", patient()).future();
     const auto child = [](void *it) {
-        const dlock::lock none = static_cast<dlock::future<dlock::lock> *>(it)->get();
+        auto &inherited = *static_cast<dlock::future<dlock::lock> *>(it);
+        CHECK(inherited.wait_for(ms(0)) == std::future_status::ready);
+        const dlock::lock none = inherited.get();
         return mentions(none.why(), "fork") ? 0 : 1;
     };
     CHECK(child_wait(child_start(child, &waits)) == 0);
@@ -232,7 +239,10 @@ inline void a_child_that_a_callback_forks_gets_no_further_result(scene &s)
         next.then([&](dlock::lock) { CHECK(getpid() == parent); });
         child = fork();
         if (child == 0) {
-            CHECK(!lock && lock.error() == DLOCK_LOST && std::atexit([] { _exit(7); }) == 0);
+            static pthread_key_t ends;   /* TSan would crash in the exit() after the last thread */
+            CHECK(!lock && lock.error() == DLOCK_LOST);
+            CHECK(pthread_key_create(&ends, [](void *) { _exit(7); }) == 0);
+            CHECK(pthread_setspecific(ends, &ends) == 0);
         }
     });
     SOON(child != 0);

@@ -214,6 +214,20 @@ inline void a_callback_may_destroy_the_factory_and_join_a_waiter(scene &s)
     SOON(is_joined && !s.has("other"));
 }
 
+/* The callback thread starts while a caller runs on_lost, and must wait for that. */
+inline void a_callback_may_unlock_a_lost_mutex(scene &s)
+{
+    int losses = 0;
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "k", dlock::options().on_lost([&] { losses++; }));
+    const auto how = dlock::options().expiry(ms(SHORT_MS)).on_lost([&] {
+        const std::lock_guard<dlock::mutex> inside(m);
+        s.remove("k");
+    });
+    const dlock::lock expiring = locks.acquire("expiring", how);
+    SOON(turn(locks) && losses == 1);
+}
+
 inline void a_forked_child_destroys_a_mutex_that_is_in_use(scene &s)
 {
     const dlock::factory locks = s.open();

@@ -50,6 +50,7 @@ int main()
         TEST(the_factorys_destructor_waits_for_a_call_of_a_mutex),
         TEST(a_callback_may_destroy_the_factory_during_lock),
         TEST(a_callback_may_destroy_the_factory_and_join_a_waiter),
+        TEST(a_callback_may_unlock_a_lost_mutex),
         TEST(a_forked_child_destroys_a_mutex_that_is_in_use),
         TEST(lock_tries_again_if_a_grant_expires_during_a_callback),
         TEST(the_last_user_may_destroy_the_mutex),

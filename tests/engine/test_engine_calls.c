@@ -255,6 +255,25 @@ static void a_new_connection_forgets_the_last_callers_buffer(void **state)
     scene_end();
 }
 
+static void close_when_released(const dlock_event *event, void *user)
+{
+    if (event->kind == DLOCK_EVENT_RELEASED) {
+        dlock_close(*(dlock_factory **)user);
+    }
+}
+
+static void a_delayed_release_succeeds_although_its_callback_closes(void **state)
+{
+    dlock_factory *factory = NULL;
+    const dlock_config config = {.on_event = close_when_released, .user = (void *)&factory};
+    dlock_lock lock;
+    (void)state;
+    factory = world_open(world_begin(), &config);
+    hold(factory, &lock);
+    assert_yes(dlock_release_after(&lock, 500), &lock);
+    assert_int_equal(the_world.open_sockets, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -274,6 +293,7 @@ int main(void)
         cmocka_unit_test(a_late_reply_is_not_written_to_the_callers_buffer),
         cmocka_unit_test(a_renewal_whose_reply_is_read_after_the_validity_revives_nothing),
         cmocka_unit_test(a_new_connection_forgets_the_last_callers_buffer),
+        cmocka_unit_test(a_delayed_release_succeeds_although_its_callback_closes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -280,11 +280,46 @@ static void a_call_waits_for_on_lost_whatever_that_does(void **state)
     end();
 }
 
+static void acquire_again(dlock_lock *lock, void *user)
+{
+    (void)user;
+    atomic_store(&it.entered, 1);
+    pause_ms(SLOW_MS);
+    (void)dlock_release(lock);
+    (void)dlock_acquire(it.other, lock, "again", &(dlock_options){.wait_ms = DLOCK_FOREVER});
+    atomic_store(&it.left, 1);
+}
+
+static void on_lost_can_use_its_handle_while_a_call_waits(void **state)
+{
+    begin(state, patient_config());
+    acquire_and_lose(acquire_again);
+    await(&it.entered, 1);
+    assert_yes(dlock_extend(&it.lock, 0), &it.lock);
+    assert_held(&it.live->server, &it.lock, "again");
+    end();
+}
+
+static void dropping_a_handle_cancels_the_acquire_of_its_on_lost(void **state)
+{
+    for (int ends_scope = 0; ends_scope < 2; ends_scope++) {
+        begin(state, patient_config());
+        server_do(&it.live->server, "SET again theirs");
+        acquire_and_lose(acquire_again);
+        await(&it.entered, 1);
+        (ends_scope == 1 ? dlocki_scope_end : dlock_abandon)(&it.lock);
+        assert_int_equal(atomic_load(&it.left), 1);
+    }
+    end();
+}
+
+/* If the lock is busy, it moves on to another factory first. */
 static void stay_in_done(dlock_lock *lock, bool answer, void *user)
 {
-    (void)lock;
-    (void)answer;
     (void)user;
+    if (!answer) {
+        (void)dlock_acquire(it.other, lock, "spare", NULL);
+    }
     stay();
 }
 
@@ -345,6 +380,49 @@ static void on_lost_may_abandon_a_lock_while_its_done_works(void **state)
 
 /* --------------------------------------------------------------------------------------- close */
 
+static void work_until_lost(dlock_lock *lock, bool answer, void *user)
+{
+    (void)lock;
+    (void)answer;
+    (void)user;
+    atomic_store(&it.handled, 1);
+    await(&it.left, 1);
+}
+
+static void close_in_on_lost(dlock_lock *lock, void *user)
+{
+    (void)lock;
+    (void)user;
+    dlock_close(it.live->factory);
+}
+
+/* A close stops the renewals, and waits for a `done` that works until its lock is lost. */
+static void on_lost_runs_while_a_close_waits(void **state)
+{
+    const dlock_options options = {
+        .expiry_ms = 6 * SHORT_MS, .auto_renew = true, .on_lost = note_loss};
+    const dlock_options closes = {
+        .expiry_ms = AMPLE_MS, .auto_renew = true, .on_lost = close_in_on_lost};
+    for (int in_callback = 0; in_callback < 2; in_callback++) {
+        pthread_t loop;
+        begin(state, patient_config());
+        assert_yes(dlock_acquire(it.live->factory, &it.moved, "first", &closes), &it.moved);
+        loop_until_subscribed(it.live);
+        assert_true(
+            dlock_acquire_start(it.live->factory, &it.lock, "k", &options, work_until_lost, NULL));
+        assert_int_equal(pthread_create(&loop, NULL, turn_until_left, NULL), 0);
+        await(&it.handled, 1);
+        if (in_callback == 1) {
+            assert_true(dlock_break(it.other, "first", 0, NULL));
+        } else {
+            dlock_close(it.live->factory);
+        }
+        assert_int_equal(pthread_join(loop, NULL), 0);
+        it.live->factory = NULL;
+    }
+    end();
+}
+
 static bool close_in_each(const dlock_listing *listing, void *user)
 {
     (void)listing;
@@ -371,8 +449,11 @@ int main(void)
         LIVE_CLOSED(the_programs_code_has_the_programs_signal_mask),
         LIVE_CLOSED(a_signal_that_waits_for_sigwait_is_not_taken),
         LIVE_CLOSED(a_child_that_a_signal_handler_forks_leaves_the_wait),
+        LIVE_CLOSED(on_lost_can_use_its_handle_while_a_call_waits),
+        LIVE_CLOSED(dropping_a_handle_cancels_the_acquire_of_its_on_lost),
         LIVE_CLOSED(abandon_waits_for_a_done_in_another_thread),
         LIVE_CLOSED(on_lost_may_abandon_a_lock_while_its_done_works),
+        LIVE_CLOSED(on_lost_runs_while_a_close_waits),
         LIVE_CLOSED(a_listing_finishes_the_close_that_its_callback_asks_for),
     };
     return run_side_by_side(tests, sizeof tests / sizeof *tests, 4);
