@@ -162,7 +162,7 @@ private:
     void note_hang(pid_t main, bool main_has_ended)
     {
         rule blamed = main_has_ended ? rule::child_ends : rule::no_hang;
-        const char *text = main_has_ended ? "a child does not end" : "the program does not end";
+        hang_ = main_has_ended ? "a child does not end" : "the program does not end";
         for (const activity &each : board->activities) {
             if (each.text == nullptr) {
                 continue;
@@ -171,12 +171,12 @@ private:
             details += each.step != 0 ? " in step " + std::to_string(each.step) : "";
             details += std::string(" is stuck in: ") + each.text.load() + "\n";
             /* A thread that is stuck for a later rule also keeps callbacks from running. */
-            if (each.process == main && each.at_stake > blamed) {
-                blamed = each.at_stake;
-                text = each.text;
+            if (main_has_ended || (each.process == main && each.at_stake > blamed)) {
+                blamed = main_has_ended ? blamed : each.at_stake.load();
+                hang_ = std::string("stuck in ") + each.text.load();
             }
         }
-        blame(blamed, text);
+        blame(blamed, hang_.c_str());
     }
 
     /* The summary is the last line that helps. */
@@ -240,7 +240,7 @@ private:
     }
 
     int patience_ms_;
-    std::string summary_;
+    std::string summary_, hang_;   /* texts that the board points to */
     pid_t server_ = 0;
     char folder_[TEMPDIR_MAX] = "";
     char url_[4 * TEMPDIR_MAX] = "";
