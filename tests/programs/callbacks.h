@@ -31,19 +31,21 @@ inline void check_any_callback()
 /* For the length of an on_lost or an on_event. */
 class in_notice {
 public:
-    in_notice()
+    explicit in_notice(bool is_in_turn = true) : count_(is_in_turn ? 1 : 0)
     {
         check_any_callback();
         check(own_mask == 0 || !knows_callback_thread, rule::callback_home,
               "on_lost or on_event ran in a caller, although there is a callback thread");
-        check_in_parent(running_.fetch_add(1, relaxed) == 0, rule::callback_home,
+        check_in_parent(running_.fetch_add(count_, relaxed) == 0 || !is_in_turn,
+                        rule::callback_home,
                         "on_lost or on_event ran while another one was running");
     }
     in_notice(const in_notice &) = delete;
-    ~in_notice() { running_.fetch_sub(1, relaxed); }
+    ~in_notice() { running_.fetch_sub(count_, relaxed); }
 
 private:
     static inline std::atomic<int> running_;
+    int count_;
 };
 
 /* For `done`, then() and a resumed coroutine. */

@@ -35,10 +35,13 @@ inline void call_on_handle(verb which, dlock_lock *handle, dlock_lock *target, c
     }
 }
 
+/* Without a callback thread, a mutex's unlock() runs its on_lost even while another one runs. */
+inline thread_local const job *unlocking;
+
 /* Lingers at the end, so that the owner's call finds it running. */
 inline void handle_loss(job &of, dlock_lock *handle)
 {
-    const in_notice notice;
+    const in_notice notice(&of != unlocking);
     const in_callback inside(of);
     if (handle != nullptr) {
         call_on_handle(of.it->in_on_lost, handle, &of.spare, "brief:again");
@@ -135,7 +138,10 @@ inline void run_mutex_loss(job &of)
     });
     if (mutex && mutex->try_lock()) {
         cause_loss(of, key);
+        knows_callback_thread = has_callback_thread;
+        unlocking = &of;
         check_awaits_on_lost(of, [&] { mutex->unlock(); });
+        unlocking = nullptr;
     }
     mutex.reset();
     of.is_gone = true;
