@@ -3,13 +3,20 @@
 #
 #     tidy.sh FILE COMPILER-FLAG...                   on one file
 #     tidy.sh --together 'HEADER...' COMPILER-FLAG...     on headers of src/, in one run
+#     tidy.sh --patterns 'HEADER...' COMPILER-FLAG...     all checks but the analyzer, in one run
+#     tidy.sh --analyzer FILE COMPILER-FLAG...            only the analyzer
 #
 # The analyzer follows calls into headers, and no option of clang-tidy hides what it finds there.
 # So this script drops the findings in exempt files. Compiler errors always count.
 
+set -f
+options=
+if [ "$1" = --analyzer ]; then
+    options='--checks=-bugprone-*,-cert-*,-misc-*,-performance-*,-readability-*'
+    shift
+fi
 file=$1
 shift
-options=
 if [ "$file" = --together ]; then
     list=$1
     shift
@@ -21,6 +28,15 @@ if [ "$file" = --together ]; then
         set -- "$@" -include "$header"
     done
     set -- "$@" -Xclang -analyzer-opt-analyze-headers
+elif [ "$file" = --patterns ]; then
+    list=$1
+    shift
+    file=/dev/null
+    options="--config-file=.clang-tidy --checks=-clang-analyzer-*
+        --header-filter=($(echo "$list" | tr ' ' '|'))\$"
+    for header in $list; do
+        set -- "$@" -include "$header"
+    done
 elif [ "$file" = tests/programs/programs.cc ]; then
     # Its headers take too long if each has its own run.
     options=--header-filter=tests/programs/

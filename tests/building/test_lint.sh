@@ -57,6 +57,17 @@ run 60 make lint/together/src/tls/link.h TOGETHER_src/tls/link.h='src/base/files
 check 'a finding in one of the headers that are checked together counts' \
     fails_with 'src/base/new.h:2:61: error: Dereference of null'
 
+# The real headers of this folder take long, too.
+rm tests/cxx/*.h
+echo 'inline int same(int x) { return x == x; }' >tests/cxx/scene.h
+echo 'inline int first(const int *list) { return list == 0 ? *list : 0; }' >tests/cxx/new.h
+run 60 make -n lint
+check 'make lint gives a new C++ header to both halves of clang-tidy' \
+    is "$(grep -cE 'tidy.sh --(patterns|analyzer) .*tests/cxx/new.h' "$out")" 2
+rejects patterns/tests/cxx/scene.h 'scene.h:1:35: error: both sides of operator are equivalent'
+run 60 sh tools/tidy.sh --analyzer tests/cxx/new.h -x c++
+check 'the analyzer alone finds its faults' eval "is $status 1 && says NullDereference"
+
 echo 'static void dlocki_upwards(void) { dlocki_pump(0); }' >>src/base/scan.h
 rejects src/base/scan.h implicit-function-declaration
 

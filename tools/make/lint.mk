@@ -79,7 +79,7 @@ FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc
     -idirafter /usr/include $(addprefix -idirafter ,$(wildcard /usr/include/*-linux-gnu))
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     $(if $(filter tests/programs/%,$*),-std=gnu++20) \
-    $(if $(filter $@,$(LINT_SUITES)),-iquote $(DECLARED)) \
+    $(if $(filter lint/$*,$(LINT_SUITES)),-iquote $(DECLARED)) \
     -I. -iquote src -DDLOCKI_WARNINGS $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
     $(if $(filter src/tls/% src/base/files.h,$*),-DDLOCK_TLS) \
     $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
@@ -88,7 +88,7 @@ ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
 .PHONY: $(LINT_FILES)
 $(SOURCES:%=lint/%): lint/%: | deps
 	$(Q)$(if $(filter src/%,$*),clang -fsyntax-only $(ALONE) $*)
-	$(Q)$(if $(filter $*,$(EXEMPT) $(CHECKED_TOGETHER)),,sh tools/tidy.sh $* $(ALONE))
+	$(Q)$(if $(filter $*,$(EXEMPT) $(CHECKED_TOGETHER)),,sh tools/tidy.sh $(TIDY_PART)$* $(ALONE))
 $(SCRIPTS:%=lint/%): lint/%: | deps
 	$(Q)$(if $(filter $*,$(EXEMPT)),,shellcheck --external-sources $*)
 lint/tools/lint-exempt.txt:
@@ -108,6 +108,16 @@ lint: CHECKED_TOGETHER := $(foreach run,$(TOGETHER:lint/together/%=%),$(TOGETHER
 # The run for programs.cc also reports on these: see tools/tidy.sh.
 lint: CHECKED_TOGETHER += $(wildcard tests/programs/*.h)
 
+# In C++, the checks for patterns spend seconds on the standard library in each run. So they get the
+# headers of these folders in one run each, and only the analyzer gets each header alone.
+HEADERS_BESIDE = $(filter-out $(EXEMPT),$(wildcard $(addsuffix *.h,$(dir $(1)))))
+PATTERNS_FOR := tests/cxx/scene.h bench/peers/results.h bench/layer.h
+PATTERNS := $(PATTERNS_FOR:%=lint/patterns/%)
+.PHONY: $(PATTERNS)
+$(PATTERNS): lint/patterns/%: $(DECLARED)/dlock.h | deps
+	$(Q)sh tools/tidy.sh --patterns '$(call HEADERS_BESIDE,$*)' $(ALONE)
+lint: TIDY_PART = $(if $(filter $*,$(call HEADERS_BESIDE,$(PATTERNS_FOR))),--analyzer )
+
 .PHONY: is-formatted
 is-formatted: | deps
 	@sh tools/format.sh check $(SOURCES)
@@ -116,7 +126,7 @@ is-formatted: | deps
 $(call TARGET,lint/,$(NEEDS_cc) $(NEEDS_linters))
 $(call TARGET,lint,$(NEEDS_cc) $(NEEDS_linters) $(NEEDS_compilers) support model openssl libuv \
     libevent benchmark clang-format=clang-format luacheck=lua-check flake8=flake8)
-lint: header-is-fresh $(TOGETHER) is-formatted $(LINT_FILES)
+lint: header-is-fresh $(TOGETHER) $(PATTERNS) is-formatted $(LINT_FILES)
 lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run the linters
 	@luacheck --quiet --formatter plain src/scripts || bad=1; \
 	flake8 --max-line-length 100 $(shell find $(FOLDERS) -name '*.py') || bad=1; \
