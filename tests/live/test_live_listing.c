@@ -444,7 +444,9 @@ static void a_lock_that_cannot_be_read_fails_the_listing(void **state)
 static void the_longest_keys_and_queues_are_listed(void **state)
 {
     (void)state;
-    begin(QUORUM);
+    watchdog(120);
+    assert_done(nodes_open(&nodes, &(struct nodes_plan){.servers = 5}));
+    operator_ = open_factory(nodes.url, &config);
     for (int i = 0; i < nodes.count; i++) {
         run_script(i, "for i = 1, 1200 do redis.call('SET', string.rep('\\0', 252) .. (1000 + i), "
                       "'dl1-' .. string.rep('a', 32), 'EX', 999) end "
