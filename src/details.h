@@ -65,8 +65,8 @@ KEYS
     already has a hash tag, they are named K:dlock:fence and so on.
 
     A fence key takes about 170 bytes, and lets fences grow even if the server's clock is set back.
-    It stays for a day, or ten leases if that is longer, for a factory's first 100 acquires and then
-    for one a second. A busier factory's fence keys stay for about a minute after the lock ends.
+    It stays for a day, or ten leases if that is longer, if a factory acquires at most once a second
+    with bursts of up to 100. A busier factory's keys stay for one to two minutes after the lock.
     config.fence_keep_ms sets the time instead. A fence key does not expire while its lock is held.
 
 WAITING
