@@ -360,9 +360,10 @@ static void a_replica_cannot_say_that_a_lock_is_free(void **state)
     for (int is_limited = 0; is_limited < 2; is_limited++) {
         dlock_lock watch = DLOCK_INIT;
         dlock_info info = DLOCK_INIT;
+        /* First, or the factory would know the replica from an earlier call. */
+        assert_is_replica(dlock_break(operator_, "orders:1", 0, &error), &error);
         assert_is_replica(dlock_list(operator_, NULL, keep, NULL, &error), &error);
         assert_is_replica(dlock_inspect(operator_, "orders:1", 0, NULL, &error), &error);
-        assert_is_replica(dlock_break(operator_, "orders:1", 0, &error), &error);
         bool changed = dlock_watch(operator_, &watch, "orders:1", &info, &briefly);
         assert_is_replica(changed, dlock_why(&watch));
         become_documented_user();
