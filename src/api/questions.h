@@ -107,6 +107,9 @@ DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)
 DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
 {
     int phase;
+    if (lock == NULL) {   /* else gcc follows the callees' tests for NULL, and warns */
+        return;
+    }
     if (dlocki_load(&lock->_has_on_lost) != 0) {
         dlocki_ref_unlock(dlocki_callbacks_end(lock));
     }
