@@ -203,6 +203,15 @@ HOW LONG A CALL TAKES
     no thread, and callbacks. A call may run callbacks itself. It also waits for its handle's
     on_lost to return in another thread, so the caller must not hold a mutex that on_lost needs.
 
+    An acquire or a watch with wait_ms ends at that time, even if a reply is still awaited. After
+    that, dlock_acquire_all() only releases or extends its keys, for as long as the servers reply
+    within 100 ms plus four round trips. In a cluster or a quorum, the keys after one that
+    fail_open has covered still get one attempt each, because their servers may work.
+
+    A gateway may drop an idle connection without notice. So after a pause of a second, the first
+    reply gets at most half of the time that the call or the lease has left. Then dlock repeats the
+    command on a new connection, within the same limits. Only if that fails does fail_open apply.
+
 MEMORY
     dlock_open() allocates room for 64 locks, or for config.reserve_locks. Once connected, a call
     allocates only if more locks and calls are in use at once than ever before. An expired lock does

@@ -327,7 +327,7 @@ DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const cha
  * keys in the order of their bytes, so two such calls cannot deadlock.
  * Locks are renewed while the call waits for a later key. If one is lost, the call starts again.
  * wait_ms limits the whole call, and the other options apply to each key. No key may appear twice.
- * In a cluster or a quorum, wait_ms starts again after fail_open has applied.
+ * See HOW LONG A CALL TAKES for what may follow wait_ms.
  * dlock_cancel on any of the handles ends the call, and after a failure each has the reason.
  * After a success, each is an ordinary lock. Errors: as for dlock_acquire. */
 DLOCK_DEF bool dlock_acquire_all(dlock_factory *factory, dlock_lock *locks, const char *const *keys,

@@ -212,11 +212,14 @@ static dlocki_record *dlocki_batch_gather(dlock_factory *factory, dlocki_batch *
 }
 
 /* Acquires the keys in order, and extends the leases that are half over by then. Returns the handle
- * that failed, or NULL. Its code is TIMEOUT if its lock was lost meanwhile. */
-static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch *batch)
+ * that failed, or NULL. Its code is TIMEOUT if its lock was lost meanwhile. `*is_final`: a key has
+ * used up its attempts, or starting again cannot help. */
+static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch *batch,
+                                           bool *is_final)
 {
     dlocki_record *lock = dlocki_batch_gather(factory, batch);
     size_t i;
+    *is_final = lock != NULL && lock->_why.code != DLOCK_TIMEOUT;
     if (lock != NULL) {
         return lock;
     }
@@ -224,6 +227,7 @@ static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch 
     for (i = 0; i < batch->count; i++) {
         lock = batch->locks[i]._record;
         if (!lock->_answer && lock->_why.code != DLOCK_LOST) {
+            *is_final = lock->_why.code == DLOCK_REFUSED || lock->_why.code == DLOCK_CANCELLED;
             return lock;
         }
         if (!DLOCKI_HOLDS(lock->_phase) || factory->now >= lock->_valid_until) {
@@ -251,16 +255,20 @@ static bool dlocki_debts_are_stuck(const dlock_factory *factory, const dlocki_no
 
 /* A connection takes only DLOCKI_FLIGHT_MAX commands at once. The keys of further debts would stay
  * locked until the program's next call. This polls, because another thread may be the leader. */
-static void dlocki_debts_flush(dlock_factory *factory, const dlocki_node *silent)
+static void dlocki_debts_flush(dlock_factory *factory, const dlocki_batch *batch,
+                               const dlocki_node *silent)
 {
     int64_t until =
         dlocki_plus(factory->now, factory->connect_timeout_ms + factory->reply_timeout_ms);
+    int64_t limit = dlocki_batch_limit(factory, batch);
     dlocki_pollfd none = {-1, 0, 0};
-    while (factory->now < until && dlocki_debts_are_stuck(factory, silent)) {
+    while (factory->now < dlocki_least(until, limit) && dlocki_debts_are_stuck(factory, silent)) {
+        uint64_t sent = factory->stats.commands;
         dlocki_factory_unlock(factory);
         (void)(factory->kernel->wait)(factory->context, &none, 1, 1);
         dlocki_factory_lock(factory);
         dlocki_look(factory);
+        limit = factory->stats.commands != sent ? dlocki_batch_limit(factory, batch) : limit;
     }
 }
 
@@ -268,20 +276,21 @@ static void dlocki_debts_flush(dlock_factory *factory, const dlocki_node *silent
 static dlocki_record *dlocki_batch_run(dlock_factory *factory, dlocki_batch *batch)
 {
     int64_t wait_ms = batch->options->wait_ms;
-    bool endless =
-        wait_ms == DLOCK_FOREVER || (wait_ms == 0 && batch->options->retry_count == DLOCK_FOREVER);
+    bool waits = wait_ms != 0 || batch->options->retry_count == DLOCK_FOREVER;
+    bool is_final;
     dlocki_record *lock;
     size_t i;
     batch->began_at = factory->now;
-    while ((lock = dlocki_batch_acquire(factory, batch)) != NULL) {
+    batch->ends_at = dlocki_wait_ends(factory->now, factory->kernel->grain_ms, wait_ms);
+    while ((lock = dlocki_batch_acquire(factory, batch, &is_final)) != NULL) {
         const dlock_error why = lock->_why;
         const dlocki_node *silent =
             why.code == DLOCK_UNREACHABLE && !batch->heard ? lock->_home : NULL;
         uint64_t seen = factory->callbacks.risen;
         dlocki_batch_release(factory, batch, 0, batch->count,
                              why.code == DLOCK_BUSY || why.code == DLOCK_TIMEOUT);
-        if (why.code != DLOCK_TIMEOUT || (!endless && factory->now - batch->began_at >= wait_ms)) {
-            dlocki_debts_flush(factory, silent);
+        if (is_final || !waits || factory->now >= batch->ends_at) {
+            dlocki_debts_flush(factory, batch, silent);
             dlocki_batch_resume(batch, dlocki_callbacks_run(factory, &seen));
             lock->_why = why;
             return lock;
@@ -345,8 +354,8 @@ static void dlocki_batch_perform(dlock_factory *factory, dlocki_batch *batch,
 DLOCK_DEF bool dlock_acquire_all(dlock_factory *factory, dlock_lock *locks, const char *const *keys,
                                  size_t count, const dlock_options *options)
 {
-    dlocki_batch batch = {locks, 0,  options != NULL ? options : &dlocki_no_options, 0, false,
-                          NULL,  {0}};
+    const dlock_options *given = options != NULL ? options : &dlocki_no_options;
+    dlocki_batch batch = {locks, 0, given, 0, 0, false, NULL, {0}};
     dlock_error why = DLOCK_INIT;
     size_t most = count <= DLOCK_KEYS_MAX ? count : 1;   /* a wrong count is not to be trusted */
     size_t i;

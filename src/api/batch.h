@@ -76,6 +76,19 @@ static size_t dlocki_batch_width(const dlock_factory *factory)
     return dlocki_batch_trip(factory) > bound_ms / 8 ? DLOCKI_FLIGHT_MAX - 1 : DLOCKI_PROBES_MAX;
 }
 
+/* Until when may the batch wait for an extend or a release? After wait_ms, only for as long as a
+ * server that works takes, with a new connection: keys left locked would block other clients. */
+static int64_t dlocki_batch_limit(const dlock_factory *factory, const dlocki_batch *batch)
+{
+    int64_t at = batch->ends_at;
+    int i;
+    for (i = 0; i < factory->node_count; i++) {
+        int64_t span_ms = DLOCKI_GRACE_MS + 2 * dlocki_prompt_ms(factory->nodes[i]);
+        at = dlocki_most(at, dlocki_plus(factory->now, span_ms));
+    }
+    return at;
+}
+
 /* Makes a call on each lock at these places that `needs` it; NULL = on all. The first place goes
  * last, because the next batch waits for that key. Once a server is unreachable the remaining
  * calls begin together, so that they share one timeout. */
@@ -86,10 +99,15 @@ static void dlocki_batch_call(dlock_factory *factory, const dlocki_batch *batch,
     while (to > from) {
         size_t room = unreachable ? batch->count : dlocki_batch_width(factory);
         size_t at = to;
+        int64_t limit = dlocki_batch_limit(factory, batch);
         while (at > from && room > 0) {
             dlocki_record *lock = dlocki_batch_at(batch, --at);
             if (needs == NULL || needs(lock)) {
                 dlocki_batch_begin(factory, lock, call);
+                if (lock->_in_phase.list == &factory->handles.pending && limit < lock->_deadline) {
+                    lock->_deadline = limit;
+                    dlocki_phase_enter(factory, lock, lock->_phase);   /* moves its timer */
+                }
                 room--;
             }
         }
@@ -178,7 +196,7 @@ DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count)
 {
     bool all = locks != NULL || count == 0;
     while (locks != NULL && count > 0) {   /* neighbours of one factory form a batch */
-        dlocki_batch batch = {locks, 0, NULL, 0, false, NULL, {0}};
+        dlocki_batch batch = {locks, 0, NULL, 0, DLOCKI_NEVER, false, NULL, {0}};
         const dlock_factory *factory = NULL;
         dlocki_use use;
         size_t i;

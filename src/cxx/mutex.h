@@ -289,7 +289,9 @@ private:
             step_back(at);
         }
         at.refusal_took = {};
-        while (ask(at, mode, left_ms)) {
+        /* A wait_ms of 0 would give the last attempt the full timeouts. */
+        const int64_t last_ms = wait_ms > 0 ? DLOCK_DEFAULT_RETRY_MIN_MS : 0;
+        while (ask(at, mode, left_ms != 0 ? left_ms : last_ms)) {
             if (enter(mode)) {
                 return true;
             }

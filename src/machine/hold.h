@@ -207,6 +207,9 @@ static unsigned dlocki_in_command(dlocki_record *lock, const dlocki_event *in)
     case DLOCKI_EVENT_BROKEN:   /* a release learns it from its reply */
         return lock->_phase == DLOCKI_PHASE_RELEASE ? DLOCKI_STAY : dlocki_lose(lock, in);
     case DLOCKI_EVENT_TIME:
+        if (dlocki_watches(lock) && lock->_heard && in->now - lock->_sent_at < DLOCKI_SILENCE_MS) {
+            return dlocki_watch_pause(lock, in);   /* the last reply still counts */
+        }
         return renewal ? dlocki_lose(lock, in) : dlocki_command_fail(lock, in, DLOCK_UNREACHABLE);
     case DLOCKI_EVENT_CANCEL:
         return dlocki_command_fail(lock, in, DLOCK_CANCELLED);
@@ -289,8 +292,9 @@ static unsigned dlocki_call_begin(dlocki_record *lock, const dlocki_event *in)
         return degraded ? DLOCKI_GO(RELEASED) | dlocki_finish(lock, true) : DLOCKI_GO(RELEASE);
     case DLOCKI_EVENT_INSPECT:
         lock->_began_at = in->now;
-        return DLOCKI_GO(INSPECT);
+        return dlocki_look_begin(lock, in);
     case DLOCKI_EVENT_BREAK:
+        lock->_began_at = in->now;
         return DLOCKI_GO(BREAK);
     default:
         return DLOCKI_GO(QUERY);

@@ -20,6 +20,12 @@ static bool dlocki_queues(const dlocki_record *lock)
     return !lock->_options.no_queue && dlocki_may_retry(lock);
 }
 
+/* When does a call end that began at `began_at`, by a clock that may lag by `grain_ms`? */
+static int64_t dlocki_wait_ends(int64_t began_at, int grain_ms, int64_t wait_ms)
+{
+    return wait_ms > 0 ? dlocki_plus(dlocki_plus(began_at, grain_ms), wait_ms) : DLOCKI_NEVER;
+}
+
 /* The kind of this lock's ticket; 0 if it has none. */
 static char dlocki_letter(const dlocki_record *lock, bool has_ticket)
 {

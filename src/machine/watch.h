@@ -29,21 +29,34 @@ static uint64_t dlocki_holder_sum(const dlock_info *info)
     return info->held ? dlocki_text_sum(sum, info->label, 64) * 2 + 1 : 0;
 }
 
-/* The last look has found no change, or no server. */
+static int64_t dlocki_watch_ends(const dlocki_record *lock, const dlocki_event *in)
+{
+    return dlocki_wait_ends(lock->_began_at, in->grain_ms, lock->_options.wait_ms);
+}
+
+static unsigned dlocki_look_begin(dlocki_record *lock, const dlocki_event *in)
+{
+    lock->_resent = lock->_unsure = false;
+    lock->_deadline = dlocki_least(dlocki_plus(in->now, in->bound_ms), dlocki_watch_ends(lock, in));
+    return DLOCKI_GO(INSPECT);
+}
+
+/* The last look has found no change, or no server. The final one leaves time for its reply. */
 static unsigned dlocki_watch_pause(dlocki_record *lock, const dlocki_event *in)
 {
-    int64_t wait_ms = lock->_options.wait_ms;
-    int64_t ends =
-        wait_ms > 0 ? dlocki_plus(lock->_began_at + in->grain_ms, wait_ms) : DLOCKI_NEVER;
+    int64_t ends = dlocki_watch_ends(lock, in);
+    int64_t final_at;
     if (in->now >= ends) {
         if (lock->_why.code == DLOCK_OK) {
             dlocki_say(&lock->_why, DLOCK_TIMEOUT, 0, "The holder did not change within %lld ms.",
-                       (long long)wait_ms);
+                       (long long)lock->_options.wait_ms);
         }
         return DLOCKI_GO(UNUSED) | dlocki_finish(lock, false);
     }
-    lock->_deadline = DLOCKI_NEVER;
-    lock->_wake_at = dlocki_least(ends, dlocki_plus(in->now, DLOCKI_WATCH_MS));
+    final_at = ends - DLOCKI_QUIET_MS - 2 * dlocki_least(in->now - lock->_sent_at, in->bound_ms);
+    lock->_heard = lock->_why.code == DLOCK_OK;
+    lock->_deadline = in->now < final_at ? final_at : ends;
+    lock->_wake_at = dlocki_plus(in->now, DLOCKI_WATCH_MS);
     return DLOCKI_GO(WATCH);
 }
 
@@ -64,7 +77,6 @@ static unsigned dlocki_in_watch(dlocki_record *lock, const dlocki_event *in)
     if (in->kind != DLOCKI_EVENT_TIME) {
         return DLOCKI_STAY;
     }
-    lock->_resent = lock->_unsure = false;
-    lock->_deadline = dlocki_plus(in->now, in->bound_ms);
-    return DLOCKI_GO(INSPECT);
+    return in->now < dlocki_watch_ends(lock, in) ? dlocki_look_begin(lock, in)
+                                                 : dlocki_watch_pause(lock, in);
 }

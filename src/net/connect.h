@@ -184,6 +184,7 @@ static void dlocki_link_up(dlocki_link *link)
     }
     link->used_at = factory->now;
     link->heard_at = factory->now;
+    link->worked_at = factory->now;
     dlocki_note_link(link, true, NULL);
     link->purpose->greet(link);
     if (dlocki_is_command_link(link)) {

@@ -69,7 +69,8 @@ static bool dlocki_feed_flights(dlocki_node *node, int cause, const dlock_error 
     dlocki_link *link = &node->link;
     dlocki_acks *acks = node->acks;
     int count = link->flight_count;
-    bool none = cause == DLOCKI_EVENT_UNCONNECTED || link->barrier;
+    bool was_idle = dlocki_may_be_forgotten(link);   /* then only a new connection can tell */
+    bool none = cause == DLOCKI_EVENT_UNCONNECTED || (link->barrier && !was_idle);
     bool told = false;
     int i;
     if (none || (!link->proven && count > 0)) {
@@ -91,8 +92,8 @@ static bool dlocki_feed_flights(dlocki_node *node, int cause, const dlock_error 
         int kind = cause;
         if (cause != DLOCKI_EVENT_UNCONNECTED && !left) {
             kind = DLOCKI_EVENT_CUT_UNSENT;
-        } else if (cause == DLOCKI_EVENT_OVERDUE && factory->now < flight->deadline) {
-            kind = DLOCKI_EVENT_CUT;   /* an older flight timed out, not this one */
+        } else if (cause == DLOCKI_EVENT_OVERDUE && (factory->now < flight->deadline || was_idle)) {
+            kind = DLOCKI_EVENT_CUT;   /* the server has not been too slow for this one */
         }
         if (flight->lock != NULL) {
             dlocki_feed_kind(factory, flight->lock, kind, why);
@@ -164,7 +165,8 @@ static void dlocki_commands_fail(dlocki_link *link, int cause, const dlock_error
     if (node->topology->doubt != NULL) {
         node->topology->doubt(node, link->proven);
     }
-    silent = (!link->proven || cause == DLOCKI_EVENT_OVERDUE) && !node->stranger.is_there;
+    silent = (!link->proven || cause == DLOCKI_EVENT_OVERDUE) && !node->stranger.is_there &&
+             !dlocki_may_be_forgotten(link);
     dlocki_link_back_off(link, link->proven);
     dlocki_inbox_pardon(&node->inbox);
     if (dlocki_feed_flights(node, cause, why) && silent && node->factory->layout == NULL) {
@@ -208,6 +210,30 @@ static void dlocki_link_replace(dlocki_link *link, const dlock_error *why)
     link->barrier = false;
     dlocki_link_fail(link, DLOCKI_EVENT_CUT, why);
     link->barrier = link->barrier || barrier;
+}
+
+/* A reply is overdue. If a command connection may have been forgotten, so may the idle connections
+ * that its calls need next. They are closed too, or each would cost another timeout. */
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_link_time_out(dlocki_link *link)
+{
+    dlock_factory *factory = link->node->factory;
+    int64_t sent_at = link->flights[link->flight_first].sent_at;
+    bool was_idle = dlocki_is_command_link(link) && dlocki_may_be_forgotten(link);
+    dlock_error why;
+    int n;
+    int i;
+    factory->saw_delay = true;
+    dlocki_say_link(link, &why, DLOCK_UNREACHABLE, ETIMEDOUT, "did not reply in time");
+    dlocki_link_fail(link, DLOCKI_EVENT_OVERDUE, &why);
+    for (n = 0; was_idle && n < factory->node_count; n++) {
+        for (i = 0; i < factory->nodes[n]->link_count; i++) {
+            dlocki_link *other = factory->nodes[n]->links[i];
+            if (dlocki_is_idle_at(other, sent_at) &&
+                (other->node == link->node || (!other->is_inbox && other->flight_count == 0))) {
+                dlocki_link_replace(other, &why);
+            }
+        }
+    }
 }
 
 /* Closes a connection to something that is alive, but is not a server that we can use. The link's

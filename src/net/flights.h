@@ -242,7 +242,8 @@ static dlocki_flight *dlocki_launch(dlocki_node *node, dlocki_command *command)
     flight->expiry_ms = command->expiry_ms;
     flight->copy = command->query != NULL ? &command->query->reply : NULL;
     node->factory->stats.commands++;
-    if (command->kind <= DLOCKI_COMMAND_EXTEND && !command->exactly) {
+    if (command->expiry_ms < node->factory->reply_timeout_ms &&
+        command->kind <= DLOCKI_COMMAND_EXTEND && !command->exactly) {
         dlocki_flight_hurry(link, flight, command->expiry_ms);   /* a later reply is useless */
     }
     return flight;

@@ -71,6 +71,27 @@ static void dlocki_generation_next(dlocki_link *link)
     link->generation += link->generation == UINT_MAX ? 2u : 1u;
 }
 
+/* A gateway may forget an idle connection without notice, for example while the process is frozen.
+ * True: the link has not been seen to work since well before `at`. */
+static bool dlocki_is_idle_at(const dlocki_link *link, int64_t at)
+{
+    return at - link->worked_at >= DLOCKI_IDLE_MS && link->state == DLOCKI_LINK_UP;
+}
+
+/* Does the link await its first reply after an idle period? Its silence then is no outage. */
+static bool dlocki_may_be_forgotten(const dlocki_link *link)
+{
+    return link->flight_count > 0 &&
+           dlocki_is_idle_at(link, link->flights[link->flight_first].sent_at);
+}
+
+/* How long a server that works may take to reply. A reply that lay unread measures no trip. */
+static int64_t dlocki_prompt_ms(const dlocki_node *node)
+{
+    int64_t trip_ms = node->link.trip_ms;
+    return (trip_ms < node->factory->reply_timeout_ms ? 2 * trip_ms : 0) + DLOCKI_QUIET_MS;
+}
+
 /* The invariants of a link. */
 static void dlocki_link_check(const dlocki_link *link)
 {

@@ -263,6 +263,20 @@ inline void lock_tries_again_if_a_grant_expires_during_a_callback(scene &s)
     CHECK(has_stalled && m.is_acquired());
 }
 
+/* fail_open lets the second thread past the silent server, but not past the first thread. */
+inline void try_lock_for_keeps_its_time_while_another_thread_is_inside(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::mutex m(locks, "k", dlock::options().fail_open());
+    CHECK(kill(s.server.pid, SIGSTOP) == 0);
+    CHECK(m.try_lock_for(ms(20)));
+    const int64_t began = now_ms();
+    CHECK(!std::async(std::launch::async, [&] { return m.try_lock_for(ms(20)); }).get());
+    CHECK(now_ms() - began < 15000);   /* half of the time for one reply */
+    CHECK(kill(s.server.pid, SIGCONT) == 0);
+    m.unlock();
+}
+
 /* The standard allows this while the first thread is still inside unlock(). */
 inline void the_last_user_may_destroy_the_mutex(scene &s)
 {

@@ -54,6 +54,7 @@ int main()
         TEST(a_forked_child_destroys_a_mutex_that_is_in_use),
         TEST(lock_tries_again_if_a_grant_expires_during_a_callback),
         TEST(the_last_user_may_destroy_the_mutex),
+        TEST(try_lock_for_keeps_its_time_while_another_thread_is_inside),
         TEST(lock_pauses_after_a_failed_try_lock),
         TEST(opposite_orders_make_progress_in_threads),
         TEST(opposite_orders_make_progress_in_processes),

@@ -1,4 +1,5 @@
-/* Many keys on one server, a cluster and a quorum: batches, and what released locks leave. */
+/* Many keys on one server, a cluster and a quorum: batches, and what released locks leave.
+ * timing.h adds the time limits of calls on the same set-ups. */
 #include "tests/engine/cluster.h"
 #include "tests/engine/quorum.h"
 
@@ -268,6 +269,8 @@ static void an_acquire_draws_once_on_the_budget_of_fences(void **state)
     }
 }
 
+#include "tests/engine/timing.h"
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +290,19 @@ int main(void)
         cmocka_unit_test(a_seat_keeps_its_label_when_another_is_released),
         cmocka_unit_test(inspect_does_not_show_the_label_of_an_earlier_holder),
         cmocka_unit_test(an_acquire_draws_once_on_the_budget_of_fences),
+        cmocka_unit_test(an_acquire_survives_a_forgotten_connection),
+        cmocka_unit_test(all_other_calls_survive_a_forgotten_connection),
+        cmocka_unit_test(a_renewal_and_a_close_survive_a_forgotten_connection),
+        cmocka_unit_test(a_waiter_survives_a_forgotten_inbox),
+        cmocka_unit_test(a_request_on_the_old_connection_is_undone),
+        cmocka_unit_test(only_a_new_connection_shows_an_outage),
+        cmocka_unit_test(a_break_survives_the_reset_of_an_idle_connection),
+        cmocka_unit_test(a_distant_server_keeps_its_idle_connection),
+        cmocka_unit_test(a_watch_ends_at_wait_ms),
+        cmocka_unit_test(a_watch_looks_again_just_before_its_end),
+        cmocka_unit_test(acquire_all_ends_at_wait_ms_whenever_the_servers_stop),
+        cmocka_unit_test(acquire_all_outlasts_an_outage_at_its_last_step),
+        cmocka_unit_test(acquire_all_does_not_wait_again_after_fail_open),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);
 }

@@ -137,7 +137,7 @@ static void a_wait_that_ends_in_a_long_silence_is_unreachable(void **state)
     (void)state;
     for (int silence = 100; silence <= 400; silence += 300) {
         struct call *call = scene_waiter(&(dlock_options){.wait_ms = 2500 + silence});
-        reply_late(ASK, 500);
+        world_fault(&the_world, FAULT_STOP, ASK)->delay_ms = 500;
         run(3100);
         assert_no(call->answer, &call->lock, silence < 250 ? DLOCK_TIMEOUT : DLOCK_UNREACHABLE);
         scene_end();
