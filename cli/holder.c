@@ -68,6 +68,8 @@ static void done(dlock_lock *lock, bool answer, void *user)
 
 enum {
     RETRY_MS = 200,
+    FIRST_ATTEMPT_MS = 500,   /* even a shorter -w gets a lock that is free      */
+    CLOSE_MS = 250,           /* to leave the queue, once -w has passed          */
     LATE_SERVER_MS = 10000,   /* for all attempts, if neither -w nor -n is given */
     LATE_REPLY_MS = 4000      /* for each reply, once the server has been late   */
 };
@@ -155,8 +157,13 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
     const struct settings *settings = holder->settings;
     const dlock_error *why = dlock_why(&holder->lock);
     int64_t began = clock_ms();
+    int64_t first_ms = settings->wait_ms > FIRST_ATTEMPT_MS ? settings->wait_ms : FIRST_ATTEMPT_MS;
+    int64_t first_ends = settings->wait_ms > 0 ? began + first_ms : NEVER;
+    *error = (dlock_error){.code = DLOCK_UNREACHABLE,
+                           .node = -1,
+                           .text = "The server did not reply in time: -w has passed."};
     for (int64_t until = NEVER; until == NEVER || clock_ms() < until;) {
-        if (!acquire(holder, 0, until, signal)) {
+        if (!acquire(holder, 0, until != NEVER ? until : first_ends, signal)) {
             return false;
         }
         if (why->code == DLOCK_CANCELLED) {   /* the time is up, and the last error stays */
@@ -301,6 +308,9 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
     }
     if (!ended) {
         tell_not_acquired(holder, &error);
+    }
+    if (!ended && settings->wait_ms > 0) {
+        library_limit_close(holder->factory, CLOSE_MS);
     }
     dlock_close(holder->factory);
     *status = ended ? signal_status(&signal) : status_of(settings, error.code);

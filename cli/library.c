@@ -132,6 +132,13 @@ void library_allow_late_replies(dlock_factory *factory, int64_t timeout_ms)
     dlocki_factory_unlock(factory);
 }
 
+void library_limit_close(dlock_factory *factory, int32_t limit_ms)
+{
+    dlocki_factory_lock(factory);
+    factory->command_timeout_ms = (int32_t)dlocki_least(factory->command_timeout_ms, limit_ms);
+    dlocki_factory_unlock(factory);
+}
+
 struct progress library_progress(const dlock_lock *lock)
 {
     struct progress progress = {.why.code = DLOCK_OK};

@@ -78,6 +78,9 @@ bool library_take_delay(dlock_factory *factory);
 /* Waits this long for each reply from now on, unless the URL has changed command_timeout_ms. */
 void library_allow_late_replies(dlock_factory *factory, int64_t timeout_ms);
 
+/* Lets dlock_close() wait for replies for this long at most. */
+void library_limit_close(dlock_factory *factory, int32_t limit_ms);
+
 /* The state of a pending acquire. */
 struct progress {
     dlock_error why;   /* of the last attempt; OK = none has failed */

@@ -93,6 +93,9 @@ run 20 "$dlock" -v -n late true
 check 'late, -n: does not try again' eval 'is "$status" 69 && not says waiting'
 run 20 "$dlock" -v -n --keep 600 late true
 check 'late, -n --keep: the same' eval 'is "$status" 69 && not says waiting'
+run 20 "$dlock" -u "$DLOCK_URL?command_timeout_ms=60000" -w 0.2 late true
+check 'late, -w: limits the first attempt and the close too' \
+    eval 'is "$status" 69 && says "in time"'
 kill -s CONT "$first"
 
 # survives NAME OPTION...: the server is stopped until the first attempt has failed.
