@@ -5,6 +5,7 @@
 #define DLOCK_CXX
 #include "dlock.h"
 
+#include <csignal>
 #include <mutex>
 #include <poll.h>
 #include <unistd.h>
