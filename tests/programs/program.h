@@ -130,6 +130,9 @@ inline void check_at_rest()
 
 inline void close_as_planned(const std::list<last_waiter> &waiters)
 {
+    if (!close_may_get_signals) {
+        set_timer(0);
+    }
     if (program->end == ending::close_in_callback) {
         run_step(program->closer);
     }

@@ -164,7 +164,9 @@ private:
         rule blamed = main_has_ended ? rule::child_ends : rule::no_hang;
         hang_ = main_has_ended ? "a child does not end" : "the program does not end";
         for (const activity &each : board->activities) {
-            if (each.text == nullptr) {
+            /* A child that has ended stays a zombie for as long as the program lives. */
+            const auto lives = [](const char *state) { return *state != 'Z'; };
+            if (each.text == nullptr || count_threads(each.process, "State:\t", lives) == 0) {
                 continue;
             }
             details += each.process == main ? "  a thread" : "  a child";

@@ -11,6 +11,20 @@
  * TSan a child's own factory does not renew. Everything else in a child runs as under ASan. */
 inline constexpr bool child_may_start_threads = !__has_feature(thread_sanitizer);
 
+/* TSan deadlocks if a signal handler runs while pthread_join frees a stack. So the timer's signal
+ * is blocked in the program's joins, and under TSan the timer stops before dlock joins threads. */
+inline constexpr bool close_may_get_signals = !__has_feature(thread_sanitizer);
+
+inline void join_without_timer(pthread_t thread)
+{
+    sigset_t timer;
+    sigemptyset(&timer);
+    sigaddset(&timer, SIGALRM);
+    pthread_sigmask(SIG_BLOCK, &timer, nullptr);
+    pthread_join(thread, nullptr);
+    pthread_sigmask(SIG_UNBLOCK, &timer, nullptr);
+}
+
 /* If all other threads have just ended, TSan does watch the child, and takes what those threads
  * did for races. So under TSan a program always has one more thread, which only sleeps. */
 inline void prepare_sanitizer_for_forks()

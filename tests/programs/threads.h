@@ -3,6 +3,7 @@
 #define DLOCK_CXX
 #include "dlock.h"
 #include "tests/programs/rules.h"
+#include "tests/programs/sanitizers.h"
 
 #include <bit>
 #include <csignal>
@@ -110,7 +111,7 @@ public:
     {
         if (!in_child) {
             const doing joining("a join");
-            pthread_join(id_, nullptr);
+            join_without_timer(id_);
         }
     }
 
