@@ -1303,10 +1303,10 @@ static const char dlocki_lua_scan[] =
           "add(key)\n"
         "end\n"
       "end\n"
-      "local find, match = string.find, string.match\n"
+      "local byte, find, match = string.byte, string.find, string.match\n"
       "for i = 1, #names do\n"
         "local name = names[i]\n"
-        "local key = find(name, suffix, -6) and\n"
+        "local key = byte(name, -6) == 58 and find(name, suffix, -6) and\n"  /* 58 is the colon */
           "(match(name, '^(.+):dlock:%l+$') or match(name, '^{(.+)}:'))\n"
         "if key and helper_of(key, string.sub(name, -5)) == name and\n"
           "(may_use_all or may_use(key)) and has_helpers(key) then\n"
@@ -1370,6 +1370,6 @@ static const char *const dlocki_lua_included[] = {
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
 #define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
 #define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
-#define DLOCKI_LUA_SCAN_SHA1 "79a149b8ec46635e704a387b5586d7311037f792"
+#define DLOCKI_LUA_SCAN_SHA1 "d6d076579e84a3e51b9395ce4700a27c259e5f88"
 #define DLOCKI_SCRIPT_MAX ((size_t)14528)   /* bytes of the longest script */
 /* clang-format on */

@@ -30,18 +30,6 @@ static bool dlocki_is_telling(const dlock_factory *factory)
     return factory->callbacks.telling && dlocki_thread_is_self(factory->callbacks.teller);
 }
 
-/* The event is a copy, so that it stays valid if a forked child closes the factory. */
-static void dlocki_on_event_call(dlock_factory *factory)
-{
-    dlocki_callbacks *callbacks = &factory->callbacks;
-    dlocki_news news = *(dlocki_news *)(void *)callbacks->news.first;
-    news.event.text = news.why.text;
-    news.event.key = news.event.key != NULL ? news.key : NULL;
-    dlocki_list_append(&callbacks->news_spare, callbacks->news.first);
-    dlocki_factory_unlock(factory);
-    factory->on_event(&news.event, factory->user);
-}
-
 /* Runs the next callback without the mutex. on_lost is urgent, so it goes first. */
 static bool dlocki_callback_run(dlock_factory *factory)
 {
@@ -49,6 +37,7 @@ static bool dlocki_callback_run(dlock_factory *factory)
     dlocki_callbacks *callbacks = &factory->callbacks;
     dlocki_record *lock = dlocki_lost_first(factory);
     dlocki_loss *loss = lock == NULL ? (dlocki_loss *)(void *)callbacks->losses.first : NULL;
+    dlocki_news *news = NULL;
     if (lock != NULL || loss != NULL) {   /* copy the options: the record may be reused meanwhile */
         const dlock_options options = lock != NULL ? lock->_options : *loss->options;
         dlock_lock *handle = lock != NULL ? lock->_address : loss->handle;
@@ -58,8 +47,11 @@ static bool dlocki_callback_run(dlock_factory *factory)
         }
         dlocki_factory_unlock(factory);
         options.on_lost(handle, options.user);
-    } else {
-        dlocki_on_event_call(factory);
+    } else {   /* in no list, the event stays valid if a forked child closes the factory */
+        news = (dlocki_news *)(void *)callbacks->news.first;
+        dlocki_list_remove(&news->item);
+        dlocki_factory_unlock(factory);
+        factory->on_event(&news->event, factory->user);
     }
     if (!dlocki_factory_relock(factory, life)) {
         return false;
@@ -67,9 +59,13 @@ static bool dlocki_callback_run(dlock_factory *factory)
     if (loss != NULL) {
         dlocki_list_remove(&loss->item);
     }
-    callbacks->told = 0;
+    if (news != NULL) {
+        dlocki_list_append(&callbacks->news_spare, &news->item);
+    } else {
+        callbacks->told = 0;
+        dlocki_condition_wake_all(&factory->waits.told);
+    }
     callbacks->nested = false;
-    dlocki_condition_wake_all(&factory->waits.told);
     return true;
 }
 

@@ -78,10 +78,10 @@ local function search()
       add(key)
     end
   end
-  local find, match = string.find, string.match
+  local byte, find, match = string.byte, string.find, string.match
   for i = 1, #names do
     local name = names[i]
-    local key = find(name, suffix, -6) and
+    local key = byte(name, -6) == 58 and find(name, suffix, -6) and  -- 58 is the colon
       (match(name, '^(.+):dlock:%l+$') or match(name, '^{(.+)}:'))
     if key and helper_of(key, string.sub(name, -5)) == name and
       (may_use_all or may_use(key)) and has_helpers(key) then
