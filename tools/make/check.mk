@@ -18,6 +18,8 @@ CHECK_WAITING := \
     --waiting stress 'faults: build/release/mutex --seconds 20' \
     'sentinel: build/release/mutex --sentinel --faults all --seconds 20' \
     --waiting cxx build/cxx/test_cxx-gcc-11-asan build/cxx/test_cxx-clang-20-tsan \
+    --waiting programs 'asan: build/programs/asan --seeds 60' \
+    'tsan: build/programs/tsan --seed 61 --seeds 60' \
     --waiting 'tsan DLOCK_SEEDS=1000' $(THREADED:%=build/tsan/%) \
     --waiting '$(CHECK_ASAN)' $(addprefix build/check-asan/,$(call TESTS_IN,live unit)) \
     $(call CLI,check-asan,$(SELF_BUILT))
