@@ -665,6 +665,7 @@ DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user)
 DLOCK_DEF bool dlocki_abandon(dlock_lock *lock);
 /* Blocks until the handle has no pending call. A started call then ends in this thread. */
 DLOCK_DEF void dlocki_async_wait(dlock_lock *lock, bool cancels);
+/* Does nothing for NULL. */
 DLOCK_DEF void dlocki_ref_get(const dlock_factory *factory, dlocki_ref *ref);
 /* Does the factory belong to the parent process? */
 DLOCK_DEF bool dlocki_is_inherited(const dlocki_ref *ref);

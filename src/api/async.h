@@ -132,7 +132,9 @@ DLOCK_DEF void dlocki_async_wait(dlock_lock *lock, bool cancels)
 
 DLOCK_DEF void dlocki_ref_get(const dlock_factory *factory, dlocki_ref *ref)
 {
-    *ref = factory->ref;
+    if (factory != NULL) {
+        *ref = factory->ref;
+    }
 }
 
 DLOCK_DEF bool dlocki_ref_acquire(const dlocki_ref *ref, dlock_lock *lock, const char *key,

@@ -24,7 +24,7 @@ static void dlocki_batch_begin(dlock_factory *factory, dlocki_record *lock, int 
 static void dlocki_batch_resume(const dlocki_batch *batch, bool is_ours)
 {
     if (!is_ours) {
-        longjmp(*batch->escape, 1);   /* NOLINT(cert-err52-cpp): no frame has a destructor */
+        dlocki_escape_take(*batch->escape);
     }
 }
 
@@ -33,9 +33,9 @@ static bool dlocki_batch_work(dlock_factory *factory, dlocki_batch *batch,
                               dlocki_record *(*work)(dlock_factory *, dlocki_batch *),
                               dlocki_record **failed)
 {
-    jmp_buf escape;
+    dlocki_escape escape;
     batch->escape = &escape;
-    if (setjmp(escape) == 0) {   /* NOLINT(cert-err52-cpp) */
+    if (dlocki_escape_mark(escape) == 0) {
         *failed = work(factory, batch);
         batch->escape = NULL;
         return true;

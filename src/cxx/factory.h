@@ -113,7 +113,10 @@ private:
                                        "Pass either a stop_token or a cancel_token, not both."));
             return false;
         }
-        fields.cancel_token = stop != nullptr ? &stop->token : fields.cancel_token;
+        if (stop != nullptr) {
+            fields.cancel_token = &stop->token;
+            dlocki_ref_get(factory_, &stop->factory);
+        }
         held.on_lost = how.handler_;
         return true;
     }

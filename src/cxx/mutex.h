@@ -135,9 +135,7 @@ public:
     mutex(const factory &from, detail::text key, const options &how = options())
         : key_(key.data != nullptr ? key.data : "", key.size), how_(how), fault_(from.why_)
     {
-        if (from) {
-            dlocki_ref_get(from.get(), &factory_);
-        }
+        dlocki_ref_get(from.get(), &factory_);
         how_.fields_.auto_renew = how.fields_.auto_renew || !how.renew_is_set_;
         if (how.fields_.holders != 0 && how.fields_.holders != 1) {
             fault_ = detail::error_of(DLOCK_ARGUMENT, "A mutex has no `holders`: call lock_shared, "

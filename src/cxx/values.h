@@ -128,6 +128,7 @@ struct stop_watch {
     stop_watch &operator=(const stop_watch &) = delete;
     virtual ~stop_watch() = default;
     dlock_token token = DLOCK_INIT;
+    dlocki_ref factory = DLOCK_INIT;
 };
 
 #ifdef __cpp_lib_jthread
@@ -136,8 +137,21 @@ struct stop_token_watch final : stop_watch {
         dlock_token *token;
         void operator()() const noexcept { dlock_token_cancel(token); }
     };
-    explicit stop_token_watch(const std::stop_token &stop) : on_stop(stop, canceller{&token}) {}
-    std::stop_callback<canceller> on_stop;
+    explicit stop_token_watch(const std::stop_token &given)
+        : stop(given), on_stop(given, canceller{&token})
+    {
+    }
+    /* In a forked child, on_stop's destructor could wait for a request_stop() of the parent. */
+    ~stop_token_watch() override
+    {
+        if (!stop.stop_requested() || !dlocki_is_inherited(&factory)) {
+            on_stop.~stop_callback();
+        }
+    }
+    const std::stop_token stop;
+    union {
+        std::stop_callback<canceller> on_stop;
+    };
 };
 #endif
 

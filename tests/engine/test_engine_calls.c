@@ -262,6 +262,27 @@ static void close_when_released(const dlock_event *event, void *user)
     }
 }
 
+static void release_in_done(dlock_lock *lock, bool answer, void *user)
+{
+    (void)user;
+    assert_true(answer && dlock_release(lock));
+    assert_int_equal(the_world.open_sockets, 1);
+}
+
+/* dlock_process runs `done`, whose release runs the on_event that closes. */
+static void the_outermost_call_finishes_a_close(void **state)
+{
+    dlock_factory *factory = NULL;
+    const dlock_config config = {.on_event = close_when_released, .user = (void *)&factory};
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    factory = world_open(world_begin(), &config);
+    assert_true(dlock_acquire_start(factory, &lock, "k", NULL, release_in_done, NULL));
+    assert_false(dlock_inspect(factory, "other", 0, NULL, NULL));   /* reads the reply */
+    dlock_process(factory);
+    assert_int_equal(the_world.open_sockets, 0);
+}
+
 static void a_delayed_release_succeeds_although_its_callback_closes(void **state)
 {
     dlock_factory *factory = NULL;
@@ -293,6 +314,7 @@ int main(void)
         cmocka_unit_test(a_late_reply_is_not_written_to_the_callers_buffer),
         cmocka_unit_test(a_renewal_whose_reply_is_read_after_the_validity_revives_nothing),
         cmocka_unit_test(a_new_connection_forgets_the_last_callers_buffer),
+        cmocka_unit_test(the_outermost_call_finishes_a_close),
         cmocka_unit_test(a_delayed_release_succeeds_although_its_callback_closes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -80,7 +80,7 @@ static void only_the_callback_thread_runs_on_lost_and_on_event(void **state)
     config.on_event = note_event;
     begin(state, &config);
     acquire_and_lose(note_loss);
-    (void)loop_until(it.live->factory, &it.left, 1);   /* the loop is woken after the callback */
+    (void)loop_until(it.live->factory, &it.left, 1);
     for (int i = 0; i < 20; i++) {
         assert_yes(dlock_acquire(it.live->factory, &lock, "other", NULL), &lock);
         assert_yes(i % 2 == 0 ? dlock_release(&lock) : loop_release(it.live->factory, &lock),
@@ -91,6 +91,26 @@ static void only_the_callback_thread_runs_on_lost_and_on_event(void **state)
     assert_int_equal(atomic_load(&it.handled), 21);
     assert_int_equal(atomic_load(&it.astray), 0);
     assert_false(pthread_equal(it.home, pthread_self()));
+}
+
+static void wait_for_the_test(dlock_lock *lock, void *user)
+{
+    (void)lock;
+    (void)user;
+    atomic_store(&it.entered, 1);
+    await(&it.handled, 1);
+}
+
+/* The program's loop may have to look at a flag that on_lost sets. */
+static void a_loop_is_woken_when_the_callback_thread_has_run(void **state)
+{
+    begin(state, patient_config());
+    acquire_and_lose(wait_for_the_test);
+    await(&it.entered, 1);
+    (void)loop_for(it.live->factory, SLOW_MS);
+    atomic_store(&it.handled, 1);
+    assert_true(loop_readable(it.live->factory, stretched(5000)));
+    end();
 }
 
 /* ------------------------------------------------------------------------------------- signals */
@@ -446,6 +466,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         LIVE_CLOSED(a_call_waits_for_on_lost_whatever_that_does),
         LIVE_CLOSED(only_the_callback_thread_runs_on_lost_and_on_event),
+        LIVE_CLOSED(a_loop_is_woken_when_the_callback_thread_has_run),
         LIVE_CLOSED(the_programs_code_has_the_programs_signal_mask),
         LIVE_CLOSED(a_signal_that_waits_for_sigwait_is_not_taken),
         LIVE_CLOSED(a_child_that_a_signal_handler_forks_leaves_the_wait),
