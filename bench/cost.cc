@@ -90,7 +90,7 @@ bool pair(dlock_factory *factory, const std::string &key, const dlock_options *o
     return dlock_acquire(factory, &lock, key.c_str(), options) && dlock_release(&lock);
 }
 
-/* ----------------------------------------------------------------------------- the client's time */
+/* ---------------------------------------------------------------------------- the client's time */
 
 void measure_cancels(const scene &with)
 {
@@ -181,7 +181,7 @@ void measure_threads(const scene &with)
         [&] { return contended_pair(with, factory.get(), 1000); });
 }
 
-/* ----------------------------------------------------------------------------- the server's time */
+/* ---------------------------------------------------------------------------- the server's time */
 
 sample served(const scene &with, int count, const batch &run)
 {
@@ -301,7 +301,7 @@ void measure_pipeline(const scene &with, const std::vector<std::string> &keys)
         served(with, 5 * PIPELINE, batches));
 }
 
-/* ----------------------------------------------------------------------------------- the program */
+/* ---------------------------------------------------------------------------------- the program */
 
 void title(const char *what, const char *base, const char *other)
 {

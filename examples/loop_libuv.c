@@ -12,6 +12,7 @@
 
 #include "loop_shared.h"
 
+#include <fcntl.h>
 #include <uv.h>
 
 enum { HOLD_MS = 1 };
@@ -174,5 +175,9 @@ static int run(const struct setting *setting)
 int main(int argc, char **argv)
 {
     (void)argc;
+    /* If standard input is closed, libuv gets descriptor 0, and aborts when it closes that. */
+    if (fcntl(0, F_GETFD) < 0 && open("/dev/null", O_RDONLY) < 0) {
+        return COULD_NOT_RUN;
+    }
     return in_setting("loop_libuv", argv, run);
 }

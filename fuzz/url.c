@@ -198,7 +198,7 @@ static void url_check(const dlocki_url *url)
 }
 
 /* Does the text repeat 16 bytes, or more, of the URL? The only words of the library that are so
- * long are examples of URLs and the name of an option. A refusal may end with a name from the URL. */
+ * long are examples of URLs and the name of an option. A refusal may end with a name from it. */
 static void repeats_check(const char *says, const char *url)
 {
     static const char *const words[] = {

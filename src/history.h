@@ -3,6 +3,9 @@ REVISION HISTORY
     next   New: dlock_abandon. If there is a callback thread, only it runs on_lost and on_event, and
            with the program's signal mask. A callback may fork. dlock_why says LOST for a lock of a
            closed factory or of the parent process. dlock never takes descriptor 0, 1 or 2.
+           A silent idle connection is replaced within the call's time. A listing causes no errors
+           on the server and reads few values. It fails on a replica, as inspect, watch and break
+           do. New: `finished` in dlock_info and dlock_client. Azure's strings default to TLS.
     0.5.0  The factory keeps the state of a lock, so a handle may be dropped, copied, moved, or kept
            after dlock_close. New: dlock_move and config.reserve_locks. Beyond 64 locks an acquire
            can allocate. BUSY and TIMEOUT say so if the same factory holds the lock.

@@ -13,8 +13,7 @@
 static dlocki_record *dlocki_lost_first(const dlock_factory *factory)
 {
     dlocki_item *item = factory->handles.lost.first;
-    while (item != NULL && (DLOCKI_LOCK(item, _in_phase)->_call != DLOCKI_EVENT_NONE ||
-                            DLOCKI_LOCK(item, _in_phase)->_caller != NULL)) {
+    while (item != NULL && DLOCKI_LOCK(item, _in_phase)->_caller != NULL) {
         item = item->next;
     }
     return item != NULL ? DLOCKI_LOCK(item, _in_phase) : NULL;

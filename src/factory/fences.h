@@ -50,9 +50,8 @@ static inline int64_t dlocki_fence_trim(const dlocki_record *lock)
     if (lock->_fence_keep_ms != DLOCKI_KEEP_BRIEF) {
         return dlocki_most(lock->_fence_keep_ms, 0);
     }
-    return lock->_lease_ms > DLOCKI_FENCE_LEAST_MS && dlocki_is_fenced(lock)
-               ? DLOCKI_FENCE_LEAST_MS
-               : 0;
+    return lock->_lease_ms > DLOCKI_FENCE_LEAST_MS && dlocki_is_fenced(lock) ? DLOCKI_FENCE_LEAST_MS
+                                                                             : 0;
 }
 
 /* Adds the time for the fence key to a command that needs it. Most extends do not. */

@@ -59,7 +59,7 @@ static void make_replica(struct fake_address *address)
 {
     address->model = model_open(the_world.lua, server_deliver, &the_world);
     model_switches(address->model)->read_only = true;
-    model_load_script(address->model, SCRIPT_TEXT(INSPECT), strlen(SCRIPT_TEXT(INSPECT)));
+    model_load_script(address->model, SCRIPT_TEXT(EXTEND), strlen(SCRIPT_TEXT(EXTEND)));
 }
 
 static void replicas_are_recognised_again_after_a_connection_ended_on_info(void **state)
@@ -70,10 +70,11 @@ static void replicas_are_recognised_again_after_a_connection_ended_on_info(void 
     world->address_count = 3;
     make_replica(&world->addresses[0]);
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_ROLE);
-    crowd_take(&the_crowd, 0, "k", &(dlock_options){.wait_ms = AGES});
+    struct call *call = crowd_take(&the_crowd, 0, "k", &(dlock_options){.wait_ms = AGES});
     world_cut_commands(world);
     run(1000);
     make_replica(&world->addresses[1]);
+    assert_yes(dlock_extend(&call->lock, 0), &call->lock);   /* a replica would say "not held" */
     assert_true(dlock_inspect(factory, "k", 0, NULL, NULL));
     scene_end();
 }

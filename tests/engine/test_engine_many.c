@@ -269,7 +269,7 @@ static void an_acquire_draws_once_on_the_budget_of_fences(void **state)
     }
 }
 
-/* ----------------------------------------------------------- time limits, on two further set-ups */
+/* ---------------------------------------------------------- time limits, on two further set-ups */
 
 enum { SENTINELS = SET_UPS, REPLICAS, ALL_SET_UPS, FROZEN = 20000, NEAR_TRIP = 4, SOON = 40 };
 enum { LAST_REPLY = 100 + 4 * NEAR_TRIP };   /* the wait for one reply after wait_ms */

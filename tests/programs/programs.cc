@@ -166,6 +166,9 @@ static int run_seeds(const settings &given, const char *command)
             break;
         }
     }
+    if (programs.spun > 0) {
+        printf("%d children were not judged: they spun in a lock of TSan.\n", programs.spun);
+    }
     print_totals(sum);
     if (programs.stopped_by != 0) {
         return 128 + programs.stopped_by;

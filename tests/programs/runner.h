@@ -75,6 +75,7 @@ public:
 
     std::string details;   /* of the last program's failures */
     int stopped_by = 0;    /* a signal                       */
+    int spun = 0;          /* see has_spun_in_sanitizer      */
 
 private:
     static constexpr int TICK_MS = 60;
@@ -146,7 +147,9 @@ private:
     bool note_end(pid_t pid, bool is_main, int status)
     {
         const std::string report = path("report.") + std::to_string(pid);
-        if (status != 0 && access(report.c_str(), F_OK) != 0) {
+        if (!is_main && has_spun_in_sanitizer(status)) {
+            spun++;
+        } else if (status != 0 && access(report.c_str(), F_OK) != 0) {
             blame(rule::no_crash, is_main ? "the program failed" : "a child failed");
             details += "  its wait status is " + std::to_string(status) + "\n";
         }

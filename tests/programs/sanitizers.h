@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <pthread.h>
 #include <sanitizer/common_interface_defs.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 /* TSan cannot start a thread in the child of a threaded process, and sees no races there. So under
@@ -49,9 +51,22 @@ inline void prepare_sanitizer_for_forks()
 inline void prepare_sanitizer_in_child()
 {
     static pthread_key_t key;
+    const rlimit seconds = {2, 2};
+    if (__has_feature(thread_sanitizer)) {
+        setrlimit(RLIMIT_CPU, &seconds);   /* see has_spun_in_sanitizer */
+    }
     if (__has_feature(thread_sanitizer) && pthread_key_create(&key, [](void *) { exit(0); }) == 0) {
         pthread_setspecific(key, &key);
     }
+}
+
+/* TSan does not take all of its spin locks before a fork, so about one child in a thousand spins
+ * for ever in free(). The limit on its processor time ends it, and the run counts such children.
+ * A child that waits for its parent sleeps, and is still a failure. */
+inline bool has_spun_in_sanitizer(int status_of_child)
+{
+    return __has_feature(thread_sanitizer) && WIFSIGNALED(status_of_child) &&
+           WTERMSIG(status_of_child) == SIGKILL;
 }
 
 /* A child inherits memory that it cannot free, and a program may exit without a close. */
