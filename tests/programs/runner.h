@@ -219,6 +219,8 @@ private:
             blame(rule::standard_files, "the server ran a line that the program printed");
         } else if (was_closed && !may_stay) {
             blame(rule::leftover, "a key is still on the server");
+        }
+        if (!may_stay) {   /* it may also explain a hang */
             details += "  the key " + key + " is left\n";
         }
     }
