@@ -252,12 +252,16 @@ static bool dlocki_list_locks(dlock_factory *factory, const char *text, bool is_
     lister = (dlocki_lister *)dlocki_allocate(factory, sizeof *lister);
     answer = lister != NULL || dlocki_say_memory(error);
     if (lister != NULL) {
+        const dlocki_allocator allocator = {factory->free, factory->user};
         lister->search.round.factory = factory;
         lister->search.round.life = use.life;
         lister->search.audience = audience;
         lister->is_whole = is_whole;
         answer = dlocki_lister_run(lister, text);
-        if (!dlocki_life_is_ours(use.life)) {   /* the factory's allocator may be gone */
+        if (!dlocki_life_is_ours(use.life)) {
+            dlocki_allocator_free(allocator, lister->search.keys);
+            dlocki_wipe(lister, sizeof *lister);
+            dlocki_allocator_free(allocator, lister);
             (void)dlocki_say_argument(error, DLOCKI_SAYS_FORKED);
             return dlocki_use_drop(&use);
         }

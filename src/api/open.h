@@ -23,8 +23,7 @@
 
 static void dlocki_factory_free(dlock_factory *factory)
 {
-    void (*release)(void *, void *) = factory->free;
-    void *user = factory->user;
+    const dlocki_allocator allocator = {factory->free, factory->user};
     dlocki_records_free(factory);
     dlocki_list_free(factory, &factory->callbacks.news, sizeof(dlocki_news));
     dlocki_list_free(factory, &factory->callbacks.news_spare, sizeof(dlocki_news));
@@ -41,11 +40,7 @@ static void dlocki_factory_free(dlock_factory *factory)
     }
     DLOCKI_UNPOISON(factory, sizeof *factory);
     dlocki_wipe(factory, sizeof *factory);
-    if (release != NULL) {
-        release(factory, user);
-    } else {
-        DLOCK_FREE(factory);
-    }
+    dlocki_allocator_free(allocator, factory);
 }
 
 static bool dlocki_nodes_start(dlock_factory *factory, const dlock_config *config,

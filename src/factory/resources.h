@@ -59,6 +59,21 @@ static void dlocki_deallocate(dlock_factory *factory, void *memory, size_t size)
     }
 }
 
+/* A copy of the factory's `free`, for when the factory itself may be gone. */
+typedef struct dlocki_allocator {
+    void (*release)(void *, void *);
+    void *user;
+} dlocki_allocator;
+
+static void dlocki_allocator_free(dlocki_allocator allocator, void *memory)
+{
+    if (memory != NULL && allocator.release != NULL) {
+        allocator.release(memory, allocator.user);
+    } else if (memory != NULL) {
+        DLOCK_FREE(memory);
+    }
+}
+
 /* The only thing that a forked child does with a descriptor, and only if it is still dlock's. */
 static void dlocki_fd_close(dlock_factory *factory, int fd)
 {

@@ -37,6 +37,7 @@ static bool dlocki_callback_run(dlock_factory *factory)
     dlocki_callbacks *callbacks = &factory->callbacks;
     dlocki_record *lock = dlocki_lost_first(factory);
     dlocki_loss *loss = lock == NULL ? (dlocki_loss *)(void *)callbacks->losses.first : NULL;
+    const dlocki_allocator allocator = {factory->free, factory->user};
     dlocki_news *news = NULL;
     if (lock != NULL || loss != NULL) {   /* copy the options: the record may be reused meanwhile */
         const dlock_options options = lock != NULL ? lock->_options : *loss->options;
@@ -54,6 +55,7 @@ static bool dlocki_callback_run(dlock_factory *factory)
         factory->on_event(&news->event, factory->user);
     }
     if (!dlocki_factory_relock(factory, life)) {
+        dlocki_allocator_free(allocator, news);
         return false;
     }
     if (loss != NULL) {
