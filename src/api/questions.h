@@ -114,7 +114,7 @@ DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
         dlocki_ref_unlock(dlocki_callbacks_end(lock));
     }
     phase = dlocki_peek(lock, false).phase;
-    if (DLOCKI_HOLDS(phase)) {
+    if (DLOCKI_HOLDS(phase) || phase == DLOCKI_PHASE_LOST) {
         (void)dlock_release(lock);
     }
     if (dlock_is_pending(lock) || dlocki_peek(lock, false).names == DLOCKI_NAMES_RECORD ||

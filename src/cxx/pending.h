@@ -32,8 +32,9 @@ struct holding {
     {
         const bool is_plain =
             (detail::load(handle._claim) | detail::load(handle._has_on_lost)) == 0;
-        if (is_plain && (detail::load(handle._seal) == 0 || dlock_release(&handle))) {
-            return;   /* the two common cases */
+        if (is_plain && (detail::load(handle._seal) == 0 ||
+                         (handle._result.code == DLOCK_OK && dlock_release(&handle)))) {
+            return;   /* the two common cases; a release that has failed is not waited for again */
         }
         dlocki_async_wait(&handle, true);
         dlocki_scope_end(&handle);

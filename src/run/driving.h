@@ -117,10 +117,11 @@ static bool dlocki_drive(dlock_factory *factory, dlocki_record *lock, uint64_t s
     while (lock->_in_phase.list == &factory->handles.pending) {
         if (factory->waits.lead.active) {
             dlocki_sleep(factory, lock);
+        } else if (dlocki_callbacks_due(factory)) {
+            dlocki_look(factory);   /* with its own plan: another thread may lead meanwhile */
         } else {
             factory->waits.lead.call = lock;
-            if (!dlocki_wait(factory, &factory->waits.lead, factory->waker, true,
-                             !dlocki_callbacks_due(factory))) {
+            if (!dlocki_wait(factory, &factory->waits.lead, factory->waker, true, true)) {
                 return false;
             }
         }

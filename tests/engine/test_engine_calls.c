@@ -262,6 +262,41 @@ static void close_when_released(const dlock_event *event, void *user)
     }
 }
 
+static dlock_factory *led;
+
+/* Another thread begins to lead while this one polls without the mutex. */
+static void take_the_lead(struct world *world)
+{
+    world->on_wait = NULL;
+    assert_false(led->waits.lead.active);
+    led->waits.lead.active = true;
+}
+
+static void give_up_the_lead(const dlock_event *event, void *user)
+{
+    if (event->kind == DLOCK_EVENT_RELEASED && *(bool *)user) {
+        *(bool *)user = false;
+        assert_true(led->waits.lead.active);
+        led->waits.lead.active = false;
+    }
+}
+
+/* A leader that is not known as such is never woken when another thread reads its reply. */
+static void a_caller_with_callbacks_to_run_leaves_the_leaders_plan_alone(void **state)
+{
+    bool is_due = true;
+    const dlock_config config = {.on_event = give_up_the_lead, .user = &is_due};
+    dlock_lock lock;
+    (void)state;
+    led = world_open(world_begin(), &config);
+    hold(led, &lock);
+    assert_true(dlock_release_start(&lock, NULL, NULL));
+    the_world.on_wait = take_the_lead;
+    works_again(led, "other");
+    assert_false(is_due);
+    world_close_clean(&the_world, led);
+}
+
 static void release_in_done(dlock_lock *lock, bool answer, void *user)
 {
     (void)user;
@@ -314,6 +349,7 @@ int main(void)
         cmocka_unit_test(a_late_reply_is_not_written_to_the_callers_buffer),
         cmocka_unit_test(a_renewal_whose_reply_is_read_after_the_validity_revives_nothing),
         cmocka_unit_test(a_new_connection_forgets_the_last_callers_buffer),
+        cmocka_unit_test(a_caller_with_callbacks_to_run_leaves_the_leaders_plan_alone),
         cmocka_unit_test(the_outermost_call_finishes_a_close),
         cmocka_unit_test(a_delayed_release_succeeds_although_its_callback_closes),
     };
