@@ -166,8 +166,8 @@ static int run_seeds(const settings &given, const char *command)
             break;
         }
     }
-    if (programs.spun > 0) {
-        printf("%d children were not judged: they spun in a lock of TSan.\n", programs.spun);
+    if (programs.unjudged > 0) {
+        printf("%d children were not judged: they hung in a lock of TSan.\n", programs.unjudged);
     }
     print_totals(sum);
     if (programs.stopped_by != 0) {

@@ -75,7 +75,7 @@ public:
 
     std::string details;   /* of the last program's failures */
     int stopped_by = 0;    /* a signal                       */
-    int spun = 0;          /* see has_spun_in_sanitizer      */
+    int unjudged = 0;      /* see was_stuck_in_sanitizer     */
 
 private:
     static constexpr int TICK_MS = 60;
@@ -107,6 +107,16 @@ private:
         return count > 0;
     }
 
+    static void kill_children_stuck_in_sanitizer(pid_t main)
+    {
+        for (const activity &each : board->activities) {
+            const pid_t pid = each.process;
+            if (pid > 0 && pid != main && getpgid(pid) == main && sleeps_in_sanitizer(pid)) {
+                kill(pid, SIGKILL);
+            }
+        }
+    }
+
     /* Waits for all processes of the program. True: each has ended with status 0.
      * Time is counted in ticks, so a machine that stands still uses up no patience. A tick counts
      * much less while the program or the server works, or waits for a processor. */
@@ -126,6 +136,7 @@ private:
                 is_clean = note_end(pid, pid == group, status) && is_clean;
             } else if (number < 0) {
                 quiet_ms += is_anything_runnable() ? TICK_MS / BUSY_FACTOR : TICK_MS;
+                kill_children_stuck_in_sanitizer(group);
             } else if (number != SIGCHLD) {
                 stopped_by = number;
             }
@@ -147,8 +158,8 @@ private:
     bool note_end(pid_t pid, bool is_main, int status)
     {
         const std::string report = path("report.") + std::to_string(pid);
-        if (!is_main && has_spun_in_sanitizer(status)) {
-            spun++;
+        if (!is_main && was_stuck_in_sanitizer(status)) {
+            unjudged++;
         } else if (status != 0 && access(report.c_str(), F_OK) != 0) {
             blame(rule::no_crash, is_main ? "the program failed" : "a child failed");
             details += "  its wait status is " + std::to_string(status) + "\n";

@@ -3,9 +3,12 @@
 #include <atomic>
 #include <csignal>
 #include <cstdlib>
+#include <fstream>
 #include <pthread.h>
 #include <sanitizer/common_interface_defs.h>
+#include <string>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -53,20 +56,32 @@ inline void prepare_sanitizer_in_child()
     static pthread_key_t key;
     const rlimit seconds = {2, 2};
     if (__has_feature(thread_sanitizer)) {
-        setrlimit(RLIMIT_CPU, &seconds);   /* see has_spun_in_sanitizer */
+        setrlimit(RLIMIT_CPU, &seconds);   /* see was_stuck_in_sanitizer */
     }
     if (__has_feature(thread_sanitizer) && pthread_key_create(&key, [](void *) { exit(0); }) == 0) {
         pthread_setspecific(key, &key);
     }
 }
 
-/* TSan does not take all of its spin locks before a fork, so about one child in a thousand spins
- * for ever in free(). The limit on its processor time ends it, and the run counts such children.
- * A child that waits for its parent sleeps, and is still a failure. */
-inline bool has_spun_in_sanitizer(int status_of_child)
+/* TSan does not take all of its own locks before a fork, so about one child in a thousand hangs in
+ * malloc() or free(). Such a child is killed, and the run counts it: by its limit on processor time
+ * if it spins, and by the runner if it sleeps. */
+inline bool was_stuck_in_sanitizer(int status_of_child)
 {
     return __has_feature(thread_sanitizer) && WIFSIGNALED(status_of_child) &&
            WTERMSIG(status_of_child) == SIGKILL;
+}
+
+extern "C" char etext;   /* the end of this program's code; the libraries are mapped above it */
+
+/* Only TSan makes system calls from the program's own code. A child that waits in dlock or in the
+ * C++ library does so in the C library, and is still a failure. */
+inline bool sleeps_in_sanitizer(pid_t child)
+{
+    std::string line;
+    std::getline(std::ifstream("/proc/" + std::to_string(child) + "/syscall"), line);
+    return __has_feature(thread_sanitizer) && line.starts_with(std::to_string(SYS_futex) + " ") &&
+           std::stoull(line.substr(line.rfind(' ')), nullptr, 16) < uintptr_t(&etext);
 }
 
 /* A child inherits memory that it cannot free, and a program may exit without a close. */
