@@ -84,10 +84,12 @@ static bool set_number(const char *variable, int64_t number, int64_t least)
 
 static bool set_environment(const struct holder *holder)
 {
+    bool is_quorum = library_setup(holder->factory).quorum > 0;
     return setenv("DLOCK_KEY", holder->settings->key, 1) == 0 &&
            setenv("DLOCK_OWNER", dlock_owner(&holder->lock), 1) == 0 &&
            set_number("DLOCK_FENCE", (int64_t)dlock_fence(&holder->lock), 1) &&
-           set_number("DLOCK_SEAT", dlock_seat(&holder->lock), 0);
+           set_number("DLOCK_SEAT", dlock_seat(&holder->lock), 0) &&
+           (is_quorum ? unsetenv("DLOCK_IF_HELD") : setenv("DLOCK_IF_HELD", DLOCK_IF_HELD, 1)) == 0;
 }
 
 static bool is_in_pipeline(void)

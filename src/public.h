@@ -432,6 +432,22 @@ DLOCK_DEF const char *dlock_owner(const dlock_lock *lock);
  * The result is valid until the next call on the handle. */
 DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock);
 
+/* ---------------------------------------------------------------------- public: guarded writes */
+
+/* Lua to put before your own script, for data on the lock's server and in its database. Pass the
+ * key as it is stored as KEYS[1], and dlock_owner() as ARGV[1]. Your script then runs only if that
+ * owner holds the lock, alone or with others. Otherwise the reply is an error that starts with
+ * LOST. Do not use it with a quorum, where no single server knows the holder.
+ * The text is one line, and has no character that a format or a shell's double quotes expand. */
+#define DLOCK_IF_HELD \
+    "do local key, owner = KEYS[1], ARGV[1] local holder = redis.call('GET', key) " \
+    "if holder ~= owner or owner == '' then " \
+    "local ends = holder and string.sub(holder, 1, 20) == 'dl1-0000000000000000' and " \
+    "redis.call('ZSCORE', string.find(key, '^[^{]*{[^}]+}') and key .. ':dlock:fence' " \
+    "or '{' .. key .. '}:fence', owner) local now = ends and redis.call('TIME') " \
+    "if not now or -ends <= now[1] * 1000000 + now[2] then " \
+    "return redis.error_reply('LOST the lock is no longer held') end end end "
+
 /* ------------------------------------------------------------------- public: event-loop verbs */
 /* Non-blocking forms of acquire, extend and release. They send what they can, and return.
  * If they return true, `done` later receives the result and `user`; they never run it themselves.

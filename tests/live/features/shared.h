@@ -1,5 +1,8 @@
 /* Shared locks, several keys and adoption on a real server: with processes and threads, with few
  * rights or no memory, and beside the scripts of version 0.2.0. */
+#ifndef FEATURES_SHARED_H
+#define FEATURES_SHARED_H
+
 #include "tests/support/library.h"
 
 #include "tests/live/features/version_0_2.h"
@@ -389,3 +392,5 @@ static int shared_tests(void)
     };
     return run_side_by_side(tests, COUNT(tests), 2);
 }
+
+#endif /* FEATURES_SHARED_H */
