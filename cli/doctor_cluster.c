@@ -49,9 +49,10 @@ static bool find_key(const struct report *report, const struct node *node,
 {
     make_test_key(report, key);
     size_t length = strlen(key);
-    for (int tries = library_key_has_tag(key) ? 1 : KEY_TRIES; tries > 0; tries--) {
+    const dlock_factory *factory = report->server.factory;
+    for (int tries = library_stored_key(factory, key).has_tag ? 1 : KEY_TRIES; tries > 0; tries--) {
         snprintf(key + length, DLOCK_KEY_MAX + 1 - length, "-%x", tries);
-        if (node->serves[library_key_slot(key)]) {
+        if (node->serves[library_stored_key(factory, key).slot]) {
             return true;
         }
     }

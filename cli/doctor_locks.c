@@ -262,12 +262,13 @@ static bool check_sharing(struct report *report, const char *key)
 void delete_test_keys(struct report *report, const char *key)
 {
     static const char *const parts[] = {"fence", "label"};
-    char name[DLOCK_KEY_MAX + 32];
-    bool deleted = dlock_server_command(report->server.factory, "DEL", key, NULL, 0, NULL);
+    const struct stored_key stored = library_stored_key(report->server.factory, key);
+    char name[sizeof stored.text + 32];
+    bool deleted = library_delete(report->server.factory, stored.text);
     for (size_t i = 0; deleted && i < sizeof parts / sizeof parts[0]; i++) {
-        snprintf(name, sizeof name, library_key_has_tag(key) ? "%s:dlock:%s" : "{%s}:%s", key,
+        snprintf(name, sizeof name, stored.has_tag ? "%s:dlock:%s" : "{%s}:%s", stored.text,
                  parts[i]);
-        dlock_server_command(report->server.factory, "DEL", name, NULL, 0, NULL);
+        library_delete(report->server.factory, name);
     }
 }
 

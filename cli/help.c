@@ -30,7 +30,7 @@ static const char help[] =
     "        without KEY: all locks, or --match PATTERN;  also --watch, --prometheus\n"
     "break   takes the lock from its holders, or exits with 1;  --force: even data\n"
     "doctor  checks the server; exit status 0 if fine, 1 for warnings, 2 for problems\n"
-    "COMMAND gets $DLOCK_KEY, $DLOCK_FENCE, $DLOCK_OWNER and $DLOCK_SEAT.\n"
+    "COMMAND gets $DLOCK_KEY, $DLOCK_REDIS_KEY, $DLOCK_FENCE, $DLOCK_OWNER, $DLOCK_SEAT\n"
     "Exit status: COMMAND's, or 1 lock is held (or -E CODE), 64 usage, 69 no server,\n"
     "71 system error, 75 lock lost, 77 refused, 126/127 cannot run, 128+n signal n.\n"
     "If the lock is lost or dlock is killed, COMMAND and its descendants are ended.\n"

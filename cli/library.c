@@ -36,6 +36,7 @@ struct quorum_server library_quorum_server(const dlock_factory *factory, const c
         .port = parsed->places->is_unix ? 0 : (int)parsed->places->port,
         .config = {.connect_timeout_ms = factory->connect_timeout_ms,
                    .command_timeout_ms = factory->command_timeout_ms,
+                   .prefix = factory->url.prefix,
                    .replicas = factory->replicas,
                    .replicas_timeout_ms = factory->replicas_timeout_ms,
                    .tls_insecure = parsed->is_tls && factory->tls_insecure,
@@ -73,14 +74,21 @@ const char *library_next_stranger(const dlock_factory *factory, int *i)
     return NULL;
 }
 
-int library_key_slot(const char *key)
+struct stored_key library_stored_key(const dlock_factory *factory, const char *key)
 {
-    return dlocki_key_slot(key, strlen(key));
+    struct stored_key stored;
+    snprintf(stored.text, sizeof stored.text, "%s%.*s", factory->url.prefix, DLOCK_KEY_MAX, key);
+    size_t length = strlen(stored.text);
+    stored.slot = dlocki_key_slot(stored.text, length);
+    stored.has_tag = dlocki_key_has_tag(stored.text, length);
+    return stored;
 }
 
-bool library_key_has_tag(const char *key)
+bool library_delete(dlock_factory *factory, const char *stored_key)
 {
-    return dlocki_key_has_tag(key, strlen(key));
+    char unwanted = '\0';
+    dlocki_query query = {.command = "DEL", .reply = {.bytes = &unwanted, .size = 1}};
+    return dlocki_question(factory, stored_key, 0, DLOCKI_EVENT_QUERY, &query, NULL);
 }
 
 bool library_acquire_start(dlock_factory *factory, dlock_lock *lock, const char *key,
@@ -172,7 +180,7 @@ bool library_question_start(dlock_factory *factory, dlock_lock *request, const c
                             enum question question, int server, struct buffer reply)
 {
     static const dlocki_query queries[] = {
-        [QUESTION_EXPIRY] = {.command = "PTTL"},
+        [QUESTION_EXPIRY] = {.command = "PTTL", .takes_key = true},
         [QUESTION_CLIENTS] = {.command = "EVAL",
                               .script = DLOCKI_SCRIPT_CLIENTS,
                               .argument = "0 1",

@@ -22,7 +22,7 @@ struct quorum_server {
     size_t url_length;
     const char *host;      /* or the socket's path          */
     int port;              /* 0 = a socket                  */
-    dlock_config config;   /* the quorum's common TLS files */
+    dlock_config config;   /* the quorum's common settings  */
 };
 
 struct setup library_setup(const dlock_factory *factory);
@@ -31,8 +31,17 @@ struct quorum_server library_quorum_server(const dlock_factory *factory, const c
 /* Why the factory has rejected its next server, from number *i on. NULL: there is no more. */
 const char *library_next_stranger(const dlock_factory *factory, int *i);
 
-int library_key_slot(const char *key);
-bool library_key_has_tag(const char *key);
+/* A key as the server stores it, with the factory's prefix. */
+struct stored_key {
+    char text[2 * DLOCK_KEY_MAX];
+    int slot;
+    bool has_tag;
+};
+
+struct stored_key library_stored_key(const dlock_factory *factory, const char *key);
+
+/* Sends DEL, and adds no prefix: the name of a helper key does not begin with it. */
+bool library_delete(dlock_factory *factory, const char *stored_key);
 
 /* What another process needs to take a held lock over. It has no pointers and no padding of
  * unknown content, so it can be sent and compared as bytes. */

@@ -86,6 +86,7 @@ static bool set_environment(const struct holder *holder)
 {
     bool is_quorum = library_setup(holder->factory).quorum > 0;
     return setenv("DLOCK_KEY", holder->settings->key, 1) == 0 &&
+           setenv("DLOCK_REDIS_KEY", dlock_key(&holder->lock), 1) == 0 &&
            setenv("DLOCK_OWNER", dlock_owner(&holder->lock), 1) == 0 &&
            set_number("DLOCK_FENCE", (int64_t)dlock_fence(&holder->lock), 1) &&
            set_number("DLOCK_SEAT", dlock_seat(&holder->lock), 0) &&

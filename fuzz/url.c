@@ -116,6 +116,9 @@ static char *write_options(char *to, const dlocki_url *url)
         }
     }
     to = write_coded(to + sprintf(to, "&client_name="), url->client_name, strlen(url->client_name));
+    if (url->prefix[0] != 0) {
+        to = write_coded(to + sprintf(to, "&prefix="), url->prefix, strlen(url->prefix));
+    }
     if (url->is_sentinel) {
         to = write_coded(to + sprintf(to, "&sentinel_user="), url->sentinel_username,
                          strlen(url->sentinel_username));
@@ -478,14 +481,18 @@ static void lock_try(dlock_factory *factory, struct nowhere *world, struct told 
     char *copy = fuzz_copy(key, length, options->key_length == 0 ? 1 : 0);
     dlock_lock lock = DLOCK_INIT;
     size_t real = options->key_length == 0 ? strlen(copy) : options->key_length;
+    size_t before = strlen(factory->url.prefix);
     bool legal = options_are_legal(options) && quorum_allows(factory->quorums, options) &&
-                 real > 0 && real <= DLOCK_KEY_MAX;
+                 real > 0 && before + real <= DLOCK_KEY_MAX;
     bool repeats = hosts_look_secret(factory);
     bool begun = dlock_acquire_start(factory, &lock, copy, options, told_done, told);
     FUZZ_CHECK(begun == legal);
     if (begun) {
         FUZZ_CHECK(dlock_is_pending(&lock));
-        helpers_check(copy, real);
+        const char *stored = dlock_key(&lock);
+        FUZZ_CHECK(memcmp(stored, factory->url.prefix, before) == 0 &&
+                   memcmp(stored + before, copy, real) == 0 && stored[before + real] == 0);
+        helpers_check(stored, before + real);
     } else {
         FUZZ_CHECK(world->looks == 0 && dlock_why(&lock)->code == DLOCK_ARGUMENT);
         fuzz_text_check(dlock_why(&lock));
@@ -543,6 +550,7 @@ static void quorum_check(const dlock_factory *factory, const dlocki_part *parts,
         FUZZ_CHECK(dlocki_is_place(&node->place, url->places) &&
                    node->url->database == url->database);
         FUZZ_CHECK(config->password != NULL || strcmp(node->url->password, url->password) == 0);
+        FUZZ_CHECK(url->prefix[0] == 0 || strcmp(url->prefix, factory->url.prefix) == 0);
         for (int j = 0; j < i; j++) {
             FUZZ_CHECK(!dlocki_is_place(&factory->nodes[j]->place, url->places));
         }

@@ -64,6 +64,10 @@ KEYS
     compare-and-delete. dlock also stores {K}:fence, {K}:queue and, with a label, {K}:label. If K
     already has a hash tag, they are named K:dlock:fence and so on.
 
+    With config.prefix or ?prefix=, K is the prefix followed by the program's key. Only dlock_key()
+    shows K: all other calls, events and listings use keys without the prefix. The prefix is literal
+    text, also in a listing, but a hash tag in it counts. config.prefix = "" removes the URL's.
+
     A fence key takes about 170 bytes, and lets fences grow even if the server's clock is set back.
     It stays for a day, or ten leases if that is longer, if a factory acquires at most once a second
     with bursts of up to 100. A busier factory's keys stay for one to two minutes after the lock.

@@ -180,6 +180,7 @@ typedef struct dlock_config {
     int32_t reserve_locks;        /* allocate room for this many locks at once; 0 = 64           */
     int64_t fence_keep_ms;        /* the server keeps a fence this long after its lock has ended;
                                      0 = from the URL, or else by a budget: see KEYS             */
+    const char *prefix;           /* is put before every key: see KEYS; NULL = from the URL      */
 } dlock_config;
 
 /* The options of one acquire. All zeros means one attempt, and a lease of 30 seconds. */
@@ -256,6 +257,7 @@ struct dlock_lock {
     int _last_phase;                  /* replaces the record's phase; see dlocki_settle           */
     dlock_error _result;              /* of the last call                                         */
     dlock_error _loss;                /* dlock_why's copy of why the lock was lost between calls  */
+    char _key[DLOCK_KEY_MAX + 1];     /* dlock_key's copy                                         */
 };
 
 /* clang-format off */
@@ -285,7 +287,8 @@ struct dlock_lock {
  * set tls_server_name, or an unprotected sentinel chooses the name that the certificate must have.
  * Every URL accepts ?db=, ?user= and ?password=, and these fields of the config, which overrides
  * them: connect_timeout_ms, command_timeout_ms, replicas, replicas_timeout_ms, client_name,
- * reserve_locks, fence_keep_ms, and the TLS files and name. In a quorum the largest number counts.
+ * reserve_locks, fence_keep_ms, prefix, and the TLS files and name. In a quorum they apply to all
+ * servers: the largest number counts, and different prefixes are an error.
  * An option with a word such as timeout, pool or max is taken for another client's, and ignored:
  * `dlock doctor` names those. Other unknown options are errors.
  * TLS options are applied, but those that weaken the checks are errors:
@@ -316,7 +319,7 @@ DLOCK_DEF void dlock_close(dlock_factory *factory);
  * at a time: a second, concurrent call returns false and does not change dlock_why(). */
 
 /* Tries to acquire the lock `key`, and returns true on success.
- * `key` is NUL-terminated, or `options->key_length` bytes long: 1 to DLOCK_KEY_MAX.
+ * `key` is NUL-terminated, or `options->key_length` bytes long: 1 to DLOCK_KEY_MAX, minus the prefix.
  * `key` and `options` are copied. NULL options select all defaults.
  * Errors: BUSY TIMEOUT CANCELLED UNREACHABLE REFUSED PROTOCOL MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
@@ -424,6 +427,10 @@ DLOCK_DEF int32_t dlock_seat(const dlock_lock *lock);
 /* Returns the string that identifies this holder; for a lock held alone, it is the key's value.
  * The string is valid while the lock is held. */
 DLOCK_DEF const char *dlock_owner(const dlock_lock *lock);
+
+/* Returns the key as the server stores it: the prefix, the acquire's key, and a NUL. Returns ""
+ * after the release, and may do so once the lock is lost. The string is stored in the handle. */
+DLOCK_DEF const char *dlock_key(const dlock_lock *lock);
 
 /* Returns why the last call on this handle failed. The code is OK for an unused handle and after a
  * successful call. It changes from OK to LOST when the lock is no longer held for any other reason:
@@ -599,8 +606,8 @@ DLOCK_DEF bool dlock_break_force(dlock_factory *factory, const char *key, size_t
 
 /* For health checks: sends one command over the factory's own connection, with its credentials and
  * TLS. Returns true on success.
- * With Sentinel it goes to the master, and in a quorum to the first server. In a cluster DEL goes
- * to the key's master, and the rest to any node; config.host selects one.
+ * With Sentinel it goes to the master, and in a quorum to the first server. DEL's key gets the
+ * prefix. In a cluster DEL goes to the key's master, and the rest to any node, or to config.host.
  * `command` is "INFO", "CONFIG GET", "TIME", "DEL", "CLUSTER INFO" or "CLUSTER NODES"; others could
  * disturb the connection. `argument` is NULL, or has 1 to DLOCK_KEY_MAX bytes.
  * `reply` receives the server's text, unchecked, with '\n' between the elements of an array. The

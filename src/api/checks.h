@@ -118,6 +118,25 @@ static size_t dlocki_key_length(const char *key, const dlock_options *options)
                                       : strnlen(key, DLOCK_KEY_MAX + 1);
 }
 
+/* How many bytes of the prefix go before the request's key. A query's argument may be no key. */
+static inline size_t dlocki_prefix_length(const dlocki_request *request)
+{
+    size_t length = request->factory->prefix_length;
+    const dlocki_query *query =
+        length > 0 && request->call == DLOCKI_EVENT_QUERY ? request->subject->query : NULL;
+    return query == NULL || (request->key != NULL && (query->by_key || query->takes_key)) ? length
+                                                                                          : 0;
+}
+
+static inline bool dlocki_length_check(const char *what, size_t length, size_t prefix_length,
+                                       dlock_error *why)
+{
+    return (length > 0 && length <= DLOCK_KEY_MAX - prefix_length) ||
+           dlocki_say(why, DLOCK_ARGUMENT, 0, "The %s is empty or longer than %d bytes%s.", what,
+                      (int)(DLOCK_KEY_MAX - prefix_length),
+                      prefix_length > 0 ? ", which is DLOCK_KEY_MAX minus the prefix" : "");
+}
+
 /* Checks the owner of an adopt, and the `info` of a watch. */
 static const char *dlocki_subject_fault(const dlocki_request *request)
 {
@@ -161,9 +180,9 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
         return dlocki_say_argument(why, fault != NULL ? fault : "The key is NULL.");
     }
     *length = dlocki_key_length(request->key, options);
-    if (request->key != NULL && (*length == 0 || *length > DLOCK_KEY_MAX)) {
-        return dlocki_say(why, DLOCK_ARGUMENT, 0, "The key is empty or longer than %d bytes.",
-                          DLOCK_KEY_MAX);
+    if (request->key != NULL &&
+        !dlocki_length_check("key", *length, dlocki_prefix_length(request), why)) {
+        return false;
     }
     if (options->cancel_token != NULL) {
         dlocki_token_join(options->cancel_token, factory->life);
@@ -187,11 +206,13 @@ static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request
     }
 }
 
-/* Sets up a record for a call that was checked. The caller has the mutex. NULL: out of memory. */
+/* Sets up a record for a call that was checked. The caller has the mutex. NULL: out of memory.
+ * Every key gets its prefix here. Only dlocki_note and scan.lua return keys, and they remove it. */
 static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
                                                      const dlocki_request *request, size_t length)
 {
     dlocki_record *lock = dlocki_bind(request->factory, handle);
+    size_t prefix_length;
     if (lock == NULL) {
         dlocki_say_memory(&handle->_result);
         return NULL;
@@ -203,8 +224,12 @@ static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
                         request->options != NULL ? request->options : &dlocki_no_options);
     lock->_address = lock->_options.on_lost != NULL ? handle : NULL;
     dlocki_store(&handle->_has_on_lost, lock->_address != NULL || handle->_told != 0);
-    memcpy(lock->_key, length > 0 ? request->key : "", length);
-    lock->_key_length = (unsigned short)length;
+    prefix_length = dlocki_prefix_length(request);
+    if (prefix_length > 0) {
+        memcpy(lock->_key, request->factory->url.prefix, prefix_length);
+    }
+    lock->_key_length = (unsigned short)(prefix_length + length);
+    memcpy(lock->_key + prefix_length, length > 0 ? request->key : "", length);
     if (request->subject != NULL) {
         dlocki_record_aim(lock, request);
     }

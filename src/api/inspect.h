@@ -114,6 +114,7 @@ DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
             error,
             "The command is not INFO, CONFIG GET, TIME, DEL, CLUSTER INFO or CLUSTER NODES.");
     }
+    query.takes_key = strcmp(query.command, "DEL") == 0;
     if (!dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, error)) {
         dlocki_wipe(query.reply.bytes, query.reply.length);   /* an error may quote a password */
         return false;

@@ -242,9 +242,9 @@ static bool dlocki_list_locks(dlock_factory *factory, const char *text, bool is_
     if (fault != NULL || audience->each == NULL) {
         return dlocki_say_argument(error, fault != NULL ? fault : "The callback is NULL.");
     }
-    if (text[0] == 0 || strnlen(text, DLOCK_KEY_MAX + 1) > DLOCK_KEY_MAX) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0, "The %s is empty or longer than %d bytes.",
-                          is_whole ? "pattern" : "key", DLOCK_KEY_MAX);
+    if (!dlocki_length_check(is_whole ? "pattern" : "key", strnlen(text, DLOCK_KEY_MAX + 1),
+                             factory->prefix_length, error)) {
+        return false;
     }
     dlocki_factory_lock(factory);
     dlocki_use_begin(factory, &use);

@@ -47,6 +47,25 @@ DLOCK_DEF const char *dlock_owner(const dlock_lock *lock)
     return dlocki_is_held(lock) && !dlock_is_degraded(lock) ? lock->_grant.owner : "";
 }
 
+/* The record may be reused while the program reads the key, so the handle gets a copy. A copy that
+ * is up to date is not written again, because another thread may be reading it. */
+DLOCK_DEF const char *dlock_key(const dlock_lock *lock)
+{
+    int names;
+    const dlocki_record *record = lock != NULL ? dlocki_record_lock(lock, &names) : NULL;
+    char *copy;
+    if (record == NULL) {
+        return "";
+    }
+    copy = dlocki_writable(lock)->_key;
+    if (memcmp(copy, record->_key, record->_key_length) != 0 || copy[record->_key_length] != 0) {
+        memcpy(copy, record->_key, record->_key_length);
+        copy[record->_key_length] = 0;
+    }
+    dlocki_factory_unlock(record->_factory);
+    return copy;
+}
+
 /* Can the members have these values, or was the handle never initialised? */
 static bool dlocki_is_handle(const dlock_lock *lock)
 {

@@ -197,13 +197,15 @@ static void dlocki_scan_add(dlocki_search *search, int server, size_t place, siz
     dlocki_scan *scan = &search->scans[server];
     size_t at = place * DLOCKI_SCAN_STEPS;
     dlocki_query query = DLOCK_INIT;
-    (void)snprintf(scan->argument, sizeof scan->argument, "%d %d %d %s", DLOCK_KEY_MAX,
+    (void)snprintf(scan->argument, sizeof scan->argument, "%d %d %d %d %s", DLOCK_KEY_MAX,
+                   (int)search->round.factory->prefix_length,
                    search->has_masters ? search->stores.count : 0, scan->way,
                    scan->cursors[0] != 0 ? scan->cursors : "0 0");
     query.command = "SCAN";
     query.script = DLOCKI_SCRIPT_SCAN;
     query.argument = scan->argument;
     query.server = server;
+    query.takes_key = true;
     query.is_single = scan->is_untouched;
     query.reply.size = sizeof search->replies / count;
     query.reply.bytes = search->replies + place * query.reply.size;

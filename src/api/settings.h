@@ -35,6 +35,10 @@ static bool dlocki_config_check(const dlock_config *config, dlock_error *error)
         return dlocki_say(error, DLOCK_ARGUMENT, 0, "reserve_locks must be 0 to %d.",
                           DLOCKI_RESERVE_MAX);
     }
+    if (config->prefix != NULL && strlen(config->prefix) >= DLOCK_KEY_MAX) {
+        return dlocki_say(error, DLOCK_ARGUMENT, 0, "The config's prefix is longer than %d bytes.",
+                          DLOCK_KEY_MAX - 1);
+    }
     if ((config->alloc == NULL) != (config->free == NULL)) {
         return dlocki_say_argument(error, "The config has only one of alloc and free.");
     }
@@ -125,6 +129,10 @@ static bool dlocki_config_apply(dlock_factory *factory, const dlock_config *conf
         replicas_timeout_ms, factory->replicas > 0 ? DLOCK_DEFAULT_REPLICAS_TIMEOUT_MS : 0);
     factory->reply_timeout_ms = (int64_t)factory->command_timeout_ms + factory->replicas_timeout_ms;
     memcpy(factory->client_name, name, strlen(name));
+    if (config->prefix != NULL) {
+        memcpy(url->prefix, config->prefix, strlen(config->prefix) + 1);
+    }
+    factory->prefix_length = strlen(url->prefix);
     url->reserve_locks = DLOCKI_CHOSEN(reserve_locks, 0);
     url->fence_keep_ms = DLOCKI_CHOSEN(fence_keep_ms, 0);
     if (factory->quorums != NULL) {

@@ -37,6 +37,7 @@ public:
     const dlock_error &why() const noexcept { return held_.why(); }
     uint64_t fence() const noexcept { return dlock_fence(get()); }
     int32_t seat() const noexcept { return dlock_seat(get()); }
+    const char *key() const noexcept { return dlock_key(get()); }
     const char *owner() const noexcept { return dlock_owner(get()); }
     bool is_degraded() const noexcept { return dlock_is_degraded(get()); }
     std::chrono::milliseconds remaining() const noexcept

@@ -74,8 +74,8 @@ static dlock_event *dlocki_note(dlock_factory *factory, const dlocki_record *loc
     news->event.text = news->why.text;
     if (lock != NULL) {
         memcpy(news->key, lock->_key, lock->_key_length);
-        news->event.key = news->key;
-        news->event.key_length = lock->_key_length;
+        news->event.key = news->key + factory->prefix_length;
+        news->event.key_length = lock->_key_length - factory->prefix_length;
         news->event.fence = lock->_fence;
         news->event.elapsed_ms =
             dlocki_plus(factory->now, kind == DLOCK_EVENT_RELEASED || kind == DLOCK_EVENT_LOST

@@ -52,6 +52,7 @@ typedef struct dlocki_query {
     const char *argument;  /* of the script; DLOCKI_SCRIPT_SCAN gets its pattern as a key  */
     int server;            /* a quorum's node or a cluster's member, from 1; 0 = any       */
     bool by_key;           /* it goes to its key's server, and the key is not its argument */
+    bool takes_key;        /* its argument is a key or a pattern, and so gets the prefix   */
     bool is_single;        /* it is not sent again after a connection has failed           */
 } dlocki_query;
 

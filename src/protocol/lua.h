@@ -1224,17 +1224,20 @@ static const char dlocki_lua_lock_test[] =
 static const char dlocki_lua_scan[] =
     DLOCKI_INCLUDE_PRELUDE
     /* Searches a part of the server's keys for held locks. It has no KEYS, because it finds */
-    /* them. ARGV: a pattern, and these words in one string: */
-    /*   the length of the longest key; the number of a cluster's masters, or 0; the way to */
-    /*   read (SCAN_ASKS and so on); the cursors for locks and for helper keys, 'x' once done. */
-    /* Replies {both cursors, 'k' .. key, ...} with percent codes for control bytes and '%'; */
-    /* or with one word: offer, denied, long or moving. */
+    /* them. ARGV: a literal prefix joined to a pattern, and these words in one string: */
+    /*   the lengths of the longest key and of the prefix; the number of a cluster's masters, */
+    /*   or 0; the way to read (SCAN_ASKS and so on); the cursors for locks and for helper */
+    /*   keys, 'x' once done. */
+    /* Replies {both cursors, 'k' .. key, ...} without the prefix, and with percent codes for */
+    /* control bytes and '%'; or with one word: offer, denied, long or moving. */
     /* Only the keys that this user may not use are left out. Any other error is a failure. */
     DLOCKI_INCLUDE_MAY_CALL
     DLOCKI_INCLUDE_LOCK_TEST
-    "local pattern = ARGV[1]\n"
-    "local longest, masters, way, cursor, helper_cursor =\n"
-      "string.match(ARGV[2], '(%d+) (%d+) (%d+) (%S+) (%S+)')\n"
+    "local longest, prefix_length, masters, way, cursor, helper_cursor =\n"
+      "string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%S+) (%S+)')\n"
+    "local prefix = string.sub(ARGV[1], 1, prefix_length)\n"
+    "local pattern = string.gsub(prefix, '[*?[\\\\]', '\\\\%0') ..\n"
+      "string.sub(ARGV[1], prefix_length + 1)\n"
     "local is_cluster, is_whole, reply = masters ~= '0', pattern == '*', {''}\n"
     "if way + 0 == 0 and may_call(false, 'CLIENT', 'NO-TOUCH', 'ON') then\n"  /* SCAN_ASKS */
       "return {'offer'}\n"
@@ -1269,6 +1272,8 @@ static const char dlocki_lua_scan[] =
 
     "local function add(key)\n"
       "if #key > longest + 0 then error('long', 0) end\n"
+      "key = string.sub(key, prefix_length + 1)\n"
+      "if key == '' then return end\n"  /* the prefix alone is no key of this factory */
       "reply[#reply + 1] = 'k' .. string.gsub(key, '[%c%%]', function(byte)\n"
         "return string.format('%%%02x', string.byte(byte))\n"
       "end)\n"
@@ -1370,6 +1375,6 @@ static const char *const dlocki_lua_included[] = {
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
 #define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
 #define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
-#define DLOCKI_LUA_SCAN_SHA1 "d6d076579e84a3e51b9395ce4700a27c259e5f88"
+#define DLOCKI_LUA_SCAN_SHA1 "d2ef70a10561aa45e12ec10d756fdfa8c4617e06"
 #define DLOCKI_SCRIPT_MAX ((size_t)14528)   /* bytes of the longest script */
 /* clang-format on */

@@ -1,15 +1,18 @@
 -- Searches a part of the server's keys for held locks. It has no KEYS, because it finds
--- them. ARGV: a pattern, and these words in one string:
---   the length of the longest key; the number of a cluster's masters, or 0; the way to
---   read (SCAN_ASKS and so on); the cursors for locks and for helper keys, 'x' once done.
--- Replies {both cursors, 'k' .. key, ...} with percent codes for control bytes and '%';
--- or with one word: offer, denied, long or moving.
+-- them. ARGV: a literal prefix joined to a pattern, and these words in one string:
+--   the lengths of the longest key and of the prefix; the number of a cluster's masters,
+--   or 0; the way to read (SCAN_ASKS and so on); the cursors for locks and for helper
+--   keys, 'x' once done.
+-- Replies {both cursors, 'k' .. key, ...} without the prefix, and with percent codes for
+-- control bytes and '%'; or with one word: offer, denied, long or moving.
 -- Only the keys that this user may not use are left out. Any other error is a failure.
 local may_call = include 'shared/may_call'
 local lock_test = include 'shared/lock_test'
-local pattern = ARGV[1]
-local longest, masters, way, cursor, helper_cursor =
-  string.match(ARGV[2], '(%d+) (%d+) (%d+) (%S+) (%S+)')
+local longest, prefix_length, masters, way, cursor, helper_cursor =
+  string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%S+) (%S+)')
+local prefix = string.sub(ARGV[1], 1, prefix_length)
+local pattern = string.gsub(prefix, '[*?[\\]', '\\%0') ..
+  string.sub(ARGV[1], prefix_length + 1)
 local is_cluster, is_whole, reply = masters ~= '0', pattern == '*', {''}
 if way + 0 == SCAN_ASKS and may_call(false, 'CLIENT', 'NO-TOUCH', 'ON') then
   return {'offer'}
@@ -44,6 +47,8 @@ end
 
 local function add(key)
   if #key > longest + 0 then error('long', 0) end
+  key = string.sub(key, prefix_length + 1)
+  if key == '' then return end  -- the prefix alone is no key of this factory
   reply[#reply + 1] = 'k' .. string.gsub(key, '[%c%%]', function(byte)
     return string.format('%%%02x', string.byte(byte))
   end)

@@ -372,6 +372,11 @@ static const char *dlocki_url_join(dlock_factory *factory, dlocki_url *url)
     if (url->abstain_ms != 0 && common->abstain_ms != 0 && url->abstain_ms != common->abstain_ms) {
         return "The URLs have different values for abstain_ms.";
     }
+    if (common->prefix[0] == 0) {
+        memcpy(common->prefix, url->prefix, sizeof url->prefix);
+    } else if (url->prefix[0] != 0 && strcmp(common->prefix, url->prefix) != 0) {
+        return "The URLs have different prefixes.";
+    }
     common->is_tls = common->is_tls || url->is_tls;
     dlocki_settings_join(common, url);
     return NULL;

@@ -39,6 +39,7 @@ typedef struct dlocki_url {
     int64_t replicas_timeout_ms;
     int64_t reserve_locks;
     char client_name[DLOCKI_NAME_MAX + 1];
+    char prefix[DLOCK_KEY_MAX];               /* leaves at least one byte for a key */
     char ignored[512];                        /* the options that have no effect    */
     size_t username_length;
     size_t password_length;

@@ -130,8 +130,9 @@ static bool dlocki_url_database(dlocki_url *url, dlocki_part part, dlock_error *
     int64_t before = url->database;
     dlocki_part first = {part.from, dlocki_find(part, '/', false)};
     if (first.to < part.to && dlocki_number(first, INT32_MAX, &url->database)) {
-        return dlocki_say_argument(error, "The URL's path goes on after the database. Remove the "
-                                          "rest; if it is a namespace, put it into the keys.");
+        return dlocki_say_argument(error,
+                                   "The URL's path goes on after the database. Remove the "
+                                   "rest; if it is a namespace, write ?prefix= and its name.");
     }
     if (!dlocki_number(part, INT32_MAX, &url->database)) {
         return dlocki_say(error, DLOCK_ARGUMENT, 0,

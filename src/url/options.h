@@ -31,6 +31,7 @@ enum dlocki_option_meaning {
     DLOCKI_OPTION_TLS_UNKNOWN,
     DLOCKI_OPTION_DATABASE,
     DLOCKI_OPTION_CLIENT_NAME,
+    DLOCKI_OPTION_PREFIX,
     DLOCKI_OPTION_USER,
     DLOCKI_OPTION_PASSWORD,
     DLOCKI_OPTION_IGNORED,   /* it tunes another client */
@@ -48,6 +49,7 @@ static const struct dlocki_option {
 } dlocki_url_table[] = {
     {DLOCKI_OPTION_DATABASE, "db database db_index virtual_host"},
     {DLOCKI_OPTION_CLIENT_NAME, "client_name"},
+    {DLOCKI_OPTION_PREFIX, "prefix"},
     {DLOCKI_OPTION_USER, "user username"},
     {DLOCKI_OPTION_PASSWORD, "password pass auth"},
     {DLOCKI_OPTION_MASTER, "sentinel_master_id sentinel_master master_name master_id service_name"},
@@ -163,6 +165,8 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
     case DLOCKI_OPTION_CLIENT_NAME:
         dlocki_url_client_name(url, value);
         return true;
+    case DLOCKI_OPTION_PREFIX:
+        return dlocki_url_prefix(url, value, error);
     case DLOCKI_OPTION_USER:
     case DLOCKI_OPTION_PASSWORD:
         return dlocki_url_login(url, option->meaning == DLOCKI_OPTION_USER, value, error);

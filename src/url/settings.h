@@ -76,6 +76,17 @@ static void dlocki_url_client_name(dlocki_url *url, dlocki_part value)
     }
 }
 
+/* An empty prefix is probably an unset variable, and would share the locks of other programs. */
+static bool dlocki_url_prefix(dlocki_url *url, dlocki_part value, dlock_error *error)
+{
+    return (url->prefix[0] == 0 && dlocki_url_string(url, value, url->prefix, sizeof url->prefix) &&
+            url->prefix[0] != 0) ||
+           dlocki_say(error, DLOCK_ARGUMENT, 0,
+                      "The URL's prefix is given twice, is empty or longer than %d bytes, or has "
+                      "%%00 or a '%%' that must be written as %%25.",
+                      DLOCK_KEY_MAX - 1);
+}
+
 /* A quorum has one set of settings: the largest of each number, and the first name. */
 static void dlocki_settings_join(dlocki_url *common, dlocki_url *url)
 {

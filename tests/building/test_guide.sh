@@ -11,7 +11,7 @@ export work socket
 
 same 'the page has the samples that this script runs' \
     "$(printf '%s\n' "$work"/guide-* | sed 's/.*guide-//' | LC_ALL=C sort | xargs)" \
-    '1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c'
+    '1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh'
 
 # The first sample sets DLOCK_URL. The redis-cli of the samples reaches the same server.
 unset DLOCK_URL REDIS_URL
@@ -253,6 +253,19 @@ same "the page's command adds to the old balance" "$status $(cat "$out")" '0 20'
 redis hset balance:42 fence 9007199254740991 >/dev/null
 run 60 env -C "$work" sh -e guide-3.sh
 same "the page's command fails if its fence is rejected" "$status $(grep -c STALE "$out")" '1 1'
+
+# --- a prefix
+
+as_tenant() { run 60 env DLOCK_URL="unix://tenant:pw@$socket" sh -e "$work/guide-4.sh"; }
+# shellcheck disable=SC2016 # the backquotes are Markdown
+patterns=$(sed -n 's/.* needs the key patterns `\(.*\)` and `\(.*\)`\.$/\1 \2/p' docs/guide.md)
+redis acl setuser tenant on '>pw' +@all '&*' "${patterns% *}" >/dev/null
+as_tenant
+check 'a prefix: the error names the missing pattern' says "${patterns#* } in the ACL"
+redis acl setuser tenant "${patterns#* }" >/dev/null
+as_tenant
+same 'a prefix: the patterns suffice, and the command gets both keys' \
+    "$status $(xargs <"$out")" '0 deploy staging:deploy'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -43,3 +43,21 @@ check_actions() {
     check 'break: ends its command' exits second 75
     check_killed_dlock
 }
+
+# check_prefix URL: the command under the prefix "app:", which this URL has.
+check_prefix() {
+    client prefixed -u "$1" --lease 3000
+    check 'a prefix: a command runs under the lock' holds prefixed
+    run 60 "$dlock" -n "app:$key" true
+    check 'a prefix: a program without it shares the lock' is "$status" 1
+    run 60 "$dlock" -u "$1" status --prometheus
+    check 'a prefix: a listing leaves it out' eval 'says "{key=\"$key\"" && ! says app:'
+    kill -s KILL "$(pid_of prefixed)"
+    run 60 "$dlock" -u "$1" "$key" true
+    check 'a prefix: the guard releases the lock of a killed dlock' is "$status" 0
+    run 120 "$dlock" -u "$1" doctor
+    for node in 0 1 2; do
+        check "a prefix: doctor examines node $node, and leaves no key there" \
+            eval "was_examined $node && has_no_test_keys $node"
+    done
+}

@@ -15,6 +15,7 @@ cd "$(dirname "$0")/../.." || exit 1
 start_nodes --cluster 3 --replicas 1
 key=orders
 check_actions
+check_prefix "$DLOCK_URL?prefix=app:"
 
 key=gpus
 client job0 --holders 2 --lease 600

@@ -41,6 +41,8 @@ for options in -n '-n --no-scripts'; do
     check "no expiry in a quorum, $options: is said" \
         until_true 20 eval 'run 20 "$dlock" -u "$quorum" $options data true; warns_once'
 done
+check 'no expiry under a prefix, --no-scripts: is said' until_true 20 \
+    eval 'run 20 "$dlock" -u "$DLOCK_URL?prefix=da" -n --no-scripts ta true; warns_once'
 "$dlock" --keep 300 persisted true
 run 20 "$dlock" --keep 300 -E 0 persisted true
 check 'an ordinary skip is silent' eval 'is "$status" 0 && says_nothing'

@@ -19,6 +19,7 @@ DLOCK_URL="$servers&abstain_ms=0"
 abstaining="$servers&abstain_ms=86400000"
 key=orders
 check_actions
+check_prefix "$DLOCK_URL&prefix=app:"
 
 for options in -s '--holders 2'; do
     # shellcheck disable=SC2086 # words

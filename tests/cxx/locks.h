@@ -16,6 +16,7 @@ inline void a_lock_is_released_at_the_end_of_its_block(scene &s)
         CHECK(lock.fence() > 0 && lock.seat() == 0 && !lock.error() && !lock.is_degraded());
         CHECK(s.lease("orders:42") > 60000 && lock.remaining() > ms(60000));
         CHECK(lock.error() == DLOCK_OK && strncmp(lock.owner(), "dl1-", 4) == 0);
+        CHECK(lock.key() == key);
         const dlock::lock second = locks.acquire(key);
         CHECK(!second && second.error() == DLOCK_BUSY && mentions(second.why(), "same factory"));
         CHECK(lock.extend(std::chrono::hours(1)) && s.lease("orders:42") > 3000000);

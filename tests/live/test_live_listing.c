@@ -115,6 +115,52 @@ static void every_lock_is_listed_once_and_in_order(void **state)
     }
 }
 
+/* In a quorum, only the last URL gets the prefix. */
+static void operate_under(const char *prefix)
+{
+    char url[NODES_URL_MAX + 64];
+    (void)snprintf(url, sizeof url, "%s?prefix=%s", nodes.url, prefix);
+    dlock_close(operator_);
+    operator_ = open_factory(url, &config);
+}
+
+/* The second prefix begins with the first. As a pattern, each of the next four would match "ab".
+ * The last three have a hash tag, begin one, and leave it to the key. */
+static void each_prefix_has_its_own_locks(void **state)
+{
+    static const char *const rows[][3] = {
+        {"ab", "-k", "ab-k"},   {"ab-k:", "k", "ab-k:k"}, {"a*", "-k", "a*-k"},
+        {"a%3f", "-k", "a?-k"}, {"[a]b", "-k", "[a]b-k"}, {"\\ab", "-k", "\\ab-k"},
+        {"{t}", "k", "{t}k"},   {"x{t", "}k", "x{t}k"},   {"%ff%25", "{t}", "\xff%{t}"}};
+    (void)state;
+    for (int set_up = 0; set_up < SET_UPS; set_up++) {
+        dlock_lock lock = DLOCK_INIT;
+        begin(set_up);
+        for (size_t i = 0; i < COUNT(rows); i++) {
+            operate_under(rows[i][0]);
+            assert_yes(dlock_acquire(operator_, &lock, rows[i][1], &lease), &lock);
+            assert_string_equal(dlock_key(&lock), rows[i][2]);
+            assert_int_equal(list(NULL), 1);
+            assert_string_equal(seen[0].key, rows[i][1]);
+            assert_is_us(seen[0].holders);
+            dlock_forget(&lock);
+            assert_no(dlock_acquire(factory, &lock, rows[i][2], &lease), &lock, DLOCK_BUSY);
+        }
+        operate_under("ab");
+        assert_int_equal(list(NULL), 2);
+        assert_int_equal(list("?k"), 1);
+        operate_under("ab-k");
+        assert_int_equal(list(NULL), 1);   /* the prefix alone is no key */
+        assert_string_equal(seen[0].key, ":k");
+        assert_true(dlock_server_command(operator_, "TIME", NULL, NULL, 0, NULL));
+        assert_true(dlock_server_command(operator_, "CONFIG GET", "port", seen[0].key, 5, NULL));
+        assert_string_equal(seen[0].key, "port");
+        assert_true(dlock_server_command(operator_, "DEL", ":k", seen[0].key, 5, NULL));
+        assert_string_equal(seen[0].key, "1");
+        end();
+    }
+}
+
 static void a_listing_follows_a_failover_and_needs_no_cluster_url(void **state)
 {
     char url[NODES_URL_MAX];
@@ -703,6 +749,7 @@ int main(int argc, char **argv)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_lock_is_listed_once_and_in_order),
+        cmocka_unit_test(each_prefix_has_its_own_locks),
         cmocka_unit_test(a_watch_follows_the_holder_on_each_set_up),
         cmocka_unit_test(a_listing_follows_a_failover_and_needs_no_cluster_url),
         cmocka_unit_test(a_quorum_lists_what_a_majority_holds),

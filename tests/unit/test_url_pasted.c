@@ -29,6 +29,7 @@ static const char *const equals[][2] = {
     {"h,allowAdmin=true,syncTimeout=9,connectTimeout=9,tieBreaker=,$KEYS=,version=6.0", "h"},
     {"h,checkCertificateRevocation=false,channelPrefix=a,resolveDns=true", "h"},
     {"h,replicas=1,command_timeout_ms=7", "h?replicas=1&command_timeout_ms=7"},
+    {"h,prefix=a%41:", "h?prefix=a%2541%3a"},
     {"a:1,b:2,password=p@w", "redis+cluster://:p%40w@a:1,b:2"},
     {"a,b,c,serviceName=m%41", "redis+sentinel://a,b,c/m%2541"},
     {"a,b,user=u,password=pw,serviceName=m",

@@ -24,7 +24,7 @@ static int calls(void)
     wrong += dlock_release(&lock) || dlock_release_all(&lock, 1);
     wrong += dlock_is_acquired(&lock) || dlock_is_degraded(&lock);
     wrong += dlock_fence(&lock) != 0 || dlock_remaining_ms(&lock) != 0;
-    wrong += dlock_owner(&lock)[0] != '\0';
+    wrong += dlock_owner(&lock)[0] != '\0' || dlock_key(&lock)[0] != '\0';
     wrong += dlock_extend(&lock, 1000);
     wrong += dlock_seat(&lock) != -1 || !dlock_acquire_all(factory, &lock, NULL, 0, NULL);
     wrong += dlock_adopt(factory, &lock, "key", "no owner", NULL);
