@@ -3,7 +3,7 @@
  *   doctor          picks the checks              doctor_locks   tries locks
  *   doctor_server   judges one server's settings  doctor_cluster visits the masters
  *   doctor_quorum   visits a quorum's servers     doctor_report  prints the findings
- *   doctor_nodes    parses CLUSTER NODES */
+ *   doctor_nodes    parses CLUSTER NODES          doctor_restart finds unsaved changes */
 #ifndef DOCTOR_H
 #define DOCTOR_H
 
@@ -66,6 +66,15 @@ void check_strangers(struct report *report);
 
 /* Checks the server's INFO, settings, clock and replicas. */
 void check_server(struct report *report);
+
+/* Checks whether a restart keeps the server's settings and users. */
+void check_restart(struct report *report);
+
+/* Has CONFIG SET changed the server, which has saved nothing? Call it after a CONFIG GET. */
+bool has_unsaved_settings(const struct report *report);
+
+/* Continues "set NAME VALUE": how to change a setting of this server so that it lasts. */
+const char *how_to_set(const struct report *report);
 
 /* Each checks all servers. False: nothing was printed, and report->server.error says why. */
 bool check_cluster(struct report *report);

@@ -94,10 +94,12 @@ static void check_memory(struct report *report)
     } else if (strcmp(policy, "noeviction") != 0 && most > 0) {
         report->at_risk = true;
         say(report, LEVEL_PROBLEM, "eviction",
-            "%s may remove a lock that is held: set maxmemory-policy noeviction", policy);
+            "%s may remove a lock that is held: set maxmemory-policy noeviction %s", policy,
+            how_to_set(report));
     } else if (strcmp(policy, "noeviction") != 0) {
         say(report, LEVEL_WARNING, "eviction",
-            "%s will remove locks once maxmemory is set: set maxmemory-policy noeviction", policy);
+            "%s will remove locks once maxmemory is set: set maxmemory-policy noeviction %s",
+            policy, how_to_set(report));
     } else {
         say(report, LEVEL_OK, "eviction", "noeviction");
     }
@@ -117,13 +119,18 @@ static void check_persistence(struct report *report)
             (double)report->setup.abstain_ms / 1000);
     } else if (report->setup.quorum > 0 && !(appends && always)) {
         say(report, appends && fsync.text[0] == '\0' ? LEVEL_WARNING : LEVEL_PROBLEM, "persistence",
-            "abstain_ms=0 is safe only with appendonly yes and appendfsync always");
+            "abstain_ms=0 is safe only with appendonly yes and appendfsync always: set them %s",
+            how_to_set(report));
     } else if (!has_info(report, "aof_enabled")) {
         say(report, LEVEL_WARNING, "persistence",
             "not checked: INFO does not show whether a restart frees locks that are held");
     } else if (!appends) {
         say(report, LEVEL_WARNING, "persistence",
-            "a restart frees locks that are held: set appendonly yes");
+            "a restart frees locks that are held: set appendonly yes %s", how_to_set(report));
+    } else if (number(report, "aof_rewrites") > 0 && has_unsaved_settings(report)) {
+        /* Turning appendonly on causes a rewrite. Without one, it was on from the start. */
+        say(report, LEVEL_WARNING, "persistence",
+            "a restart frees locks that are held if only CONFIG SET has turned appendonly on");
     } else {
         say(report, LEVEL_OK, "persistence", "%s",
             always ? "a restart loses no lock"
@@ -154,7 +161,8 @@ static void check_clients(struct report *report)
         idle > 0 ? "closed after %lld s; the next call connects again" : "stay connected", idle);
     if (keepalive == 0 || keepalive > KEEPALIVE_S) {
         say(report, LEVEL_WARNING, "dead clients",
-            "a host that dies stays in the queue for minutes: set tcp-keepalive 10");
+            "a host that dies stays in the queue for minutes: set tcp-keepalive 10 %s",
+            how_to_set(report));
     } else {
         say(report, LEVEL_OK, "dead clients", "noticed after about %lld s", 2 * keepalive);
     }
@@ -205,12 +213,12 @@ static void check_replicas(struct report *report)
     } else if (wanted == 0 || max_lag == 0) {
         say(report, LEVEL_WARNING, "min replicas",
             "a failover can lose minutes of locks: set min-replicas-to-write 1 and "
-            "min-replicas-max-lag %d",
-            RECOMMENDED_MAX_LAG_S);
+            "min-replicas-max-lag %d %s",
+            RECOMMENDED_MAX_LAG_S, how_to_set(report));
     } else if (max_lag > RECOMMENDED_MAX_LAG_S) {
         say(report, LEVEL_WARNING, "min replicas",
-            "a failover can lose the locks of the last %lld s: set min-replicas-max-lag %d",
-            max_lag, RECOMMENDED_MAX_LAG_S);
+            "a failover can lose the locks of the last %lld s: set min-replicas-max-lag %d %s",
+            max_lag, RECOMMENDED_MAX_LAG_S, how_to_set(report));
     } else {
         say(report, LEVEL_OK, "min replicas",
             "min-replicas-to-write %lld, min-replicas-max-lag %lld", wanted, max_lag);
@@ -313,6 +321,7 @@ void check_server(struct report *report)
     check_persistence(report);
     check_replicas(report);
     check_clients(report);
+    check_restart(report);
     check_clock(report);
     check_each_replica(report);
 }

@@ -60,11 +60,16 @@ bool server_replies(struct server *server)
            (server->error.code == DLOCK_REFUSED && server_read_info(server));
 }
 
-bool server_read_info(struct server *server)
+bool server_read_section(struct server *server, const char *section)
 {
     server->info[0] = '\0';
-    return dlock_server_command(server->factory, "INFO", NULL, server->info, sizeof server->info,
+    return dlock_server_command(server->factory, "INFO", section, server->info, sizeof server->info,
                                 &server->error);
+}
+
+bool server_read_info(struct server *server)
+{
+    return server_read_section(server, NULL);
 }
 
 struct value server_setting(struct server *server, const char *name)

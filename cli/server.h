@@ -26,6 +26,7 @@ struct clock_offset {
 bool server_replies(struct server *server);
 
 bool server_read_info(struct server *server);
+bool server_read_section(struct server *server, const char *section);   /* of INFO */
 bool server_read_clock(struct server *server, struct clock_offset *offset);
 struct value server_setting(struct server *server, const char *name);
 

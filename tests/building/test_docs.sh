@@ -68,12 +68,13 @@ sed -n '/^USE IT/,/^[A-VX-Z]/s/^        //p' "$work/preamble" | here >"$work/pre
 
 # This script runs every sample in C and C++, and those in other languages that are named here.
 # test_any_usage.sh compares the samples of any-lock.md with the workers, and workflows.sh checks
-# the YAML. The README's first block names make's targets.
+# the YAML. test_command_maintenance.sh runs those of operations.md. The README's first block names
+# make's targets.
 untested=
 for file in "$work"/*-*.*; do
     case ${file##*/} in
     *.c | *.cc | command-*.sh | holders-*.sh | fuzzing-*.sh | building-1.cmake | building-1.ini) ;;
-    building-1.meson | *.yaml | any-lock-1.* | README-1.sh) ;;
+    building-1.meson | *.yaml | any-lock-1.* | README-1.sh | operations-*.sh) ;;
     *) untested="$untested ${file##*/}" ;;
     esac
 done
@@ -362,14 +363,6 @@ for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
         tests/programs tests/servers tests/support src/url/cli.h
 done
-
-# shellcheck disable=SC2016,SC2086 # backticks of Markdown; words
-sed -n '/^```/,/^```/d; s/^    redis-cli //p' $pages >"$work/asked"
-while read -r words; do
-    # shellcheck disable=SC2086 # words
-    said=$(redis -e $words 2>&1 </dev/null)
-    verdict $? "redis-cli $words" "$said"
-done <"$work/asked"
 
 # The command dlock: its help, and the lines for a shell, which end well and say what they say.
 provide_command

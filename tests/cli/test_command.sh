@@ -318,15 +318,15 @@ exec 6>&-
 ends
 check 'hold: refuses an empty input that ended during the wait' eval 'is "$status" 64 && free'
 
-redis config set appendonly yes tcp-keepalive 10 >/dev/null
-run 20 "$dlock" doctor
+launch_server good --port 0 --save '' --appendonly yes --tcp-keepalive 10
+children="$children $server_pid"
+run 20 "$dlock" doctor -u "unix://$work/good.sock"
 # On a loaded machine the warning that a lock is slow is correct.
 slow=$(grep -c '^warning  *lock  *acquired and released in [1-9][0-9][0-9]*\.' "$out")
 check 'doctor: a good server: status 0, unless it is slow' \
     is "$status $(grep -cE '^(warning|problem)' "$out")" "$slow $slow"
-check 'doctor: leaves nothing behind' [ -z "$(redis keys '*doctor*')" ]
-redis config set appendonly no >/dev/null
 run 20 "$dlock" doctor
+check 'doctor: leaves nothing behind' [ -z "$(redis keys '*doctor*')" ]
 check 'doctor: no persistence: a warning, status 1' \
     eval 'finds warning persistence && is "$status" 1'
 redis config set maxmemory 1gb maxmemory-policy volatile-lru >/dev/null

@@ -56,6 +56,7 @@ for node in 0 1 2 3 4; do
     check 'doctor: leaves no key there' has_no_test_keys $node
 done
 ask 0 config set appendfsync always >/dev/null
+ask 0 config rewrite >/dev/null
 run 120 "$dlock" doctor -s
 check 'doctor: a server that keeps its data' finds_at 0 ok persistence
 check 'doctor -s: a problem' finds problem sharing
