@@ -68,6 +68,7 @@ static __attribute__((noreturn)) void world_exit(int status)
 #include "cli/describe.c"
 #include "cli/doctor_nodes.c"
 #include "cli/doctor_report.c"
+#include "cli/doctor_restart.c"
 #include "cli/doctor_server.c"
 #include "cli/help.c"
 #include "cli/line.c"
