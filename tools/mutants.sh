@@ -69,10 +69,10 @@ files_of() {
     books) echo 'factory/state.h factory/resources.h factory/lives.h factory/lists.h
         factory/records.h factory/events.h' ;;
     debts) echo 'factory/debts.h' ;;
-    calls) echo 'factory/calls.h factory/binding.h' ;;
+    calls) echo 'factory/backoff.h factory/calls.h factory/binding.h' ;;
     tls) echo 'tls' ;;
-    links) echo 'net/link.h net/flights.h net/failure.h net/connect.h' ;;
-    talk) echo 'net/receive.h net/send.h' ;;
+    links) echo 'net/replicas.h net/link.h net/flights.h net/failure.h net/connect.h' ;;
+    talk) echo 'net/receive.h net/replies.h net/inbox.h net/send.h' ;;
     sentinels) echo 'servers/sentinel*' ;;
     cluster | quorum) echo "servers/$1*" ;;
     waits) echo 'run/waits.h' ;;

@@ -7,6 +7,19 @@
 struct dlocki_flight;
 struct dlocki_link;
 
+/* Why a connection has ended. This decides whether fail_open applies, and when to reconnect. */
+enum dlocki_end_kind {
+    DLOCKI_END_FAILED,     /* the network or the server has failed                          */
+    DLOCKI_END_REPLACED,   /* we closed it: unsent commands wait for the next one, at once  */
+    DLOCKI_END_STRANGER    /* the other side is alive, but is not a server that we can use  */
+};
+
+typedef struct dlocki_ending {
+    int kind;
+    int event;             /* for the calls whose commands were sent                        */
+    const dlock_error *why;
+} dlocki_ending;
+
 /* What a link is for. */
 typedef struct dlocki_purpose {
     /* What error texts call the other end. */
@@ -15,8 +28,8 @@ typedef struct dlocki_purpose {
     void (*greet)(struct dlocki_link *);
     /* The link has a complete reply or message. */
     void (*hear)(struct dlocki_link *);
-    /* The connection has failed, and is to be closed. `event` says how. */
-    void (*lose)(struct dlocki_link *, int event, const dlock_error *why);
+    /* The connection has ended, and is to be closed. */
+    void (*lose)(struct dlocki_link *, const dlocki_ending *);
 } dlocki_purpose;
 
 /* Hooks that depend on the set-up of the servers. Unused hooks are NULL. */

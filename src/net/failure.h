@@ -1,4 +1,4 @@
-/* Reports a failed connection to the calls, and sets the pause before the next one. */
+/* Closes a connection that has ended, and reports that to the calls. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -9,32 +9,14 @@
 #include "factory/resources.h"
 #include "factory/lists.h"
 #include "factory/debts.h"
+#include "factory/backoff.h"
 #include "factory/calls.h"
 #include "tls/tls.h"
+#include "net/replicas.h"
 #include "net/link.h"
 #include "net/hang_ups.h"
 #include "net/flights.h"
 #include "net/notifications.h"
-
-/* Sets the pause before the next connection: none if this one worked. Otherwise it grows with each
- * failure, with jitter so that clients do not reconnect together. It counts from when the failed
- * connection was opened, because the failure may have gone unnoticed for a long time. */
-static void dlocki_link_back_off(dlocki_link *link, bool served)
-{
-    unsigned char random[8] = {0};
-    int64_t pause;
-    link->calm_at = 0;
-    link->retry_at = 0;
-    link->failures += !served && link->failures < INT_MAX;
-    if (served) {
-        link->failures = 0;
-        return;
-    }
-    pause = dlocki_backoff_ms(DLOCKI_DIAL_MS, DLOCKI_PAUSE_MAX_MS, link->failures);
-    (void)dlocki_random_draw(link->node->factory, random);
-    link->calm_at = dlocki_plus(link->opened_at, DLOCKI_DIAL_MS - random[0] % (DLOCKI_DIAL_MS / 4));
-    link->retry_at = dlocki_plus(link->opened_at, pause - random[0] % (pause / 4));
-}
 
 /* Reports to the calls up to number `last` that their commands cannot be sent. Later calls wait for
  * another try. False: there was no such call. */
@@ -60,32 +42,35 @@ static bool dlocki_feed_unsent(dlocki_node *node, uint64_t last, int kind, const
     return any;
 }
 
+/* Does the connection count as one that worked? */
+static bool dlocki_has_served(const dlocki_link *link, const dlocki_ending *end)
+{
+    return end->kind == DLOCKI_END_REPLACED ||
+           (link->proven && end->event != DLOCKI_EVENT_UNCONNECTED);
+}
+
 /* Reports a failed connection to the calls with flights. Unsent commands wait for the next
  * connection, unless this one could not be made or never worked: a server that always hangs up
  * would otherwise keep them waiting forever. Returns false if no call was affected. */
-static bool dlocki_feed_flights(dlocki_node *node, int cause, const dlock_error *why)
+static bool dlocki_feed_flights(dlocki_node *node, const dlocki_ending *end)
 {
     dlock_factory *factory = node->factory;
     dlocki_link *link = &node->link;
-    dlocki_acks *acks = node->acks;
+    const dlock_error *why = end->why;
+    int cause = end->event;
     int count = link->flight_count;
     bool was_idle = dlocki_may_be_forgotten(link);   /* then only a new connection can tell */
     bool none = cause == DLOCKI_EVENT_UNCONNECTED || (link->barrier && !was_idle);
     bool told = false;
     int i;
-    if (none || (!link->proven && count > 0)) {
+    if (end->kind != DLOCKI_END_REPLACED &&
+        (none || (!dlocki_has_served(link, end) && count > 0))) {
         /* If the connection ended unnoticed, perhaps long ago, later calls get a new one. */
         uint64_t last = link->unseen && link->reader != NULL ? link->opened_for : UINT64_MAX;
         told = dlocki_feed_unsent(node, last,
                                   none ? DLOCKI_EVENT_UNCONNECTED : DLOCKI_EVENT_CUT_UNSENT, why);
     }
-    while (acks != NULL && acks->count > 0) {   /* they are the oldest */
-        dlocki_record *lock = acks->kept[--acks->count].flight.lock;
-        if (lock != NULL) {
-            dlocki_feed_kind(factory, lock, DLOCKI_EVENT_CUT, why);
-            told = true;
-        }
-    }
+    told = dlocki_acks_cut(node, why) || told;   /* they are the oldest */
     for (i = 0; i < count; i++) {
         dlocki_flight *flight = dlocki_flight_at(link, i);
         bool left = flight->begins < link->sent;
@@ -139,7 +124,7 @@ static void dlocki_link_send_last(dlocki_node *node)
 
 /* An inbox that ends right after subscribing gets a backoff, because each new subscription makes
  * all waiters ask again. An inbox that we replace ourselves gets none. */
-static void dlocki_inbox_fail(dlocki_link *inbox, int cause, const dlock_error *why)
+static void dlocki_inbox_fail(dlocki_link *inbox, const dlocki_ending *end)
 {
     dlocki_node *node = inbox->node;
     dlock_factory *factory = node->factory;
@@ -149,67 +134,72 @@ static void dlocki_inbox_fail(dlocki_link *inbox, int cause, const dlock_error *
     if (subscribed) {
         inbox->rebuffs = 0;
     } else {
-        dlocki_inbox_rebuff(inbox, cause == DLOCKI_EVENT_UNCONNECTED ? why : NULL);
+        dlocki_inbox_rebuff(inbox, end->event == DLOCKI_EVENT_UNCONNECTED ? end->why : NULL);
     }
     dlocki_link_close(inbox);
     if (subscribed) {
-        dlocki_feed_pending(node, DLOCKI_EVENT_UNSUBSCRIBED, true, why);
+        dlocki_feed_pending(node, DLOCKI_EVENT_UNSUBSCRIBED, true, end->why);
     }
 }
 
-static void dlocki_commands_fail(dlocki_link *link, int cause, const dlock_error *why)
+static void dlocki_commands_fail(dlocki_link *link, const dlocki_ending *end)
 {
     dlocki_node *node = link->node;
+    bool served = dlocki_has_served(link, end);
+    bool is_overdue = end->event == DLOCKI_EVENT_OVERDUE;
     bool silent;
-    node->stranger.is_there = link->met_stranger;
+    node->stranger.is_there = end->kind == DLOCKI_END_STRANGER;
     if (node->topology->doubt != NULL) {
-        node->topology->doubt(node, link->proven);
+        node->topology->doubt(node, served);
     }
-    silent = (!link->proven || cause == DLOCKI_EVENT_OVERDUE) && !node->stranger.is_there &&
-             !dlocki_may_be_forgotten(link);
-    dlocki_link_back_off(link, link->proven);
+    silent = (!served || is_overdue) && !node->stranger.is_there && !dlocki_may_be_forgotten(link);
+    dlocki_link_back_off(link, served);
     dlocki_inbox_pardon(&node->inbox);
-    if (dlocki_feed_flights(node, cause, why) && silent && node->factory->layout == NULL) {
+    if (dlocki_feed_flights(node, end) && silent && node->factory->layout == NULL) {
         node->factory->outage_until = dlocki_plus(node->factory->now, DLOCKI_OUTAGE_MS);
     }
-    if (cause == DLOCKI_EVENT_OVERDUE && !link->refused && !link->unchecked) {
+    if (is_overdue && !link->refused && !link->unchecked) {
         dlocki_link_send_last(node);
     }
-    dlocki_debts_recall(node, !link->proven);
+    dlocki_debts_recall(node, !served);
     dlocki_link_close(link);
 }
 
-/* Closes a failed connection, and reports that to the calls. */
-static void dlocki_link_fail(dlocki_link *link, int cause, const dlock_error *why)
+static void dlocki_link_end(dlocki_link *link, int kind, int event, const dlock_error *why)
 {
-    link->met_stranger = why == &link->node->stranger.why;
+    const dlocki_ending end = {kind, event, why};
     dlocki_note_link(link, false, why);
-    link->purpose->lose(link, cause, why);
+    link->purpose->lose(link, &end);
 }
 
-static void dlocki_stranger_note(dlocki_node *node, const dlock_error *why)
+/* Closes a failed connection, and reports that to the calls. */
+static void dlocki_link_fail(dlocki_link *link, int event, const dlock_error *why)
 {
-    node->stranger.is_there = true;
-    node->stranger.seen_at = node->factory->now;
-    node->stranger.why = *why;
-}
-
-/* Closes the command connection, because it leads to a wrong server. */
-static void dlocki_stranger_reject(dlocki_node *node, const dlock_error *why)
-{
-    dlocki_stranger_note(node, why);
-    node->link.proven = false;
-    dlocki_link_fail(&node->link, DLOCKI_EVENT_UNCONNECTED, &node->stranger.why);
+    dlocki_link_end(link, DLOCKI_END_FAILED, event, why);
 }
 
 /* Closes a connection. Unsent commands wait for the next one, which is begun at once. */
 static void dlocki_link_replace(dlocki_link *link, const dlock_error *why)
 {
-    bool barrier = link->barrier;
-    link->proven = true;
-    link->barrier = false;
-    dlocki_link_fail(link, DLOCKI_EVENT_CUT, why);
-    link->barrier = link->barrier || barrier;
+    dlocki_link_end(link, DLOCKI_END_REPLACED, DLOCKI_EVENT_CUT, why);
+}
+
+/* Closes a connection to a wrong server. The link's purpose decides whether acquires depend on
+ * it. */
+static void dlocki_link_give_up(dlocki_link *link, int event, const dlock_error *why)
+{
+    dlocki_stranger *stranger = &link->node->stranger;
+    stranger->seen_at = link->node->factory->now;
+    stranger->why = *why;
+    dlocki_link_end(link, DLOCKI_END_STRANGER, event, why);
+}
+
+/* Notes a wrong server whose connection stays open. */
+static void dlocki_stranger_note(dlocki_node *node, const dlock_error *why)
+{
+    node->stranger.is_there = true;
+    node->stranger.seen_at = node->factory->now;
+    node->stranger.why = *why;
 }
 
 /* A reply is overdue. If a command connection may have been forgotten, so may the idle connections
@@ -234,16 +224,6 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_link_time_out(dlocki_link *link)
             }
         }
     }
-}
-
-/* Closes a connection to something that is alive, but is not a server that we can use. The link's
- * purpose decides whether acquires depend on it. */
-static void dlocki_link_give_up(dlocki_link *link, int event, const dlock_error *why)
-{
-    dlocki_stranger *stranger = &link->node->stranger;
-    stranger->seen_at = link->node->factory->now;
-    stranger->why = *why;
-    dlocki_link_fail(link, event, &stranger->why);
 }
 
 /* The server has closed the connection. */

@@ -7,23 +7,8 @@
 #include "factory/state.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
+#include "net/replicas.h"
 #include "net/hang_ups.h"
-
-/* Records a flight for the command that was just put into `out`. */
-static inline dlocki_flight *dlocki_flight_add(dlocki_link *link, int kind)
-{
-    dlock_factory *factory = link->node->factory;
-    dlocki_flight *flight = dlocki_flight_at(link, link->flight_count);
-    DLOCK_ASSERT(link->flight_count < DLOCKI_FLIGHT_MAX);
-    memset(flight, 0, sizeof *flight);
-    flight->kind = kind;
-    flight->begins = link->queued;
-    flight->sent_at = factory->now;
-    flight->deadline = dlocki_plus(factory->now, factory->reply_timeout_ms);
-    link->flight_count++;
-    link->queued = link->sent + (link->out.to - link->out.from);
-    return flight;
-}
 
 static void dlocki_put_role(dlocki_link *link)
 {
@@ -192,11 +177,6 @@ static void dlocki_flight_hurry(const dlocki_link *link, dlocki_flight *flight, 
     flight->deadline = dlocki_least(flight->deadline, dlocki_plus(flight->sent_at, span));
 }
 
-static bool dlocki_asks(int kind)
-{
-    return kind == DLOCKI_COMMAND_SET || kind == DLOCKI_COMMAND_ASK;
-}
-
 /* Writes a lock command to the link; NULL: try later. A script is sent as EVAL if the server lacks
  * it, or if `whole` says that there may be no chance to retry. That happens only once per
  * connection, so that many releases fit into the socket buffer of a stopped server. */
@@ -206,9 +186,7 @@ static dlocki_flight *dlocki_launch(dlocki_node *node, dlocki_command *command)
     dlocki_acks *acks = node->acks;
     unsigned script = 1u << dlocki_script_of(command);
     dlocki_flight *flight;
-    /* The server would keep an acquire until the WAIT ahead of it ends. If the connection broke
-     * meanwhile, the acquire could run after its release on the next connection. */
-    if (acks != NULL && acks->asked && dlocki_asks(command->kind)) {
+    if (dlocki_acks_delay(acks, command->kind)) {
         return NULL;
     }
     command->whole =
@@ -219,14 +197,11 @@ static dlocki_flight *dlocki_launch(dlocki_node *node, dlocki_command *command)
     if (command->crowded && link->flight_count == 0) {
         dlocki_put_ping(link);
     }
-    if (link->flight_count + command->detour.asking + (acks != NULL ? acks->count + 1 : 0) >=
-            DLOCKI_FLIGHT_MAX ||
+    if (link->flight_count + command->detour.asking + dlocki_acks_room(acks) >= DLOCKI_FLIGHT_MAX ||
         !dlocki_put_command(&link->out, command)) {
         return NULL;
     }
-    if (acks != NULL && command->kind <= DLOCKI_COMMAND_EXTEND) {
-        acks->needed = true;
-    }
+    dlocki_acks_note(acks, command->kind);
     link->scripts_sent |= command->whole ? script : 0u;
     link->scripts_missing &= ~script;
     if (command->detour.asking) {

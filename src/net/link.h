@@ -12,6 +12,7 @@
 #include "factory/debts.h"
 #include "factory/calls.h"
 #include "tls/tls.h"
+#include "net/replicas.h"
 
 static void dlocki_note_link(dlocki_link *link, bool up, const dlock_error *why)
 {
@@ -105,6 +106,7 @@ static void dlocki_link_check(const dlocki_link *link)
 
 static void dlocki_link_close(dlocki_link *link)
 {
+    const size_t from = offsetof(dlocki_link, queued);
     dlocki_node *node = link->node;
     redisReader *reader = link->reader;
     dlocki_item *item = link == &node->link ? node->debts.owed.first : NULL;
@@ -123,32 +125,13 @@ static void dlocki_link_close(dlocki_link *link)
         node->subscription = 0;
     } else if (dlocki_is_command_link(link)) {
         node->before_inbox = 0;
-        if (node->acks != NULL) {
-            node->acks->count = 0;
-            node->acks->needed = false;
-            node->acks->asked = false;
-        }
+        dlocki_acks_clear(node->acks);
     }
     if (link->told_up) {
         dlocki_note_link(link, false, link->refused || link->stale ? &link->refusal : NULL);
     }
     dlocki_generation_next(link);
-    link->flight_count = 0;
-    link->proven = false;
-    link->runs_scripts = false;
-    link->is_named = false;
-    link->plain = DLOCKI_PLAIN_NO;
-    link->scripts_sent = 0;
-    link->scripts_missing = 0;
-    link->unchecked = false;
-    link->probed = false;
-    link->stale = false;
-    link->redirected = false;
-    link->unread = false;
-    link->refused = false;
-    link->tls_says = NULL;
-    link->queued = 0;
-    link->sent = 0;
+    memset((char *)link + from, 0, offsetof(dlocki_link, reader) - from);
     link->out.from = 0;
     link->out.to = 0;
 }

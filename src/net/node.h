@@ -3,7 +3,8 @@
 #include "net/names.h"
 #include "net/flights.h"
 #include "net/failure.h"
-#include "net/receive.h"
+#include "net/replies.h"
+#include "net/inbox.h"
 
 static const dlocki_purpose dlocki_for_commands = {"server", dlocki_commands_greet, dlocki_on_reply,
                                                    dlocki_commands_fail};

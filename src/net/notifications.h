@@ -11,6 +11,7 @@
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "factory/events.h"
+#include "factory/backoff.h"
 
 /* Reports once that notifications do not work, until they have worked again. */
 static void dlocki_mute_note(dlocki_node *node, dlock_error *why)
@@ -48,7 +49,7 @@ static void dlocki_inbox_rebuff(dlocki_link *inbox, const dlock_error *said)
     beyond = inbox->rebuffs - DLOCKI_REBUFFS;
     if (beyond >= 0) {
         int64_t pause = dlocki_backoff_ms(DLOCKI_PAUSE_MAX_MS, DLOCKI_REASK_MAX_MS, beyond + 1);
-        inbox->retry_at = dlocki_plus(inbox->opened_at, pause);
+        dlocki_backoff_prolong(inbox, pause);
         why = said != NULL ? *said : why;
         dlocki_mute_note(node, &why);
     }
@@ -58,7 +59,7 @@ static void dlocki_inbox_rebuff(dlocki_link *inbox, const dlock_error *said)
 static void dlocki_inbox_pardon(dlocki_link *inbox)
 {
     if (inbox->rebuffs >= DLOCKI_REBUFFS) {
-        inbox->retry_at = inbox->calm_at;
+        dlocki_backoff_shorten(inbox);
     }
     inbox->rebuffs = 0;
 }

@@ -367,6 +367,11 @@ static bool dlocki_is_query(int kind)
            kind == DLOCKI_COMMAND_SELF;
 }
 
+static bool dlocki_asks(int kind)
+{
+    return kind == DLOCKI_COMMAND_SET || kind == DLOCKI_COMMAND_ASK;
+}
+
 /* Any reply but an error is fine. Error texts that speak of locks get a general replacement. */
 static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_judge_query(int kind,
                                                                   const dlocki_reply *reply,

@@ -70,7 +70,7 @@ static void dlocki_survey_begin(const dlocki_node *first)
         dlocki_node *node = dlocki_member_node(factory, &factory->cluster->members[i]);
         if (node != NULL && node->link.state == DLOCKI_LINK_DOWN) {
             dlocki_node_activate(node);
-            node->link.retry_at = 0;
+            dlocki_backoff_skip(&node->link);
             if (factory->now < dlocki_dial_at(&node->link) && node->stranger.is_there &&
                 factory->cluster->divided_until != 0) {   /* its last reply has to stand */
                 factory->cluster->divided_until = dlocki_plus(factory->now, DLOCKI_MEMBER_MS);
@@ -100,7 +100,7 @@ static void dlocki_survey_conclude(dlock_factory *factory)
         dlock_error why;
         if (divided && node->link.state == DLOCKI_LINK_UP) {
             dlocki_say_cause(node, &why, DLOCKI_CAUSE_TWO_CLUSTERS);
-            dlocki_stranger_reject(node, &why);
+            dlocki_link_give_up(&node->link, DLOCKI_EVENT_UNCONNECTED, &why);
         } else if (node->link.unchecked && node->trusted_until != 0) {
             dlocki_link_admit(&node->link);
         }

@@ -103,7 +103,7 @@ static bool dlocki_peer_check(dlocki_node *node, const dlocki_peer *peer,
     node->stranger.is_there = false;
     if (cause != DLOCKI_CAUSE_NONE) {
         dlocki_say_server(node, &why, expected->code, 0, dlocki_cause_says(cause));
-        dlocki_stranger_reject(node, &why);
+        dlocki_link_give_up(&node->link, DLOCKI_EVENT_UNCONNECTED, &why);
     }
     return cause == DLOCKI_CAUSE_NONE;
 }

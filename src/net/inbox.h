@@ -1,0 +1,103 @@
+/* Passes each message on the inbox to the handle that it is for. */
+#pragma once
+#include "base/config.h"
+#include "protocol/verdicts.h"
+#include "protocol/messages.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/lists.h"
+#include "factory/calls.h"
+#include "net/failure.h"
+#include "net/replies.h"
+
+/* Would a hint make this handle ask? Not if it has been served, or is about to ask anyway. */
+static bool dlocki_takes_hint(const dlocki_record *lock)
+{
+    return lock->_ticket != DLOCKI_TICKET_NONE && lock->_given_us == 0 &&
+           (lock->_phase == DLOCKI_PHASE_REST ||
+            (lock->_phase == DLOCKI_PHASE_ASK && lock->_unsure && !lock->_hinted));
+}
+
+/* A release could not hand this key over: our waiter with the earliest ticket asks again. A long
+ * key is truncated in the message, so it is matched by its prefix. */
+static void dlocki_inbox_hint(dlocki_node *node, const dlocki_message *message)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_record *first = NULL;
+    dlocki_item *item;
+    for (item = factory->handles.pending.first; item != NULL; item = item->next) {
+        dlocki_record *lock = DLOCKI_LOCK(item, _in_phase);
+        bool known =
+            lock->_key_length == message->key_length ||
+            (lock->_key_length > message->key_length && message->key_length == DLOCKI_PART_MAX - 2);
+        if (known && lock->_home == node && dlocki_takes_hint(lock) &&
+            memcmp(lock->_key, message->key, message->key_length) == 0 &&
+            (first == NULL ||
+             (lock->_score > 0 && (first->_score == 0 || lock->_score < first->_score)))) {
+            first = lock;
+        }
+    }
+    if (first != NULL) {
+        dlocki_feed_kind(factory, first, DLOCKI_EVENT_HINTED, NULL);
+    }
+}
+
+/* A message for a retired owner is ignored: that owner's undo passes the lock on. */
+static void dlocki_inbox_message(dlocki_node *node, const dlocki_message *message)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_record *lock = dlocki_owner_find(node, message->owner);
+    dlocki_event in = DLOCK_INIT;
+    in.kind = message->kind == DLOCKI_MESSAGE_GRANT ? DLOCKI_EVENT_GIVEN : DLOCKI_EVENT_BROKEN;
+    in.message = message;
+    if (lock != NULL) {
+        dlocki_feed(factory, lock, &in);
+    }
+}
+
+/* Handles a complete message on the inbox, or a reply to its handshake or to a PING. */
+static void dlocki_on_inbox_reply(dlocki_link *inbox)
+{
+    dlocki_node *node = inbox->node;
+    dlock_factory *factory = node->factory;
+    int asked = inbox->flight_count > 0 ? inbox->flights[inbox->flight_first].kind : -1;
+    dlocki_message message = dlocki_judge_inbox(&inbox->reply, factory->id);
+    dlock_error why;
+    bool fits = message.kind >= DLOCKI_MESSAGE_GRANT && node->subscription != 0;
+    DLOCK_ASSERT(node->subscription == 0 || node->subscription == inbox->generation);
+    inbox->heard_at = factory->now;
+    if (fits) {
+        if (message.kind == DLOCKI_MESSAGE_HINT) {
+            dlocki_inbox_hint(node, &message);
+        } else if (message.kind != DLOCKI_MESSAGE_HEARSAY) {
+            dlocki_inbox_message(node, &message);
+        }
+        return;
+    }
+    if (asked >= 0 && inbox->reply.type != REDIS_REPLY_ARRAY) {   /* the handshake, or an error */
+        dlocki_verdict verdict = dlocki_judge(asked, false, 0, &inbox->reply);
+        fits = verdict.kind != DLOCKI_VERDICT_GARBAGE;
+        if (fits) {
+            dlocki_flight_land(inbox);
+            dlocki_handshake_replied(inbox, asked, &verdict);
+            if (inbox->refused) {
+                why = inbox->refusal;
+                dlocki_link_fail(inbox, DLOCKI_EVENT_UNCONNECTED, &why);
+            }
+        }
+    } else if ((asked == DLOCKI_COMMAND_SUBSCRIBE && message.kind == DLOCKI_MESSAGE_SUBSCRIBED) ||
+               (asked == DLOCKI_COMMAND_PING && message.kind == DLOCKI_MESSAGE_PONG)) {
+        fits = true;
+        dlocki_flight_land(inbox);
+        if (asked == DLOCKI_COMMAND_SUBSCRIBE) {
+            inbox->subscribed_at = factory->now;
+            node->before_inbox = node->link.flight_count;
+            node->subscription = inbox->generation;
+            dlocki_feed_pending(node, DLOCKI_EVENT_SUBSCRIBED, true, NULL);
+        }
+    }
+    if (!fits) {
+        dlocki_say_server(node, &why, DLOCK_PROTOCOL, 0, dlocki_says_garbage);
+        dlocki_link_fail(inbox, DLOCKI_EVENT_GARBAGE, &why);
+    }
+}

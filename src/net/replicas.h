@@ -1,0 +1,120 @@
+/* With config.replicas, a grant or an extend counts only when a later WAIT has confirmed it.
+ * Without that setting, a node's `acks` is NULL. */
+#pragma once
+#include "base/config.h"
+#include "protocol/commands.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/calls.h"
+
+/* The server would keep an acquire until the WAIT ahead of it ends. If the connection broke
+ * meanwhile, the acquire could run after its release on the next connection. */
+static inline bool dlocki_acks_delay(const dlocki_acks *acks, int kind)
+{
+    return acks != NULL && acks->asked && dlocki_asks(kind);
+}
+
+/* The flights to leave free: one for each reply that is held back, and one for the WAIT. */
+static inline int dlocki_acks_room(const dlocki_acks *acks)
+{
+    return acks != NULL ? acks->count + 1 : 0;
+}
+
+/* A command of this kind was sent. */
+static inline void dlocki_acks_note(dlocki_acks *acks, int kind)
+{
+    if (acks != NULL && kind <= DLOCKI_COMMAND_EXTEND) {
+        acks->needed = true;
+    }
+}
+
+static bool dlocki_acks_hold_replies(const dlocki_acks *acks)
+{
+    return acks != NULL && acks->count > 0;
+}
+
+static bool dlocki_acks_are_due(const dlocki_acks *acks)
+{
+    return acks != NULL && acks->needed;
+}
+
+/* Sends one WAIT for all writes so far. */
+static void dlocki_acks_request(dlocki_node *node)
+{
+    dlocki_acks *acks = node->acks;
+    dlocki_link *link = &node->link;
+    if (!acks->needed || acks->asked || link->state != DLOCKI_LINK_UP ||
+        link->flight_count == DLOCKI_FLIGHT_MAX || DLOCKI_OUT_MAX - link->out.to < 64) {
+        return;
+    }
+    acks->needed = false;
+    acks->asked = true;
+    dlocki_put_frame(&link->out, '*', 3);
+    dlocki_put_text(&link->out, "WAIT");
+    dlocki_put_number(&link->out, node->factory->replicas);
+    dlocki_put_number(&link->out, node->factory->replicas_timeout_ms);
+    dlocki_flight_add(link, DLOCKI_COMMAND_WAIT);
+}
+
+/* Holds back a grant or an extend until WAIT replies. Returns false for other replies. */
+static bool dlocki_acks_await(dlocki_node *node, const dlocki_flight *flight,
+                              const dlocki_verdict *verdict)
+{
+    dlocki_acks *acks = node->acks;
+    bool extended = flight->kind == DLOCKI_COMMAND_EXTEND &&
+                    verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->flags == 1;
+    if (verdict->kind != DLOCKI_VERDICT_GRANTED && !extended) {
+        return false;
+    }
+    DLOCK_ASSERT(acks->count < DLOCKI_FLIGHT_MAX);
+    acks->kept[acks->count].flight = *flight;
+    acks->kept[acks->count].verdict = *verdict;
+    flight->lock->_flight = &acks->kept[acks->count++].flight;
+    return true;
+}
+
+/* Handles the reply to WAIT: delivers the held-back replies, or errors if too few confirmed. */
+static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
+                                void (*deliver)(dlocki_node *, const dlocki_flight *,
+                                                const dlocki_verdict *))
+{
+    dlocki_acks *acks = node->acks;
+    bool enough =
+        waited->kind == DLOCKI_VERDICT_FINE && waited->replicas >= node->factory->replicas;
+    dlocki_verdict doubt = DLOCK_INIT;
+    int i;
+    doubt.kind = DLOCKI_VERDICT_DOUBT;
+    doubt.replicas = waited->replicas;
+    doubt.cause = waited->cause != DLOCKI_CAUSE_NONE ? waited->cause : DLOCKI_CAUSE_UNACKED;
+    for (i = 0; i < acks->count; i++) {   /* replies come in order: the WAIT covers them all */
+        const dlocki_unacked *kept = &acks->kept[i];
+        if (kept->flight.lock != NULL) {
+            deliver(node, &kept->flight, enough ? &kept->verdict : &doubt);
+        }
+    }
+    acks->count = 0;
+    acks->asked = false;
+}
+
+/* The connection has ended before WAIT replied. False: no call was affected. */
+static bool dlocki_acks_cut(dlocki_node *node, const dlock_error *why)
+{
+    dlocki_acks *acks = node->acks;
+    bool told = false;
+    while (acks != NULL && acks->count > 0) {
+        dlocki_record *lock = acks->kept[--acks->count].flight.lock;
+        if (lock != NULL) {
+            dlocki_feed_kind(node->factory, lock, DLOCKI_EVENT_CUT, why);
+            told = true;
+        }
+    }
+    return told;
+}
+
+static void dlocki_acks_clear(dlocki_acks *acks)
+{
+    if (acks != NULL) {
+        memset(acks, 0, offsetof(dlocki_acks, kept));
+    }
+}

@@ -1,0 +1,375 @@
+/* Passes each reply on the command link to the handshake, handle or debt that it is for. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/errors.h"
+#include "protocol/keys.h"
+#include "protocol/scripts.h"
+#include "protocol/commands.h"
+#include "protocol/verdicts.h"
+#include "protocol/clients.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/events.h"
+#include "factory/debts.h"
+#include "factory/calls.h"
+#include "net/replicas.h"
+#include "net/link.h"
+#include "net/notifications.h"
+#include "net/failure.h"
+#include "net/connect.h"
+
+/* `kind` is that of the command. */
+static void dlocki_handshake_replied(dlocki_link *link, int kind, const dlocki_verdict *verdict)
+{
+    dlock_error why;
+    int cause = verdict->cause;
+    bool is_missing = cause == DLOCKI_CAUSE_DENIED || dlocki_is_vague(cause);
+    if (verdict->kind == DLOCKI_VERDICT_FINE || link->refused ||
+        (kind == DLOCKI_COMMAND_SETNAME && (is_missing || link->is_named))) {   /* it is optional */
+        return;
+    }
+    if (kind == DLOCKI_COMMAND_AUTH && is_missing && cause != DLOCKI_CAUSE_OTHER_ERROR) {
+        cause = DLOCKI_CAUSE_NO_AUTH;
+    } else if (kind == DLOCKI_COMMAND_SUBSCRIBE && is_missing) {
+        cause =
+            cause == DLOCKI_CAUSE_DENIED ? DLOCKI_CAUSE_NO_CHANNEL : DLOCKI_CAUSE_NO_SUBSCRIPTION;
+    }
+    if (verdict->kind == DLOCKI_VERDICT_LATER) {   /* turned away, nothing was executed */
+        dlocki_say_link(link, &why, DLOCK_UNREACHABLE, 0, dlocki_cause_says(verdict->cause));
+        dlocki_link_fail(link, DLOCKI_EVENT_UNCONNECTED, &why);
+        return;
+    }
+    link->refused = true;
+    dlocki_say_link(link, &link->refusal, DLOCK_REFUSED, 0, dlocki_cause_says(cause));
+}
+
+/* No lock command has been sent yet that could report a refused login, so the connection fails. */
+static void dlocki_greeting_replied(dlocki_node *node, const dlocki_verdict *verdict)
+{
+    dlocki_link *link = &node->link;
+    if (verdict->cause != DLOCKI_CAUSE_FORBIDDEN) {
+        dlocki_handshake_replied(link, DLOCKI_COMMAND_SELF, verdict);
+    }
+    if (link->refused) {
+        node->stranger.is_spare = false;
+        dlocki_link_give_up(link, DLOCKI_EVENT_UNCONNECTED, &link->refusal);
+    } else if (link->state == DLOCKI_LINK_UP) {
+        node->topology->greeted(node);
+    }
+}
+
+static void dlocki_info_fill(dlock_info *info, const dlocki_verdict *verdict)
+{
+    memset(info, 0, sizeof *info);
+    info->held = verdict->lease_ms != -2;
+    info->foreign = verdict->foreign;
+    info->remaining_ms = info->held ? verdict->lease_ms : 0;
+    info->fence = verdict->fence;
+    info->waiters = verdict->waiters;
+    info->holders = verdict->holders;
+    info->seat = verdict->seat;
+    dlocki_copy_printable(info->owner, verdict->owner, verdict->owner_length);
+    info->finished = dlocki_label_read(info->label, verdict->label, verdict->label_length);
+}
+
+/* Adds the ACL patterns for the prefix to an error. A pattern cannot contain a space. */
+static void dlocki_name_patterns(const char *prefix, const char *head, dlock_error *why)
+{
+    char text[sizeof why->text / 4] = "";
+    size_t length = 0;
+    bool fits;
+    for (; *prefix != 0 && length + 2 < sizeof text; prefix++) {
+        if (strchr("*?[\\", *prefix) != NULL) {
+            text[length++] = '\\';
+        }
+        text[length++] = (char)(*prefix != ' ' ? *prefix : '?');
+    }
+    fits = *prefix == 0 && strlen(why->text) + 2 * length + 40 < sizeof why->text;
+    prefix = fits ? text : "PREFIX";
+    if (*head != 0) {
+        dlocki_append(why, " Its keys need ~%s* and ~{%s* in the ACL.", prefix, prefix);
+    } else {
+        dlocki_append(why, " Its keys need ~%s* in the ACL.", prefix);
+    }
+}
+
+/* Adds the key names, truncated, to an error: ACL key patterns often miss the helper keys. */
+static void dlocki_name_keys(const dlocki_record *lock, dlock_error *why)
+{
+    const dlocki_helpers *names = dlocki_helpers_of(lock->_key, lock->_key_length);
+    char key[19] = "";
+    size_t i;
+    if (lock->_factory->prefix_length > 0) {
+        dlocki_name_patterns(lock->_factory->url.prefix, names->head, why);
+        return;
+    }
+    for (i = 0; i < lock->_key_length && i < sizeof key - 1; i++) {
+        key[i] = (char)(lock->_key[i] != 0 ? lock->_key[i] : '?');
+    }
+    dlocki_append(why, " Its keys are %s, %s%s%s and %s%s%s.", key, names->head, key, names->queue,
+                  names->head, key, names->fence);
+}
+
+/* Puts what a reply says into a sentence that names the server. */
+static void dlocki_say_verdict(const dlocki_node *node, const dlocki_flight *flight,
+                               const dlocki_verdict *verdict, dlock_error *why)
+{
+    dlocki_say_cause(node, why, verdict->cause);
+    if (verdict->cause == DLOCKI_CAUSE_DENIED && flight->kind != DLOCKI_COMMAND_EXTEND &&
+        flight->kind != DLOCKI_COMMAND_RELEASE) {   /* their texts need the space */
+        dlocki_name_keys(flight->lock, why);
+    } else if (verdict->cause == DLOCKI_CAUSE_SCRIPTLESS && !DLOCKI_HOLDS(flight->lock->_phase)) {
+        dlocki_append(why,
+                      " Without scripts a lock needs no_fence, no_queue, one holder, no label, "
+                      "and a server with DELEX or DELIFEQ.");
+    } else if (verdict->cause == DLOCKI_CAUSE_UNACKED) {
+        dlocki_append(why, " %d of %d replied within %d ms.", (int)verdict->replicas,
+                      (int)node->factory->replicas, (int)node->factory->replicas_timeout_ms);
+    }
+}
+
+/* Passes a reply to the handle that waits for it. */
+static void dlocki_reply_to_lock(dlocki_node *node, const dlocki_flight *flight,
+                                 const dlocki_verdict *verdict)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_record *lock = flight->lock;
+    dlocki_event in = DLOCK_INIT;
+    dlock_error why;
+    in.kind = DLOCKI_EVENT_REPLIED;
+    in.verdict = verdict;
+    in.sent_under = flight->subscription;
+    if (verdict->cause != DLOCKI_CAUSE_NONE) {
+        dlocki_say_verdict(node, flight, verdict, &why);
+        in.why = &why;
+        in.origin.cause = verdict->cause;
+    }
+    if (verdict->kind == DLOCKI_VERDICT_HELD) {
+        if (verdict->place > 0) {
+            dlocki_inbox_locate(node, flight, verdict->unheard);
+        }
+        dlocki_note_waiting(factory, lock, verdict->place > 0);
+    } else if (verdict->kind == DLOCKI_VERDICT_FLAGS) {
+        dlocki_note_mute(factory, lock, verdict->flags);
+        if (flight->keeps_fence) {
+            lock->_fence_kept_for = dlocki_plus(flight->sent_at, flight->expiry_ms);
+        }
+    } else if (verdict->kind == DLOCKI_VERDICT_SEEN) {
+        dlocki_info_fill(lock->_subject.info, verdict);
+    }
+    dlocki_feed(factory, lock, &in);
+}
+
+/* After a refused handshake a command may have run as another user, or in another database. Its
+ * reply says nothing about our lock, and what an ask did there is undone there. */
+static void dlocki_reply_after_refusal(dlocki_link *link, dlocki_record *lock,
+                                       const dlocki_verdict *verdict)
+{
+    dlocki_verdict refusal = DLOCK_INIT;
+    dlocki_event in = DLOCK_INIT;
+    refusal.kind = DLOCKI_ACQUIRES(lock->_phase) ? DLOCKI_VERDICT_REFUSED : DLOCKI_VERDICT_LATER;
+    if (DLOCKI_ACQUIRES(lock->_phase) &&
+        (verdict->kind == DLOCKI_VERDICT_GRANTED || dlocki_may_have_run(verdict))) {
+        (void)dlocki_owe(lock, link->generation);
+    }
+    in.kind = DLOCKI_EVENT_REPLIED;
+    in.verdict = &refusal;
+    in.why = &link->refusal;
+    dlocki_feed(link->node->factory, lock, &in);
+}
+
+/* The server says that it is a replica: both connections are to be replaced. */
+static void dlocki_replica_leave(dlocki_node *node, int cause)
+{
+    dlocki_link *link = &node->link;
+    link->stale = true;
+    link->info_unsafe = false;
+    link->redirected = dlocki_replica_note(node);
+    if (node->topology->doubt != NULL) {
+        node->topology->doubt(node, link->proven);
+    }
+    dlocki_link_back_off(link, link->proven || link->redirected);
+    dlocki_say_cause(node, &link->refusal, cause);
+    /* Its master may be alive, and have a holder. A single server that says otherwise is down. */
+    if (node->topology->greeted != NULL || cause == DLOCKI_CAUSE_REPLICA) {
+        dlocki_stranger_note(node, &link->refusal);
+        node->trusted_until = node->factory->now;
+    }
+    /* An inbox that connected a moment ago is probably on the new master. If it is not, the reply
+     * to the next ask says so. */
+    node->inbox.stale = node->inbox.state != DLOCKI_LINK_DOWN &&
+                        node->factory->now - node->inbox.opened_at >= DLOCKI_PAUSE_MAX_MS;
+}
+
+/* Can this handle's acquire do without scripts? */
+static bool dlocki_may_be_plain(const dlocki_record *lock)
+{
+    const dlocki_record *whole = lock->_whole != NULL ? lock->_whole : lock;
+    return lock->_phase == DLOCKI_PHASE_ASK && !dlocki_is_fenced(lock) && !dlocki_queues(lock) &&
+           whole->_label[0] == 0;
+}
+
+/* If scripts are forbidden, an acquire first tries the plain releases, with an owner that holds
+ * nothing: a lock must not be acquired if it cannot be released. True: send the next command. */
+static bool dlocki_plain_probe(dlocki_link *link, const dlocki_flight *flight,
+                               dlocki_verdict *verdict)
+{
+    dlocki_record *lock = flight->lock;
+    bool probed = flight->kind == DLOCKI_COMMAND_RELEASE;
+    if (probed && verdict->kind == DLOCKI_VERDICT_FLAGS) {
+        link->plain = lock->_plain;
+        return true;
+    }
+    if (probed &&
+        (verdict->kind == DLOCKI_VERDICT_REFUSED || verdict->kind == DLOCKI_VERDICT_DOUBT)) {
+        verdict->kind = DLOCKI_VERDICT_REFUSED;
+        verdict->cause = DLOCKI_CAUSE_SCRIPTLESS;
+    }
+    if (verdict->cause != DLOCKI_CAUSE_SCRIPTLESS || lock->_plain == DLOCKI_PLAIN_DELIFEQ) {
+        return false;
+    }
+    link->runs_scripts = false;
+    lock->_plain++;
+    return true;
+}
+
+/* Passes a reply about a lock to the debt or the handle that it is for, if there still is one. */
+static void dlocki_reply_route(dlocki_node *node, const dlocki_flight *flight,
+                               dlocki_verdict *verdict)
+{
+    dlocki_link *link = &node->link;
+    dlocki_debt *debt = flight->debt;
+    bool bounced = link->redirected || (verdict->kind == DLOCKI_VERDICT_NOSCRIPT && !flight->whole);
+    if (verdict->kind > DLOCKI_VERDICT_HELD && flight->lock != NULL &&
+        dlocki_may_be_plain(flight->lock) && !link->refused &&
+        dlocki_plain_probe(link, flight, verdict)) {
+        bounced = true;
+    } else if ((debt != NULL || flight->lock != NULL) && node->topology->answered != NULL &&
+               !link->refused) {
+        node->topology->answered(node, flight, verdict);
+    }
+    if (debt != NULL) {
+        dlocki_debt_mark(&node->debts, debt, false);
+        if (debt->owner[0] == 0 && !bounced) {   /* we have not released this holder */
+            dlocki_debt_remove(&node->debts, debt);
+        } else if (flight->kind == DLOCKI_COMMAND_RELEASE && !bounced &&
+                   (!link->refused || debt->bound_to != 0)) {
+            dlocki_debt_replied(node, debt, verdict);
+        }
+    } else if (flight->lock == NULL) {
+        return;
+    } else if (link->refused) {
+        dlocki_reply_after_refusal(link, flight->lock, verdict);
+    } else if (bounced) {
+        dlocki_feed_kind(node->factory, flight->lock, DLOCKI_EVENT_BOUNCED, NULL);
+    } else if (node->acks == NULL || !dlocki_acks_await(node, flight, verdict)) {
+        dlocki_reply_to_lock(node, flight, verdict);
+    }
+}
+
+/* Notes what a reply says about the connection and the server. */
+static void dlocki_link_learn(dlocki_node *node, const dlocki_flight *flight,
+                              dlocki_verdict *verdict)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_link *link = &node->link;
+    link->trip_ms = dlocki_least(link->last_ms, factory->now - flight->sent_at);
+    link->last_ms = factory->now - flight->sent_at;
+    factory->outage_until = 0;
+    node->before_inbox -= node->before_inbox > 0;
+    if (flight->kind == DLOCKI_COMMAND_ROLE) {
+        verdict->elsewhere = verdict->cause == DLOCKI_CAUSE_REPLICA;
+        verdict->kind = DLOCKI_VERDICT_FINE;   /* the handshake goes on */
+    }
+    if (verdict->elsewhere && !link->stale) {
+        dlocki_replica_leave(node, verdict->cause);
+    } else if (verdict->kind == DLOCKI_VERDICT_GRANTED) {
+        node->replica_count = 0;
+    } else if (link->stale && verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->flags == 0) {
+        verdict->kind = DLOCKI_VERDICT_LATER;   /* a replica that lags cannot say "not held" */
+        verdict->cause = DLOCKI_CAUSE_REPLICA;
+    }
+    if (verdict->kind == DLOCKI_VERDICT_NOSCRIPT) {
+        link->scripts_missing |= flight->script;
+        link->scripts_sent &= ~link->scripts_missing;
+    }
+    if (flight->kind >= DLOCKI_COMMAND_SET && verdict->kind <= DLOCKI_VERDICT_FLAGS) {
+        link->proven = true;
+        link->probed = node->probes = false;
+        link->runs_scripts = link->runs_scripts || flight->script != 1u << DLOCKI_SCRIPT_NONE;
+        link->failures = 0;
+        if (!link->is_named && flight->kind <= DLOCKI_COMMAND_EXTEND) {
+            dlocki_link_name(link);
+        }
+    }
+}
+
+/* Even an error reply lifts the barrier. */
+static void dlocki_ping_replied(dlocki_link *link)
+{
+    if (link->node->probes && !link->probed) {
+        link->probed = true;
+        link->unchecked = false;
+        dlocki_commands_greet(link);
+    } else if (!link->unchecked) {
+        dlocki_link_admit(link);
+    }
+}
+
+/* Handles a complete reply on the command link. */
+static void dlocki_on_reply(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    bool more = link->reader->len > link->reader->pos;
+    dlocki_flight flight = link->flights[link->flight_first];
+    dlocki_verdict verdict;
+    bool left;
+    verdict = flight.script == 1u << DLOCKI_SCRIPT_NONE && (flight.kind == DLOCKI_COMMAND_EXTEND ||
+                                                            flight.kind == DLOCKI_COMMAND_RELEASE)
+                  ? dlocki_judge_plain(flight.kind, &link->reply)
+                  : dlocki_judge(flight.kind, flight.fenced, flight.expiry_ms, &link->reply);
+    if (verdict.kind == DLOCKI_VERDICT_GRANTED && flight.kind != DLOCKI_COMMAND_ADOPT) {
+        dlocki_judge_seat(flight.holders, &verdict);
+    } else if (verdict.kind == DLOCKI_VERDICT_SEEN && verdict.lease_ms != -2 &&
+               flight.lock != NULL && verdict.seat < flight.lock->_seat) {
+        verdict.kind = DLOCKI_VERDICT_GARBAGE;   /* a loop over all seats would never end */
+    }
+    /* A surplus reply means that replies no longer match commands, so this one is rejected too. So
+     * is a reply to a command that has not been sent completely. */
+    left =
+        link->sent >= (link->flight_count > 1 ? dlocki_flight_at(link, 1)->begins : link->queued);
+    if (link->flight_count == 0 || (link->flight_count == 1 && more) || !left ||
+        verdict.kind == DLOCKI_VERDICT_GARBAGE) {
+        dlock_error why;
+        dlocki_say_server(node, &why, DLOCK_PROTOCOL, 0, dlocki_says_garbage);
+        dlocki_link_fail(link, DLOCKI_EVENT_GARBAGE, &why);
+        return;
+    }
+    if (verdict.cause == DLOCKI_CAUSE_LOST_BACKEND && flight.lock != NULL) {
+        /* For an exact extend this is the same as a broken connection: it may still run. */
+        flight.lock->_cap_ms = dlocki_capped(flight.lock->_stray_ms, flight.lock->_cap_ms);
+    }
+    dlocki_flight_land(link);
+    dlocki_link_learn(node, &flight, &verdict);
+    if (flight.kind >= DLOCKI_COMMAND_SET) {
+        if (verdict.cause == DLOCKI_CAUSE_NONE || node->topology->redirect == NULL ||
+            link->refused || !node->topology->redirect(node, &flight, &verdict)) {
+            dlocki_reply_route(node, &flight, &verdict);
+        }
+    } else if (flight.kind == DLOCKI_COMMAND_PING) {
+        dlocki_ping_replied(link);
+    } else if (flight.kind == DLOCKI_COMMAND_WAIT) {
+        dlocki_acks_replied(node, &verdict, dlocki_reply_to_lock);
+    } else if (flight.kind == DLOCKI_COMMAND_ROLE && node->stranger.is_there &&
+               node->topology->greeted != NULL) {
+        /* This voids the later replies. */
+        dlocki_link_end(link, DLOCKI_END_STRANGER, DLOCKI_EVENT_CUT, &node->stranger.why);
+    } else if (flight.kind < DLOCKI_COMMAND_PING) {
+        dlocki_handshake_replied(link, flight.kind, &verdict);
+    } else if (flight.copy == &node->greeting) {
+        dlocki_greeting_replied(node, &verdict);
+    }
+}
