@@ -35,6 +35,14 @@ SET-UPS
     failover lost a release, that lock stays held until it expires, or until the same factory tries
     to acquire it within a minute.
 
+    During a planned failover (SENTINEL FAILOVER), dlock pauses for up to 2 s: it writes nothing,
+    and has the new master confirm each grant or extend that was under way. A call whose time ends
+    in the pause names it in its error, and fail_open does not apply. No lock is lost if:
+      - every program reaches the leading sentinel, with +sentinel|master and &+try-failover;
+      - that sentinel's warning and the replica together lag by less than about 100 ms;
+      - the new master is announced within 2 s; and renewed leases are at least 4 s.
+    A factory reconnects to a restarted sentinel within 5 s, or at its next call if it is idle.
+
     In a cluster, dlock follows redirections, and asks other nodes when a master fails. A redis://
     URL works too, but dlock then learns of other nodes only at the first redirection. While a slot
     moves, acquires are repeated within the call's time, and so are all commands of shared locks.

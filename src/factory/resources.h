@@ -163,6 +163,14 @@ static bool dlocki_is_command_link(const dlocki_link *link)
     return link == &link->node->link;
 }
 
+/* Is a planned failover about to replace this server? See servers/sentinel_pause.h. */
+static inline bool dlocki_is_paused(const dlocki_node *node)
+{
+    return node->factory->now < node->paused_until;
+}
+
+/* Links are read in the order of `active`. Sentinels come first, because their news decides whether
+ * a reply counts. */
 static void dlocki_node_activate(dlocki_node *node)
 {
     dlocki_active *active = &node->factory->active;
@@ -171,7 +179,7 @@ static void dlocki_node_activate(dlocki_node *node)
         node->is_active = true;
         active->nodes[active->node_count++] = node;
         for (i = 0; i < node->link_count; i++) {
-            active->links[active->link_count++] = node->links[i];
+            active->links[active->link_count++] = node->links[(i + 2) % node->link_count];
         }
     }
 }

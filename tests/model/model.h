@@ -151,6 +151,7 @@ struct model_switches {
     bool no_pubsub;                 /* PUBSUB                                               */
     bool no_subscribe;              /* SUBSCRIBE                                            */
     bool no_channels;               /* the right to any channel: PUBLISH, SUBSCRIBE         */
+    bool no_warnings;               /* the right to the channel +try-failover               */
     bool no_scripts;                /* EVAL, EVALSHA                                        */
     bool no_epoch;                  /* SENTINEL MASTER                                      */
     bool no_info;                   /* INFO                                                 */
@@ -167,6 +168,8 @@ struct model_switches {
     const char *master_id;          /* a sentinel has seen this run id; NULL = none,        */
     int master_seen_ms;             /* this long ago,                                       */
     bool master_lost;               /* and is not connected to that master now              */
+    const char *failover_state;     /* NULL, unless this sentinel leads a failover,         */
+    const char *failover_flags;     /* and the master's flags meanwhile                     */
     bool watched;                   /* a sentinel subscribes to its channel here            */
     int64_t started_us;             /* INFO counts the uptime from here                     */
     const struct model_cluster *cluster;   /* NULL, unless it is a node of that cluster     */

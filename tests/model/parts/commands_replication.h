@@ -60,7 +60,7 @@ static bool knows_master(const struct call *call)
     return name != NULL && same_bytes(call->argv[2], call->lengths[2], name, strlen(name));
 }
 
-/* Eight of the twenty fields that a real sentinel has. */
+/* Eight of the twenty fields that a real sentinel has, and one that only a leader has. */
 static void run_master(struct call *call)
 {
     const struct model_master *master = call->model->switches.master;
@@ -70,9 +70,17 @@ static void run_master(struct call *call)
     const struct model_switches *switches = &call->model->switches;
     const char *id = switches->master_id != NULL ? switches->master_id : "";
     const char *flags = switches->master_lost ? "master,disconnected" : "master";
-    const char *fields[] = {
-        "name",  master->name, "ip",           master->host, "port",         port,  "runid",  id,
-        "flags", flags,        "info-refresh", seen,         "config-epoch", epoch, "quorum", "2"};
+    const char *fields[][2] = {
+        {"name", master->name},
+        {"ip", master->host},
+        {"port", port},
+        {"runid", id},
+        {"flags", switches->failover_state != NULL ? switches->failover_flags : flags},
+        {"failover-state", switches->failover_state},
+        {"info-refresh", seen},
+        {"config-epoch", epoch},
+        {"quorum", "2"},
+    };
     if (!knows_master(call)) {
         put_error(call, "ERR No such master with that name");
         return;
@@ -80,9 +88,12 @@ static void run_master(struct call *call)
     (void)snprintf(port, sizeof port, "%d", master->port);
     (void)snprintf(seen, sizeof seen, "%d", switches->master_seen_ms);
     (void)snprintf(epoch, sizeof epoch, "%d", master->epoch);
-    put_number(call->out, '*', sizeof fields / sizeof *fields);
+    put_number(call->out, '*', switches->failover_state != NULL ? 18 : 16);
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
-        put_text(call->out, fields[i]);
+        if (fields[i][1] != NULL) {
+            put_text(call->out, fields[i][0]);
+            put_text(call->out, fields[i][1]);
+        }
     }
 }
 

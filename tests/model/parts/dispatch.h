@@ -122,7 +122,9 @@ static bool is_forbidden(const struct call *call)
 
 static bool is_forbidden_channel(const struct call *call)
 {
-    return call->model->switches.no_channels &&
+    const struct model_switches *switches = &call->model->switches;
+    bool warns = call->argc > 1 && word_is_like(call, call->argc - 1, "+try-failover");
+    return (switches->no_channels || (switches->no_warnings && warns)) &&
            (call->command->run == run_publish || call->command->run == run_subscribe);
 }
 

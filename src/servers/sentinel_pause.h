@@ -1,0 +1,54 @@
+/* Pauses during a planned failover. SENTINEL FAILOVER does not stop the old master, and all that it
+ * writes after a replica is promoted will be lost. The leading sentinel publishes "+try-failover"
+ * at least 100 ms before the promotion, and announces the new master about a second after it.
+ *
+ * In between, dlock writes nothing, and trusts no grant or extend: see dlocki_is_paused. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "base/scan.h"
+#include "servers/peer.h"
+#include "servers/sentinel_votes.h"
+
+/* The pause lasts while any sentinel warns. `until` is 0 if this one no longer does. */
+static void dlocki_sentinel_warns(dlocki_sentinel *sentinel, int64_t until)
+{
+    dlocki_node *node = sentinel->link.node;
+    int64_t latest = node->factory->now;
+    int i;
+    sentinel->warns_until = until;
+    for (i = 0; i < node->sentinels->count; i++) {
+        latest = dlocki_most(latest, node->sentinels->all[i].warns_until);
+    }
+    if (dlocki_is_paused(node)) {
+        node->paused_until = latest;
+    } else if (latest > node->factory->now) {
+        node->paused_at = node->factory->now;
+        node->paused_until = latest;
+    }
+}
+
+/* Only the sentinel's next reply can tell a planned failover from one after a crash. */
+static void dlocki_failover_begins(dlocki_sentinel *leader)
+{
+    dlocki_sentinel_doubt(leader);
+    dlocki_sentinel_warns(leader, dlocki_plus(leader->link.node->factory->now, DLOCKI_PLANNED_MS));
+}
+
+/* Begins, keeps or ends the pause by the sentinel's reply to SENTINEL MASTER. A master that has
+ * crashed is "o_down"; Valkey 9 sets "s_down" in a planned failover too. A failover that is stuck
+ * causes only one pause, however often the sentinel is asked. */
+static void dlocki_failover_follow(dlocki_sentinel *sentinel)
+{
+    dlocki_part flags = dlocki_info_value(sentinel->fields, "\nflags\n");
+    dlocki_part state = dlocki_info_value(sentinel->fields, "\nfailover-state\n");
+    int64_t until = sentinel->warns_until;
+    if (dlocki_seek(flags, "failover_in_progress") == flags.to ||
+        dlocki_seek(flags, "o_down") != flags.to ||
+        dlocki_among("reconf_slaves update_config", state)) {
+        until = 0;
+    } else if (until == 0) {
+        until = dlocki_plus(sentinel->link.node->factory->now, DLOCKI_PLANNED_MS);
+    }
+    dlocki_sentinel_warns(sentinel, until);
+}

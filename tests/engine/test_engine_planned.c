@@ -1,0 +1,441 @@
+/* The pause during a planned failover. The first sentinel leads it, from host0 to host1. */
+#include "tests/engine/sentinels.h"
+
+#define PLANNED "master,failover_in_progress"
+#define SAYS_PLANNED "planned failover"
+
+enum { SETTLE = 10 * LATENCY, ANNOUNCED_AFTER = 1200 };
+
+static void leader_reports(const char *flags, const char *state)
+{
+    model_switches(sentinel(0)->model)->failover_flags = flags;
+    model_switches(sentinel(0)->model)->failover_state = state;
+}
+
+static void warn_with(const char *flags)
+{
+    leader_reports(flags, "wait_promotion");
+    model_publish(sentinel(0)->model, "+try-failover", "master led host0 6379");
+}
+
+static void promote(void)
+{
+    names(0, 1, 1);
+    leader_reports(PLANNED, "reconf_slaves");
+    model_publish(sentinel(0)->model, "+promoted-slave",
+                  "slave host1:6379 host1 6379 @ led host0 6379");
+}
+
+static int writes(struct world *world)
+{
+    return world_seen(world, DLOCKI_COMMAND_ASK) + world_seen(world, DLOCKI_COMMAND_SET) +
+           world_seen(world, DLOCKI_COMMAND_EXTEND) + world_seen(world, DLOCKI_COMMAND_RELEASE);
+}
+
+/* A program that has used the old master, and listens to all sentinels. */
+static struct crowd *begin_in_use(void)
+{
+    struct crowd *crowd = begin();
+    world_load_scripts(crowd->world);
+    works_again(crowd->factories[0], "j");
+    crowd_run(crowd, SETTLE);
+    return crowd;
+}
+
+/* How long does it take to get a free lock? */
+static int64_t acquire_ms(struct crowd *crowd)
+{
+    int64_t began = crowd->world->now;
+    struct call *call = crowd_take(crowd, 0, "free", &waits);
+    int64_t took = call->told_at - began;
+    crowd_release(call);
+    crowd_finish(crowd, call);
+    return took;
+}
+
+static void extend_start(struct call *call, int64_t lease_ms)
+{
+    call->told = 0;
+    assert_true(dlock_extend_start(&call->lock, lease_ms, crowd_done, call));
+}
+
+static void assert_names_the_pause(const struct call *call, int code)
+{
+    assert_int_equal(call->told, 1);
+    assert_no(call->answer, &call->lock, code);
+    assert_non_null(strstr(dlock_why(&call->lock)->text, SAYS_PLANNED));
+}
+
+static void nothing_is_written_until_the_new_master_is_announced(void **state)
+{
+    static const char *const flags[] = {PLANNED, "s_down," PLANNED ",force_failover"};
+    (void)state;
+    for (int way = 0; way < 4; way++) {
+        struct crowd *crowd = begin_in_use();
+        struct call *calls[3] = {crowd_take(crowd, 0, "a", &try_once),
+                                 crowd_take(crowd, 0, "b", &try_once), NULL};
+        struct call *waiter = crowd_acquire(crowd, 0, "b", &waits);
+        crowd_run(crowd, 2 * SETTLE);
+        int before = writes(crowd->world);
+        warn_with(flags[way % 2]);
+        if (way < 2) {
+            crowd_run(crowd, SETTLE);
+        } else {   /* the warning lies in the socket */
+            world_sleep(crowd->world, SETTLE);
+        }
+        crowd_release(calls[0]);
+        extend_start(calls[1], 20000);
+        calls[2] = crowd_acquire(crowd, 0, "c", &try_once);
+        dlock_cancel(&waiter->lock);   /* its ticket becomes a debt */
+        crowd_run(crowd, ANNOUNCED_AFTER);
+        assert_int_equal(writes(crowd->world), before);
+        promote();
+        crowd_run(crowd, 2 * SETTLE);
+        for (int i = 0; i < 3; i++) {
+            assert_int_equal(calls[i]->told, 1);
+            assert_yes(calls[i]->answer, &calls[i]->lock);
+        }
+        assert_string_equal(crowd->factories[0]->node.place.host, "host1");
+        crowd_close(crowd);
+    }
+}
+
+/* The reply is read after the warning, or a stopped program finds both at once. */
+static void a_grant_in_the_pause_is_confirmed_by_the_new_master(void **state)
+{
+    enum { LATE_REPLY, STOPPED, HAND_OFF, WAYS };
+    (void)state;
+    for (int way = 0; way < 2 * WAYS; way++) {
+        struct crowd *crowd = begin_in_use();
+        struct world *world = crowd->world;
+        if (way / 2 == HAND_OFF) {
+            ghost_hold(world, "k", 60000);
+        } else {
+            world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_ASK)->delay_ms = SETTLE;
+        }
+        struct call *call = crowd_acquire(crowd, 0, "k", way / 2 == HAND_OFF ? &waits : &try_once);
+        crowd_run(crowd, way / 2 == HAND_OFF ? 3 * SETTLE : LATENCY);
+        warn_with(PLANNED);
+        if (way / 2 == STOPPED) {
+            world_sleep(world, 2 * SETTLE);
+        } else if (way / 2 == HAND_OFF) {
+            crowd_run(crowd, SETTLE);
+            ghost_release(world);
+        }
+        crowd_run(crowd, ANNOUNCED_AFTER);
+        assert_int_equal(call->told, 0);
+        assert_non_null(world_find(world, "k"));
+        if (way % 2 == 1) {
+            world_delete(world, "k");   /* the new master lacks the grant */
+        }
+        promote();
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        assert_string_equal(world_holder(world, "k"), dlock_owner(&call->lock));
+        crowd_close(crowd);
+    }
+}
+
+static void an_extend_in_the_pause_is_repeated_on_the_new_master(void **state)
+{
+    struct crowd *crowd = begin_in_use();
+    struct world *world = crowd->world;
+    struct call *call = crowd_take(crowd, 0, "k", &try_once);
+    (void)state;
+    world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = SETTLE;
+    extend_start(call, 100000);
+    warn_with(PLANNED);
+    crowd_run(crowd, ANNOUNCED_AFTER);
+    assert_int_equal(call->told, 0);
+    world_find(world, "k")->ends -= 90000;   /* the new master lacks the extend */
+    promote();
+    crowd_finish(crowd, call);
+    assert_yes(call->answer, &call->lock);
+    assert_in_range(world_lease(world, "k"), 99000, 100000);
+    crowd_close(crowd);
+}
+
+static void an_adoption_in_the_pause_is_repeated(void **state)
+{
+    struct crowd *crowd = begin_in_use();
+    struct world *world = crowd->world;
+    struct call *call = crowd_take(crowd, 0, "k", &try_once);
+    dlock_lock adopted = DLOCK_INIT;
+    int64_t began = world->now;
+    (void)state;
+    world_fault(world, FAULT_DELAY, ANY_COMMAND)->delay_ms = SETTLE;
+    warn_with(PLANNED);
+    assert_yes(dlock_adopt(call->factory, &adopted, "k", dlock_owner(&call->lock), &try_once),
+               &adopted);
+    assert_true(world->now - began >= DLOCKI_PLANNED_MS);
+    crowd_close(crowd);
+}
+
+static void only_a_planned_failover_of_our_master_is_waited_for(void **state)
+{
+    enum { CRASH, OVER, OTHER_MASTER, NO_FLAGS, NO_CHANNEL, WAYS };
+    (void)state;
+    for (int way = 0; way < WAYS; way++) {
+        struct crowd *crowd = begin();
+        for (int i = 0; i < SENTINELS; i++) {
+            model_switches(sentinel(i)->model)->no_epoch = way == NO_FLAGS;
+            model_switches(sentinel(i)->model)->no_warnings = way == NO_CHANNEL;
+        }
+        works_again(crowd->factories[0], "j");
+        int connects = crowd->world->connects;
+        int questions = world_seen(crowd->world, DLOCKI_COMMAND_SEEK);
+        if (way == OTHER_MASTER) {
+            model_publish(sentinel(0)->model, "+try-failover", "master led2 host0 6379");
+        } else {
+            warn_with(way == CRASH ? "s_down,o_down," PLANNED : way == OVER ? "master" : PLANNED);
+        }
+        crowd_run(crowd, SETTLE);
+        assert_true(acquire_ms(crowd) < SETTLE);
+        assert_int_equal(crowd->world->connects, connects);
+        assert_int_equal(world_seen(crowd->world, DLOCKI_COMMAND_SEEK) - questions,
+                         way != OTHER_MASTER && way != NO_CHANNEL);
+        crowd_close(crowd);
+    }
+}
+
+static void a_new_program_learns_of_the_failover_from_the_leader(void **state)
+{
+    static const char *const states[] = {"wait_start", "wait_promotion", "reconf_slaves",
+                                         "update_config"};
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        struct crowd *crowd = begin();
+        leader_reports(PLANNED, states[i]);
+        assert_int_equal(acquire_ms(crowd) >= DLOCKI_PLANNED_MS, i < 2);
+        crowd_close(crowd);
+    }
+}
+
+static void the_pause_begins_before_the_leader_has_replied(void **state)
+{
+    struct crowd *crowd = begin_in_use();
+    (void)state;
+    world_fault(crowd->world, FAULT_DELAY, DLOCKI_COMMAND_EPOCH)->delay_ms = 500;
+    warn_with("s_down,o_down," PLANNED);
+    crowd_run(crowd, LATENCY);
+    assert_in_range(acquire_ms(crowd), 500, 500 + SETTLE);
+    crowd_close(crowd);
+}
+
+/* The leader is asked again meanwhile. */
+static void a_stuck_failover_costs_one_pause_and_no_renewed_lock(void **state)
+{
+    static const dlock_options renewed = {.expiry_ms = 4000, .auto_renew = true};
+    (void)state;
+    for (int64_t at = 0; at < 1500; at += 25) {
+        struct crowd *crowd = begin_in_use();
+        struct call *call = crowd_take(crowd, 0, "k", &renewed);
+        crowd_run(crowd, at);
+        warn_with(PLANNED);
+        for (int i = 0; i < 4; i++) {
+            crowd_run(crowd, 1500);
+            world_cut(crowd->world, ON_SENTINEL, NULL);
+        }
+        crowd_run(crowd, SETTLE);
+        assert_true(acquire_ms(crowd) < SETTLE);
+        assert_true(dlock_is_acquired(&call->lock));
+        warn_with(PLANNED);   /* the operator tries again */
+        crowd_run(crowd, LATENCY);
+        assert_in_range(acquire_ms(crowd), DLOCKI_PLANNED_MS, DLOCKI_PLANNED_MS + SETTLE);
+        crowd_close(crowd);
+    }
+}
+
+/* One of these calls ends just after the pause, before the new master can reply. */
+static void a_call_that_cannot_wait_says_why_and_does_not_fail_open(void **state)
+{
+    (void)state;
+    for (int64_t wait_ms = 300; wait_ms < ANNOUNCED_AFTER + 3 * LATENCY; wait_ms += 151) {
+        const dlock_options brief = {.expiry_ms = 10000, .wait_ms = wait_ms, .fail_open = true};
+        struct crowd *crowd = begin_in_use();
+        warn_with(PLANNED);
+        crowd_run(crowd, SETTLE);
+        struct call *call = crowd_acquire(crowd, 0, "k", &brief);
+        crowd_run(crowd, ANNOUNCED_AFTER);
+        promote();
+        crowd_run(crowd, SETTLE);
+        assert_names_the_pause(call, DLOCK_UNREACHABLE);
+        crowd_close(crowd);
+    }
+}
+
+static void a_waiter_that_was_refused_times_out_and_names_the_pause(void **state)
+{
+    static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 1000};
+    struct crowd *crowd = begin_in_use();
+    (void)state;
+    ghost_hold(crowd->world, "k", 1500);
+    struct call *call = crowd_acquire(crowd, 0, "k", &brief);
+    crowd_run(crowd, 500);
+    warn_with(PLANNED);
+    crowd_run(crowd, 3000);
+    assert_names_the_pause(call, DLOCK_TIMEOUT);
+    crowd_close(crowd);
+}
+
+/* An operator forces a failover of a dead master, or the master dies long after one. */
+static void fail_open_applies_if_the_master_has_failed(void **state)
+{
+    static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 600, .fail_open = true};
+    (void)state;
+    for (int later = 0; later < 2; later++) {
+        struct crowd *crowd = begin_in_use();
+        warn_with(PLANNED);
+        crowd_run(crowd, later ? 3000 : SETTLE);
+        crowd->meddled = true;
+        crowd->world->addresses[0].now_errno = later ? 0 : ECONNREFUSED;
+        crowd->world->addresses[0].delay_ms = later ? DLOCKI_NEVER : 0;
+        world_cut_commands(crowd->world);
+        assert_true(dlock_is_degraded(&crowd_take(crowd, 0, "k", &brief)->lock));
+        crowd->world->addresses[0].now_errno = 0;
+        crowd->world->addresses[0].delay_ms = 0;
+        crowd_close(crowd);
+    }
+}
+
+static void short_time_outs_name_the_pause_and_a_close_outlasts_it(void **state)
+{
+    static const dlock_config quick = {.connect_timeout_ms = 100, .command_timeout_ms = 100};
+    struct crowd *crowd = begin_in_use();
+    struct world *world = crowd->world;
+    (void)state;
+    crowd_join(crowd, &fake_kernel, &quick);
+    struct call *call = crowd_take(crowd, 1, "k", &try_once);
+    warn_with(PLANNED);
+    crowd_run(crowd, SETTLE);
+    extend_start(call, 0);
+    crowd_finish(crowd, call);
+    assert_names_the_pause(call, DLOCK_UNREACHABLE);
+    dlock_close(crowd->factories[--crowd->factory_count]);
+    assert_null(world_find(world, "k"));
+    crowd_close(crowd);
+}
+
+static void warn_again(struct world *world)
+{
+    warn_with(PLANNED);
+    world_at(world, 1000, warn_again);
+}
+
+static void a_close_waits_for_only_one_pause(void **state)
+{
+    struct crowd *crowd = begin_in_use();
+    struct world *world = crowd->world;
+    (void)state;
+    crowd_take(crowd, 0, "k", &waits);
+    warn_again(world);
+    crowd_run(crowd, SETTLE);
+    int64_t began = world->now;
+    dlock_close(crowd->factories[0]);
+    assert_int_equal(world->now - began, DLOCKI_PLANNED_MS + DLOCK_DEFAULT_COMMAND_TIMEOUT_MS);
+}
+
+static void locks_can_be_inspected_in_the_pause(void **state)
+{
+    struct crowd *crowd = begin_in_use();
+    struct call *call = crowd_take(crowd, 0, "k", &try_once);
+    dlock_info info;
+    (void)state;
+    warn_with(PLANNED);
+    crowd_run(crowd, SETTLE);
+    crowd_release(call);
+    int64_t began = crowd->world->now;
+    assert_true(dlock_inspect(crowd->factories[0], "k", 0, &info, NULL));
+    assert_true(crowd->world->now - began < SETTLE);
+    crowd_finish(crowd, call);
+    crowd_close(crowd);
+}
+
+/* An idle program reads both messages at once, and their sentinel has been stopped since. */
+static void an_announcement_ends_the_pause_without_the_leader(void **state)
+{
+    struct crowd *crowd = begin_in_use();
+    (void)state;
+    warn_with(PLANNED);
+    promote();
+    names(1, 1, 1);
+    names(2, 1, 1);
+    world_sleep(crowd->world, SETTLE);
+    sentinel(0)->now_errno = ECONNREFUSED;
+    world_cut(crowd->world, ON_SENTINEL, NULL);
+    assert_true(acquire_ms(crowd) < 500);
+    crowd_close(crowd);
+}
+
+/* The old master has accepted the connection, and has not replied to its greeting yet. */
+static void leaving_the_old_master_fails_no_call(void **state)
+{
+    struct crowd *crowd = begin();
+    (void)state;
+    world_fault(crowd->world, FAULT_DELAY, REQUEST_INFO_SERVER)->delay_ms = 500;
+    struct call *call = crowd_acquire(crowd, 0, "k", &try_once);
+    crowd_run(crowd, 2 * SETTLE);
+    promote();
+    crowd_finish(crowd, call);
+    assert_yes(call->answer, &call->lock);
+    crowd_close(crowd);
+}
+
+/* One poll reports both the announcement and that the old master has accepted the connection. */
+static void a_connection_that_an_announcement_has_closed_is_not_read(void **state)
+{
+    struct crowd *crowd = begin();
+    (void)state;
+    crowd->world->addresses[0].delay_ms = 100;
+    struct call *call = crowd_acquire(crowd, 0, "k", &try_once);
+    crowd_run(crowd, SETTLE);
+    promote();
+    world_sleep(crowd->world, 200);
+    crowd_finish(crowd, call);
+    assert_yes(call->answer, &call->lock);
+    crowd_close(crowd);
+}
+
+static void a_sentinel_that_was_down_is_listened_to_again(void **state)
+{
+    static const dlock_options renewed = {.expiry_ms = 60000, .auto_renew = true};
+    struct crowd *crowd = begin();
+    struct world *world = crowd->world;
+    (void)state;
+    sentinel(0)->now_errno = ECONNREFUSED;
+    crowd_take(crowd, 0, "k", &renewed);
+    int connects = world->connects;
+    crowd_run(crowd, 60000);
+    assert_in_range(world->connects - connects, 10, 20);
+    sentinel(0)->now_errno = 0;
+    crowd_run(crowd, 5000 + SETTLE);
+    warn_with(PLANNED);
+    crowd_run(crowd, SETTLE);
+    assert_true(acquire_ms(crowd) > ANNOUNCED_AFTER);
+    crowd_close(crowd);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(nothing_is_written_until_the_new_master_is_announced),
+        cmocka_unit_test(a_grant_in_the_pause_is_confirmed_by_the_new_master),
+        cmocka_unit_test(an_extend_in_the_pause_is_repeated_on_the_new_master),
+        cmocka_unit_test(an_adoption_in_the_pause_is_repeated),
+        cmocka_unit_test(only_a_planned_failover_of_our_master_is_waited_for),
+        cmocka_unit_test(a_new_program_learns_of_the_failover_from_the_leader),
+        cmocka_unit_test(the_pause_begins_before_the_leader_has_replied),
+        cmocka_unit_test(a_stuck_failover_costs_one_pause_and_no_renewed_lock),
+        cmocka_unit_test(a_call_that_cannot_wait_says_why_and_does_not_fail_open),
+        cmocka_unit_test(a_waiter_that_was_refused_times_out_and_names_the_pause),
+        cmocka_unit_test(fail_open_applies_if_the_master_has_failed),
+        cmocka_unit_test(short_time_outs_name_the_pause_and_a_close_outlasts_it),
+        cmocka_unit_test(a_close_waits_for_only_one_pause),
+        cmocka_unit_test(locks_can_be_inspected_in_the_pause),
+        cmocka_unit_test(an_announcement_ends_the_pause_without_the_leader),
+        cmocka_unit_test(leaving_the_old_master_fails_no_call),
+        cmocka_unit_test(a_connection_that_an_announcement_has_closed_is_not_read),
+        cmocka_unit_test(a_sentinel_that_was_down_is_listened_to_again),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
