@@ -29,6 +29,7 @@ enum {
     OPTION_MAX_LOCKS,
     OPTION_FORCE,
     OPTION_MAX_HOLD,
+    OPTION_REENTER,
     OPTION_LABEL,
     OPTION_URL_FILE
 };
@@ -75,6 +76,7 @@ static const struct option names[] = {
     {"max-locks", required_argument, NULL, OPTION_MAX_LOCKS},
     {"max", required_argument, NULL, OPTION_MAX_LOCKS},   /* these two are older than --max-hold */
     {"max-", required_argument, NULL, OPTION_MAX_LOCKS},
+    {"reenter", no_argument, NULL, OPTION_REENTER},
     {"force", no_argument, NULL, OPTION_FORCE},
     {NULL, 0, NULL, 0},
 };
@@ -240,6 +242,9 @@ static void read_long_option(struct settings *settings, int option, char **argv)
         break;
     case OPTION_MAX_LOCKS:
         settings->max_locks = read_number("--max-locks needs a number", optarg, 0, 1000000);
+        break;
+    case OPTION_REENTER:
+        settings->reenter = true;
         break;
     case OPTION_FORCE:
         settings->force = true;
@@ -448,8 +453,26 @@ static void check_status(const struct settings *settings)
     }
 }
 
+const char *reenter_conflict(const struct settings *settings)
+{
+    if (settings->action != ACTION_RUN) {
+        return "works only with a command";
+    }
+    if (settings->no_scripts) {
+        return "needs scripts to inspect the lock, so --no-scripts is not possible";
+    }
+    if (settings->keep_ms > 0 || settings->max_hold_ms > 0) {
+        return "cannot be combined with --keep or --max-hold, because the enclosing dlock decides "
+               "when the lock ends";
+    }
+    return NULL;
+}
+
 static void check_job(const struct settings *settings)
 {
+    if (settings->reenter && reenter_conflict(settings) != NULL) {
+        usage("--reenter %s", reenter_conflict(settings));
+    }
     if (settings->action != ACTION_RUN && (settings->keep_ms > 0 || settings->max_hold_ms > 0)) {
         usage("%s works only with a command", settings->keep_ms > 0 ? "--keep" : "--max-hold");
     }

@@ -17,7 +17,9 @@
  *   waiting      says why nothing happens       look       reads a busy lock's holder
  *   line         draws one line of progress     label      describes this holder
  *   url_file     reads the file of --url-file   url_text   finds the URL in that file
- *   help         has the text of --help
+ *   help         has the text of --help         launch     sets variables, and executes
+ *   outer        finds an enclosing dlock       outer_text parses $DLOCK_OUTER
+ *   reenter      runs under that dlock's lock
  *   slips        refuses a guessed action       proc_text  parses the files of /proc */
 #ifndef COMMAND_H
 #define COMMAND_H
@@ -77,6 +79,7 @@ struct settings {
     bool watch;
     bool prometheus;
     bool force;
+    bool reenter;
     bool is_two_words;    /* KEY COMMAND, without "--", -c or arguments                         */
     char *title;          /* the memory of argv, which ps shows                                 */
     size_t title_size;
@@ -127,6 +130,9 @@ void set_title(const struct settings *settings, const char *name);
 
 /* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
 void read_arguments(struct settings *settings, int argc, char **argv);
+
+/* Why these settings do not allow --reenter, or NULL. */
+const char *reenter_conflict(const struct settings *settings);
 
 /* Prints the help, and exits. */
 void show_help(void) __attribute__((noreturn));

@@ -11,6 +11,7 @@ local -a options_of_dlock=(
     {-s,--shared}'[lock for reading]'
     {-x,--exclusive}'[lock for writing]'
     '--holders=[allow this number of holders at a time]:number:'
+    '--reenter[run under the lock of an enclosing dlock]'
     '--lease=[the lock expires this soon if the host dies]:time:'
     '--keep=[keep the lock after the command has succeeded]:time:'
     '--on-lost=[what happens to the command if the lock is lost]:signal:(term kill ignore)'

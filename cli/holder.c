@@ -4,6 +4,7 @@
 #include "label.h"
 #include "library.h"
 #include "line.h"
+#include "reenter.h"
 #include "system.h"
 #include "text.h"
 #include "words.h"
@@ -100,6 +101,26 @@ static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struc
     return true;
 }
 
+/* With --reenter, dlock must not ask for the lock while an enclosing dlock may hold it. */
+static bool may_reenter(const struct holder *holder)
+{
+    const struct look *look = &holder->waiting.look;
+    return holder->settings->reenter && (look->seeks_outer || look->outer.is_found);
+}
+
+/* One attempt to reenter or to acquire. Returns its result, or NULL if `signal` interrupted it. */
+static const dlock_error *attempt(struct holder *holder, int64_t until, struct signal *signal)
+{
+    if (may_reenter(holder) && !waiting_find_outer(&holder->waiting, until, signal)) {
+        return NULL;
+    }
+    if (!may_reenter(holder)) {
+        return acquire(holder, 0, until, signal) ? dlock_why(&holder->lock) : NULL;
+    }
+    holder->was_late = library_take_delay(holder->factory);
+    return look_why(&holder->waiting.look);
+}
+
 /* For -v. Prints nothing if the server does not tell, or if the lock has become free. */
 static void tell_holders(const struct holder *holder)
 {
@@ -138,8 +159,8 @@ static bool is_late(const struct holder *holder, const dlock_error *error)
     return error->code == DLOCK_TIMEOUT || (error->code == DLOCK_UNREACHABLE && holder->was_late);
 }
 
-/* For how long single attempts are repeated after this error. With -w but without --keep, the
- * library repeats them itself. */
+/* For how long single attempts are repeated after this error. With -w, the library repeats them
+ * itself if dlock may wait for the lock. */
 static int64_t patience_ms(const struct holder *holder, const dlock_error *error)
 {
     const struct settings *settings = holder->settings;
@@ -147,7 +168,7 @@ static int64_t patience_ms(const struct holder *holder, const dlock_error *error
         return is_late(holder, error) ? LATE_SERVER_MS : 0;
     }
     bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error);
-    return settings->keep_ms > 0 && is_away ? settings->wait_ms : 0;
+    return (settings->keep_ms > 0 || may_reenter(holder)) && is_away ? settings->wait_ms : 0;
 }
 
 /* Makes single attempts until the server replies, so it never waits for the lock. With one long
@@ -155,7 +176,6 @@ static int64_t patience_ms(const struct holder *holder, const dlock_error *error
 static bool reach_server(struct holder *holder, struct signal *signal, dlock_error *error)
 {
     const struct settings *settings = holder->settings;
-    const dlock_error *why = dlock_why(&holder->lock);
     int64_t began = clock_ms();
     int64_t first_ms = settings->wait_ms > FIRST_ATTEMPT_MS ? settings->wait_ms : FIRST_ATTEMPT_MS;
     int64_t first_ends = settings->wait_ms > 0 ? began + first_ms : NEVER;
@@ -163,7 +183,8 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
                            .node = -1,
                            .text = "The server did not reply in time: -w has passed."};
     for (int64_t until = NEVER; until == NEVER || clock_ms() < until;) {
-        if (!acquire(holder, 0, until != NEVER ? until : first_ends, signal)) {
+        const dlock_error *why = attempt(holder, until != NEVER ? until : first_ends, signal);
+        if (why == NULL) {
             return false;
         }
         if (why->code == DLOCK_CANCELLED) {   /* the time is up, and the last error stays */
@@ -300,6 +321,10 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
     bool ended = !acquire_in_time(holder, &signal, &error) ||
                  (is_busy(&error) && !waiting_explain_skip(&holder->waiting, &signal));
     line_clear();
+    if (!ended && settings->reenter && holder->waiting.look.outer.is_found) {
+        *status = reenter(settings, holder->factory, &holder->waiting.look.outer);
+        return false;
+    }
     if (!ended && dlock_is_acquired(&holder->lock)) {
         if (settings->verbose) {
             tell_acquired(holder, clock_ms() - began);

@@ -23,7 +23,8 @@ struct holder {
 };
 
 /* Waits for the lock as the settings say. True: the lock is held, and is renewed while the caller
- * keeps calling dlock_process(). False: `status` is the exit status, and nothing needs closing. */
+ * keeps calling dlock_process(). False: `status` is the exit status, and nothing needs closing.
+ * With --reenter, it may replace this process with the command instead. */
 bool holder_open(struct holder *holder, const struct settings *settings, int *status);
 
 /* The time on clock_ms() until which the lock is held; 0 if it is not held. */

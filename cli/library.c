@@ -181,9 +181,14 @@ bool library_question_start(dlock_factory *factory, dlock_lock *request, const c
 {
     static const dlocki_query queries[] = {
         [QUESTION_EXPIRY] = {.command = "PTTL", .takes_key = true},
+        [QUESTION_VALUE] = {.command = "GET", .takes_key = true},
         [QUESTION_CLIENTS] = {.command = "EVAL",
                               .script = DLOCKI_SCRIPT_CLIENTS,
                               .argument = "0 1",
+                              .by_key = true},
+        [QUESTION_SHARERS] = {.command = "EVAL",
+                              .script = DLOCKI_SCRIPT_CLIENTS,
+                              .argument = "0 500",   /* DLOCK_LISTED_MAX */
                               .by_key = true},
         [QUESTION_NAMES] = {.command = "CLIENT LIST",
                             .reply.only_names = true,
@@ -202,15 +207,24 @@ bool library_question_start(dlock_factory *factory, dlock_lock *request, const c
     return dlocki_start(request, &call, ignore_answer, NULL);
 }
 
+bool library_next_sharer(const char **reply, dlock_client *sharer)
+{
+    dlocki_part rest = {*reply, *reply + strlen(*reply)};
+    bool is_found = false;
+    while (!is_found && rest.from < rest.to) {
+        dlocki_part line = dlocki_part_next(&rest, '\n');
+        is_found = dlocki_strip(&line, "s ", "") && dlocki_client_read(line, false, sharer);
+    }
+    *reply = rest.from;
+    return is_found;
+}
+
 struct clients library_read_clients(const char *reply, dlock_client *first)
 {
     dlocki_part rest = {reply, reply + strlen(reply)};
     dlocki_heading heading;
     (void)dlocki_heading_read(&rest, &heading);
-    dlocki_part sharer = dlocki_part_next(&rest, '\n');
-    if (dlocki_strip(&sharer, "s ", "")) {
-        (void)dlocki_client_read(sharer, false, first);
-    }
+    (void)library_next_sharer(&rest.from, first);
     return (struct clients){heading.now_us, heading.has_names};
 }
 

@@ -105,7 +105,9 @@ bool library_inspect_start(dlock_factory *factory, dlock_lock *request, const ch
 
 enum question {
     QUESTION_EXPIRY,    /* PTTL                       */
+    QUESTION_VALUE,     /* GET                        */
     QUESTION_CLIENTS,   /* for library_read_clients() */
+    QUESTION_SHARERS,   /* for library_next_sharer()  */
     QUESTION_NAMES      /* for library_read_name()    */
 };
 
@@ -126,6 +128,9 @@ struct clients {
 
 /* If the lock is shared, also fills in `first`. */
 struct clients library_read_clients(const char *reply, dlock_client *first);
+
+/* Reads the next holder of a shared lock from the reply, and moves `reply` on. False: no more. */
+bool library_next_sharer(const char **reply, dlock_client *sharer);
 
 /* Fills in the name of the client's owner, if the reply has it. */
 void library_read_name(const char *reply, dlock_client *client);

@@ -44,7 +44,37 @@ static void note_expiry(struct look *look, bool has_reply)
     look->never_expires = look->without_expiry > 0 && 2 * look->without_expiry >= quorum;
     if (++look->server < quorum && !look->never_expires) {
         ask(look, LOOK_EXPIRY, QUESTION_EXPIRY);
+    } else if (look->seeks_outer) {
+        look->server = 0;
+        ask(look, LOOK_VALUE, QUESTION_VALUE);
     }
+}
+
+static void note_only_holder(struct look *look, const char *value, bool finished)
+{
+    dlock_client holder = {.mode = DLOCK_MODE_EXCLUSIVE, .finished = finished};
+    if (strlen(value) < sizeof holder.owner) {
+        memcpy(holder.owner, value, strlen(value));
+        outer_consider(&look->outer, &holder);
+    }
+    look->seeks_outer = false;
+}
+
+static void note_value(struct look *look, bool has_reply)
+{
+    note_only_holder(look, has_reply ? reply_text : "", false);
+    if (!look->outer.is_found && ++look->server < library_setup(look->factory).quorum) {
+        ask(look, LOOK_VALUE, QUESTION_VALUE);
+    }
+}
+
+static void note_sharers(struct look *look)
+{
+    dlock_client sharer;
+    for (const char *rest = reply_text; library_next_sharer(&rest, &sharer);) {
+        outer_consider(&look->outer, &sharer);
+    }
+    look->seeks_outer = false;
 }
 
 static void note_lock(struct look *look)
@@ -61,6 +91,10 @@ static void note_lock(struct look *look)
     }
     look->info = *now;
     look->never_expires = now->held && now->remaining_ms < 0;
+    bool is_shared = now->held && !now->foreign && now->owner[0] == '\0';
+    if (look->seeks_outer && !is_shared) {
+        note_only_holder(look, now->owner, now->finished);
+    }
 }
 
 static void note_clients(struct look *look)
@@ -73,6 +107,10 @@ static void note_clients(struct look *look)
 
 static void ask_about_holder(struct look *look)
 {
+    if (look->seeks_outer) {
+        ask(look, LOOK_SHARERS, QUESTION_SHARERS);
+        return;
+    }
     if (!look->wants_holder || !look->info.held || look->info.foreign) {
         return;
     }
@@ -110,15 +148,23 @@ bool look_continue(struct look *look)
     if (step == LOOK_EXPIRY) {
         look->is_refused = code == DLOCK_REFUSED;
         note_expiry(look, code == DLOCK_OK);
+    } else if (step == LOOK_VALUE) {
+        note_value(look, code == DLOCK_OK);
     } else if (code != DLOCK_OK) {
         note_failure(look, step, code);
     } else if (step == LOOK_NAMES) {
         library_read_name(reply_text, &look->first);
     } else {
-        (step == LOOK_LOCK ? note_lock : note_clients)(look);
+        (step == LOOK_LOCK ? note_lock : step == LOOK_SHARERS ? note_sharers : note_clients)(look);
         ask_about_holder(look);
     }
     return look->step != LOOK_IDLE;
+}
+
+const dlock_error *look_why(const struct look *look)
+{
+    static const dlock_error unfinished = {.code = DLOCK_CANCELLED, .node = -1};
+    return look->step == LOOK_IDLE ? dlock_why(&look->request) : &unfinished;
 }
 
 bool look_reads_names(const struct look *look)

@@ -4,14 +4,25 @@
 #define LOOK_H
 
 #include "command.h"
+#include "outer.h"
 
-enum look_step { LOOK_IDLE, LOOK_EXPIRY, LOOK_LOCK, LOOK_CLIENTS, LOOK_NAMES };
+enum look_step {
+    LOOK_IDLE,
+    LOOK_EXPIRY,
+    LOOK_VALUE,
+    LOOK_LOCK,
+    LOOK_SHARERS,
+    LOOK_CLIENTS,
+    LOOK_NAMES
+};
 
-/* Set the first two members, and all others to zero. It must live until dlock_close(). */
+/* Set the first three members, and all others to zero. It must live until dlock_close(). */
 struct look {
     const struct settings *settings;
     dlock_factory *factory;
+    bool seeks_outer;      /* becomes false once the server has named the holders           */
     /* The results so far. */
+    struct outer_holder outer;
     dlock_info info;
     dlock_client first;    /* the first holder; its label and its name may both be ""       */
     bool never_expires;
@@ -34,6 +45,9 @@ void look_start(struct look *look, bool wants_holder);
 
 /* Call after each dlock_process(). True: the look is still under way. */
 bool look_continue(struct look *look);
+
+/* The result of the last request. CANCELLED: it is still under way. */
+const dlock_error *look_why(const struct look *look);
 
 /* Is the request for the holder's name under way? Its failure is not worth a message. */
 bool look_reads_names(const struct look *look);

@@ -2,13 +2,13 @@
  * the terminal when it needs it, receives dlock's signals, and stops together with dlock. */
 #include "guard.h"
 #include "holder.h"
+#include "launch.h"
 #include "listener.h"
+#include "outer.h"
 #include "terminal.h"
 #include "text.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -57,7 +57,6 @@ static bool is_being_ended(const struct run *run)
 static void become_command(void *user)
 {
     const struct run *run = user;
-    char **words = run->holder.settings->command;
     listener_await(&run->listener);   /* first, or it could miss a Ctrl-C */
     if (run->lent_terminal) {
         terminal_give(run->terminal, getpid());
@@ -66,31 +65,18 @@ static void become_command(void *user)
     if (terminal_is_of(run->terminal, run->guard.callers_group)) {
         signal(SIGTTIN, SIG_DFL);   /* to ask for it; an interactive shell ignores it in $(...) */
     }
-    execvp(words[0], words);
-    bool is_missing = errno == ENOENT;
-    complain("%s: %s%s", words[0], strerror(errno),
-             is_missing && strchr(words[0], ' ') != NULL ? "; use -c to run a shell line" : "");
-    _exit(is_missing ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN);
-}
-
-/* A number below `least` means that this lock has none. The command must then not inherit the
- * variable from an outer dlock. */
-static bool set_number(const char *variable, int64_t number, int64_t least)
-{
-    char text[24];
-    snprintf(text, sizeof text, "%" PRId64, number);
-    return (number >= least ? setenv(variable, text, 1) : unsetenv(variable)) == 0;
+    if (!outer_add_own()) {
+        complain("%s", dlock_code_text(DLOCK_MEMORY));
+        _exit(STATUS_SYSTEM);
+    }
+    launch(run->holder.settings);
 }
 
 static bool set_environment(const struct holder *holder)
 {
-    bool is_quorum = library_setup(holder->factory).quorum > 0;
-    return setenv("DLOCK_KEY", holder->settings->key, 1) == 0 &&
-           setenv("DLOCK_REDIS_KEY", dlock_key(&holder->lock), 1) == 0 &&
-           setenv("DLOCK_OWNER", dlock_owner(&holder->lock), 1) == 0 &&
-           set_number("DLOCK_FENCE", (int64_t)dlock_fence(&holder->lock), 1) &&
-           set_number("DLOCK_SEAT", dlock_seat(&holder->lock), 0) &&
-           (is_quorum ? unsetenv("DLOCK_IF_HELD") : setenv("DLOCK_IF_HELD", DLOCK_IF_HELD, 1)) == 0;
+    const dlock_lock *lock = &holder->lock;
+    return launch_prepare(holder->settings, holder->factory,
+                          (struct grant){dlock_owner(lock), dlock_fence(lock), dlock_seat(lock)});
 }
 
 static bool is_in_pipeline(void)

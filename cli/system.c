@@ -7,6 +7,7 @@
 #include "terminal.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -196,4 +197,10 @@ void system_close_all_but(const int *own, size_t count)
         }
     }
     close_from(fd);
+}
+
+uint64_t system_pid_namespace(void)
+{
+    struct stat file;
+    return stat("/proc/self/ns/pid", &file) == 0 ? (uint64_t)file.st_ino : 0;
 }

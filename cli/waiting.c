@@ -3,6 +3,7 @@
 
 #include "describe.h"
 #include "line.h"
+#include "reenter.h"
 #include "text.h"
 
 #include <inttypes.h>
@@ -23,9 +24,11 @@ struct phrase {
 
 void waiting_open(struct waiting *waiting, const struct settings *settings, dlock_factory *factory)
 {
+    bool may_wait = settings->wait_ms != 0 && settings->keep_ms == 0;
     *waiting = (struct waiting){.look = {.settings = settings, .factory = factory},
                                 .is_at_terminal = isatty(STDERR_FILENO),
                                 .began = clock_ms()};
+    waiting->look.seeks_outer = (may_wait || settings->reenter) && outer_exists();
     waiting->draws_at = waiting->is_at_terminal ? waiting->began + QUIET_MS : NEVER;
     waiting->looks_at = waiting->began + QUIET_MS - DRAW_MS;
 }
@@ -186,6 +189,11 @@ static bool continue_look(struct waiting *waiting)
     if (waiting->look.never_expires) {
         tell_no_expiry(waiting);
     }
+    const struct look *look = &waiting->look;
+    if (look->outer.is_found && !look->settings->reenter && !waiting->has_told_outer) {
+        waiting->has_told_outer = true;
+        reenter_suggest(look->settings, &look->outer);
+    }
     return goes_on;
 }
 
@@ -260,6 +268,12 @@ static bool await_look(struct waiting *waiting, int64_t until, struct signal *si
 bool waiting_find_holder(struct waiting *waiting, int64_t until, struct signal *signal)
 {
     look_start(&waiting->look, true);
+    return await_look(waiting, until, signal);
+}
+
+bool waiting_find_outer(struct waiting *waiting, int64_t until, struct signal *signal)
+{
+    look_start(&waiting->look, false);
     return await_look(waiting, until, signal);
 }
 

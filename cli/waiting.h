@@ -1,5 +1,5 @@
 /* Waits for an acquire, and says why nothing happens: at a terminal in a line that is updated, and
- * everywhere if the lock never expires. */
+ * everywhere if the lock never expires, or if an enclosing dlock holds it. */
 #ifndef WAITING_H
 #define WAITING_H
 
@@ -12,6 +12,7 @@ struct waiting {
     struct look look;
     bool is_at_terminal;
     bool has_told_expiry;
+    bool has_told_outer;
     int64_t began;
     int64_t draws_at;
     int64_t looks_at;
@@ -21,7 +22,7 @@ struct waiting {
 
 void waiting_open(struct waiting *waiting, const struct settings *settings, dlock_factory *factory);
 
-/* Each of the next four functions returns false if `signal` has ended the wait. */
+/* Each of the next five functions returns false if `signal` has ended the wait. */
 
 /* Runs until the acquire on `lock` has ended. Cancels it at the time `until`. */
 bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t until,
@@ -31,6 +32,9 @@ bool waiting_pause(struct waiting *waiting, int64_t until, struct signal *signal
 
 /* Brings waiting->look up to date, unless the time `until` comes first. */
 bool waiting_find_holder(struct waiting *waiting, int64_t until, struct signal *signal);
+
+/* The same, but only as far as waiting->look.outer needs it. */
+bool waiting_find_outer(struct waiting *waiting, int64_t until, struct signal *signal);
 
 /* Call if dlock gives up because the lock is held. With -v, it also finds the holder. */
 bool waiting_explain_skip(struct waiting *waiting, struct signal *signal);

@@ -6,6 +6,7 @@
  *     key         any bytes, to be shown in each format
  *     words       a password on one line, and then a server's error
  *     url         the file of --url-file
+ *     outer       $DLOCK_OWNER and $DLOCK_FENCE, each on one line, and then $DLOCK_OUTER
  *     process     a file of /proc, or the name of a process
  *
  * What was accepted is written again, and must be read as the same. No output may hold a password
@@ -121,6 +122,7 @@ static void settings_write(const struct settings *is, struct arguments *to)
                  {is->json, "json", 0},
                  {is->watch, "watch", 0},
                  {is->prometheus, "prometheus", 0},
+                 {is->reenter, "reenter", 0},
                  {is->force, "force", 0}},
       numbers[] = {{true, "conflict-exit-code", is->busy_status},
                    {is->seats > 0, "holders", is->seats},
@@ -236,6 +238,34 @@ static void url_file_try(const char *text, size_t length)
         FUZZ_CHECK(url_text_parse(world.out.text, world.out.length, again) == NULL);
         FUZZ_CHECK(strcmp(url, again) == 0);
     }
+}
+
+static void outer_try(struct fuzz_input input)
+{
+    static struct outers outers;
+    static struct outers again;
+    static char text[OUTER_TEXT_MAX];
+    struct fuzz_input first = fuzz_until(&input, '\n');
+    struct fuzz_input second = fuzz_until(&input, '\n');
+    char *owner = fuzz_copy(first.at, first.left, 1);
+    char *fence = fuzz_copy(second.at, second.left, 1);
+    char *list = fuzz_copy(input.at, input.left, 1);
+    outers_parse(&outers, list, owner, fence);
+    FUZZ_CHECK(outers.count <= OUTERS_MAX && outers_find(&outers, "") < 0);
+    FUZZ_CHECK((outers_find(&outers, owner) >= 0) == (factory_of(owner) != NULL));
+    outers_print(&outers, text);
+    outers_parse(&again, text, NULL, NULL);
+    FUZZ_CHECK(again.count == outers.count);
+    for (int i = 0; i < outers.count; i++) {
+        const struct outer *one = &outers.each[i];
+        const struct outer *other = &again.each[i];
+        FUZZ_CHECK(strcmp(one->factory, other->factory) == 0 && one->fence == other->fence);
+        FUZZ_CHECK(one->pid == other->pid && one->pid_namespace == other->pid_namespace);
+        FUZZ_CHECK((pid_t)one->pid >= 0);   /* kill() would take it for a group */
+    }
+    free(list);
+    free(fence);
+    free(owner);
 }
 
 /* --- doctor */
@@ -460,6 +490,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         words_try(text);
     } else if (how[0] == 'u') {
         url_file_try(text, input.left);
+    } else if (how[0] == 'o') {
+        outer_try(input);
     } else if (how[0] == 'p') {
         process_try(text);
     } else {   /* a number in the first line is a width, and a time */

@@ -73,6 +73,7 @@ static __attribute__((noreturn)) void world_exit(int status)
 #include "cli/help.c"
 #include "cli/line.c"
 #include "cli/metrics.c"
+#include "cli/outer_text.c"
 #include "cli/proc_text.c"
 #include "cli/server.c"
 #include "cli/text.c"

@@ -57,6 +57,7 @@ WHAT IT GUARANTEES
 WHAT IT DOES NOT
     1. It cannot stop a process that was paused beyond its lease from writing. Send dlock_fence()
        with each write, and have your storage reject a fence below the largest that it has seen.
+       For data on the lock's server, use DLOCK_IF_HELD instead.
     2. It cannot protect a lock that the server loses through a failover, a restart without
        persistence, FLUSHALL or eviction. Two clients may then hold the lock. The later one still
        gets a larger fence, unless the server's clock went back. Set maxmemory-policy noeviction:

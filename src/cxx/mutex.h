@@ -190,9 +190,11 @@ public:
     void unlock() noexcept { release(detail::place::WRITING); }
     void unlock_shared() noexcept { release(detail::place::READING); }
 
-    /* These four are about the calling thread: its lock, or else its last call. */
+    /* These are about the calling thread: its lock, or else its last call. */
     bool is_acquired() const noexcept { return dlock_is_acquired(own_handle()); }
     uint64_t fence() const noexcept { return dlock_fence(own_handle()); }
+    const char *key() const noexcept { return dlock_key(own_handle()); }
+    const char *owner() const noexcept { return dlock_owner(own_handle()); }
     std::error_code error() const noexcept { return detail::code_of(why()); }
     dlock_error why() const noexcept
     {
@@ -207,6 +209,7 @@ public:
     }
 
 private:
+    friend class recursive_mutex;
     using clock = std::chrono::steady_clock;
     enum { TRIPS_MIN = 32, TRIPS_MAX = 256 };
 

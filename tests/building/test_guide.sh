@@ -11,7 +11,7 @@ export work socket
 
 same 'the page has the samples that this script runs' \
     "$(printf '%s\n' "$work"/guide-* | sed 's/.*guide-//' | LC_ALL=C sort | xargs)" \
-    '1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh'
+    '1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh 5.c 5.sh'
 
 # The first sample sets DLOCK_URL. The redis-cli of the samples reaches the same server.
 unset DLOCK_URL REDIS_URL
@@ -25,8 +25,14 @@ PATH=$work/bin:$PATH
 
 # Each C sample replaces the middle of the README's program. Its work() runs the script $WORK.
 cat >"$work/work.h" <<'END'
+#include <hiredis/hiredis.h>
 #include <stdio.h>
 #include <stdlib.h>
+static redisContext *connection;
+__attribute__((constructor)) static void connect_for_data(void)
+{
+    connection = redisConnectUnix(getenv("socket"));
+}
 static void work(unsigned long long fence)
 {
     char command[64];
@@ -227,7 +233,7 @@ echo "sql $("$work/in_sql" 42 "$DLOCK_FENCE" $((sql + 1)))"
 echo "redis $("$work/in_redis" 42 "$DLOCK_FENCE" $((redis + 1)))"
 END
 script add_ten <<'END'
-"$work/in_sql" 42 "$DLOCK_FENCE" $(($("$work/in_sql" 42 "$DLOCK_FENCE") + 10))
+"$work/in_$1" 42 "$DLOCK_FENCE" $(($("$work/in_$1" 42 "$DLOCK_FENCE") + 10))
 END
 is_paused() { worker=$(cat "$work/paused.pid") && grep -q '^State:.T' "/proc/$worker/status"; }
 has_said() { grep -qx "$1" "$work/old.said"; }
@@ -236,10 +242,10 @@ spawn old env WORK=./paused ./guide-1.c.program
 check 'a pause: the first holder is stopped' until_true 60 is_paused 2>/dev/null
 children="$children $worker"
 check 'a pause: it has read both balances' has_said 'read 0 0'
-run 60 dlock account:42 "$work/add_ten"
+run 60 dlock account:42 "$work/add_ten" sql
 same 'a pause: after the lease, another holder writes in SQL' "$status $(cat "$out")" '0 10'
-run 60 env -C "$work" sh -e guide-3.sh
-same "a pause: the page's command writes in Redis" "$status $(cat "$out")" '0 10'
+run 60 dlock account:42 "$work/add_ten" redis
+same 'a pause: and in Redis' "$status $(cat "$out")" '0 10'
 kill -CONT "$pid" "$worker"
 check 'a pause: the first holder resumes, and ends' ends_well "$pid"
 forget "$worker"
@@ -248,11 +254,22 @@ check 'a pause: Redis rejects its write' has_said 'redis rejected'
 same 'a pause: the later writes are intact' \
     "$(sql 'SELECT balance FROM accounts WHERE id = 42') $(redis hget balance:42 value)" '10 10'
 
-run 60 env -C "$work" sh -e guide-3.sh
-same "the page's command adds to the old balance" "$status $(cat "$out")" '0 20'
-redis hset balance:42 fence 9007199254740991 >/dev/null
-run 60 env -C "$work" sh -e guide-3.sh
-same "the page's command fails if its fence is rejected" "$status $(grep -c STALE "$out")" '1 1'
+# --- DLOCK_IF_HELD
+
+for url in "$DLOCK_URL" "$DLOCK_URL?prefix=staging:"; do
+    run 60 env DLOCK_URL="$url" sh -e "$work/guide-3.sh"
+done
+same 'if held: the command adds 10, also with a prefix' "$status $(redis get balance)" '0 20'
+# This redis-cli removes the lock before each command.
+mkdir "$work/losing"
+script losing/redis-cli <<'END'
+"$work/bin/redis-cli" del account:42 >/dev/null
+exec "$work/bin/redis-cli" "$@"
+END
+run 60 env PATH="$work/losing:$PATH" sh -e "$work/guide-3.sh"
+same 'if held: it writes nothing after a loss' "$(grep -c ^LOST "$out") $(redis get balance)" '1 20'
+run 60 "$work/guide-5.c.program"
+same 'if held: the program writes' "$status $(cat "$out") $(redis get balance)" '0 OK 0'
 
 # --- a prefix
 
@@ -266,6 +283,12 @@ redis acl setuser tenant "${patterns#* }" >/dev/null
 as_tenant
 same 'a prefix: the patterns suffice, and the command gets both keys' \
     "$status $(xargs <"$out")" '0 deploy staging:deploy'
+
+# --- a lock inside a lock
+
+new_scene
+run 60 env -C "$work" NAME=inner sh -e guide-5.sh
+same 'reentering: the inner command runs' "$status $(workers)" '0 inner'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -1,6 +1,7 @@
 #!/bin/sh
 # A cluster or several servers for a test, which reads this file with "." after command.sh.
 # shellcheck disable=SC2016,SC2034,SC2154
+. tests/cli/nesting.sh
 
 # start_nodes ARGUMENT...: runs tests/servers/programs/nodes.c, and sets DLOCK_URL.
 start_nodes() {
@@ -42,6 +43,7 @@ check_actions() {
     run 60 "$dlock" break "$key"
     check 'break: ends its command' exits second 75
     check_killed_dlock
+    check_nesting
 }
 
 # check_prefix URL: the command under the prefix "app:", which this URL has.

@@ -30,6 +30,27 @@ for node in 0 1 2 3; do
     run 60 "$dlock" -u "redis://:hunter2@$(address_of $node)" "$key" true
     check "a plain URL of node $node works" is "$status" 0
 done
+for options in -s '--holders 2'; do
+    nests "$options k" "--reenter $options k"
+    check "--reenter $options: runs under the enclosing lock" has_reentered
+done
+# Each line is a lock and its data, in one slot.
+while read -r key data; do
+    order master "$key"
+    for options in -x -s '--holders 2'; do
+        # shellcheck disable=SC2086 # words
+        run 60 "$dlock" $options "$key" sh -c 'for owner in "$DLOCK_OWNER" other; do
+            REDISCLI_AUTH=hunter2 redis-cli -s "$0" eval \
+                "$DLOCK_IF_HELD return redis.call(\"SET\", KEYS[2], 1)" \
+                2 "$DLOCK_REDIS_KEY" "$1" $owner
+            done | xargs' "$(socket_of "$reply")" "$data"
+        check "DLOCK_IF_HELD: only the holder of $options $key writes" says 'OK LOST '
+    done
+done <<'END'
+lock:{cart:7} cart:7
+cart {cart}:items
+END
+key=gpus
 run 60 "$dlock" 'a}b' true
 check 'a key that cannot share its slot: status 77' eval 'is "$status" 77 && says "hash tag"'
 run 60 "$dlock" "$DLOCK_URL" true

@@ -26,6 +26,8 @@ for options in -s '--holders 2'; do
     run 60 "$dlock" $options "$key" true
     check "$options: status 64" eval 'is "$status" 64 && says quorum'
 done
+run 60 env DLOCK_IF_HELD=inherited "$dlock" "$key" sh -c 'echo "${DLOCK_IF_HELD-unset}"'
+check 'DLOCK_IF_HELD: is unset, even if it was inherited' says_only unset
 run 60 "$dlock" -u "$servers" --lease 31 "$key" echo it ran
 check '--lease beyond abstain_ms: refused before the command runs' \
     eval 'is "$status" 64 && says abstain_ms && ! says "it ran"'

@@ -294,6 +294,88 @@ inline void the_last_user_may_destroy_the_mutex(scene &s)
     CHECK(!s.has("k"));
 }
 
+/* --- dlock::recursive_mutex */
+
+inline void only_the_outermost_lock_and_unlock_reach_the_server(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::recursive_mutex m(locks, "k", dlock::options().expiry(ms(AMPLE_MS)).renew(false));
+    const auto now = std::chrono::steady_clock::now();
+    std::error_code code;
+    m.unlock();   /* one too many does no harm */
+    m.lock(code);
+    const uint64_t fence = m.fence();
+    const int64_t heard = server_heard(&s.server);
+    m.lock();
+    m.lock(code);
+    CHECK(!code && m.try_lock() && m.try_lock_for(ms(0)) && m.try_lock_until(now));
+    for (int i = 0; i < 5; i++) {
+        m.unlock();
+        CHECK(m.is_acquired() && m.fence() == fence);
+    }
+    CHECK(server_heard(&s.server) == heard);
+    CHECK(server_integer(&s.server, "EVAL %s 1 %s %s", DLOCK_IF_HELD "return 1", m.key(),
+                         m.owner()) == 1);
+    CHECK(elsewhere([&] { return m.unlock(), !m.try_lock() && m.error() == DLOCK_BUSY; }));
+    CHECK(elsewhere([&] { return !m.try_lock_for(ms(20)) && !m.try_lock_until(now); }));
+    CHECK(m.is_acquired() && !dlock::recursive_mutex(locks, "k").try_lock());
+    m.unlock();
+    SOON(!s.has("k"));
+    CHECK(!m.is_acquired());
+}
+
+/* ThreadSanitizer checks that the mutex also protects its own depth. */
+inline void threads_share_one_recursive_mutex(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::recursive_mutex m(locks, "k");
+    std::vector<std::future<void>> workers(4);
+    int steps = 0;
+    for (std::future<void> &worker : workers) {
+        worker = std::async(std::launch::async, [&] {
+            for (int i = 0; i < 25; i++) {
+                const std::lock_guard<dlock::recursive_mutex> outer(m);
+                const int before = steps;
+                m.lock();
+                m.unlock();
+                steps = before + 1;
+            }
+        });
+    }
+    workers.clear();
+    CHECK(steps == 100 && !s.has("k"));
+}
+
+inline void a_nested_lock_fails_once_the_lock_is_gone(scene &s)
+{
+    std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
+    dlock::recursive_mutex m(*locks, "k", dlock::options().expiry(ms(3 * SHORT_MS)));
+    std::error_code code;
+    m.lock();
+    s.remove("k");
+    SOON(!m.is_acquired());
+    m.lock(code);
+    CHECK(code == DLOCK_LOST && !m.try_lock() && m.error() == DLOCK_LOST);
+    CHECK(throws(DLOCK_LOST, "", [&] { m.lock(); }) && !s.has("k"));
+    CHECK(elsewhere([&] { return !m.try_lock(); }));
+    m.unlock();   /* the calls that failed need none */
+    CHECK(elsewhere([&] { return m.try_lock_for(ms(AMPLE_MS)) && (m.unlock(), true); }));
+
+    dlock::recursive_mutex held(*locks, "held");
+    held.lock();
+    const auto child = [](void *it) {
+        auto *inherited = static_cast<dlock::recursive_mutex *>(it);
+        const bool fails = throws(DLOCK_LOST, "fork", [&] { inherited->lock(); });
+        inherited->unlock();
+        return fails && !inherited->try_lock() ? 0 : 1;
+    };
+    CHECK(child_wait(child_start(child, &held)) == 0 && s.has("held"));
+    locks.reset();
+    CHECK(throws(DLOCK_LOST, "closed", [&] { held.lock(); }));
+    held.unlock();
+    CHECK(throws(DLOCK_CANCELLED, "closed", [&] { held.lock(); }));
+}
+
 /* --- two mutexes in opposite orders */
 
 /* The pause is random, and after such a slow refusal it is up to 500 ms. The contests below need it

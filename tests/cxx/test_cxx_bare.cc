@@ -56,6 +56,20 @@ static void lock_does_not_return_without_the_lock(scene &s)
     CHECK(m.is_acquired());
 }
 
+static void a_nested_lock_returns_after_a_loss_and_needs_its_unlock(scene &s)
+{
+    const dlock::factory locks = s.open();
+    dlock::recursive_mutex m(locks, "k", dlock::options().expiry(ms(SHORT_MS)).renew(false));
+    m.lock();
+    SOON(!m.is_acquired() && !s.has("k"));
+    m.lock();
+    CHECK(!m.is_acquired() && m.error() == DLOCK_LOST);
+    m.unlock();
+    CHECK(!m.try_lock() && m.error() == DLOCK_LOST);
+    m.unlock();
+    CHECK(m.try_lock_for(ms(AMPLE_MS)));
+}
+
 int main()
 {
     static const CMUnitTest tests[] = {
@@ -64,6 +78,7 @@ int main()
         TEST(with_a_loop_it_does_not),
         TEST(a_mutex_must_be_told_not_to_renew),
         TEST(lock_does_not_return_without_the_lock),
+        TEST(a_nested_lock_returns_after_a_loss_and_needs_its_unlock),
     };
     return run_side_by_side(tests, COUNT(tests), 2);
 }

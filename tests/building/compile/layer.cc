@@ -21,5 +21,6 @@ int main()
     locks.acquire_async("").then([&](dlock::lock lock) { wrong += !lock.error(); });
     wrong += mutex.try_lock_until(std::chrono::steady_clock::now());
     wrong += std::unique_lock<dlock::mutex>(mutex, std::try_to_lock).owns_lock();
+    wrong += dlock::recursive_mutex(locks, "k").try_lock_until(std::chrono::steady_clock::now());
     return wrong;
 }

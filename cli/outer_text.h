@@ -1,0 +1,33 @@
+/* Reads and writes $DLOCK_OUTER, which lists the enclosing dlocks, the nearest first. Each entry is
+ * FACTORY:FENCE:PID:NAMESPACE, and ends with a blank. */
+#ifndef OUTER_TEXT_H
+#define OUTER_TEXT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { OUTERS_MAX = 64, FACTORY_DIGITS = 16, OUTER_TEXT_MAX = 80 * OUTERS_MAX };
+
+struct outer {
+    char factory[FACTORY_DIGITS + 1];   /* all servers of a quorum agree on this part of an owner */
+    uint64_t fence;                     /* 0 = none                                               */
+    uint64_t pid;                       /* of its command; 0 = unknown                            */
+    uint64_t pid_namespace;
+};
+
+struct outers {
+    int count;
+    struct outer each[OUTERS_MAX];
+};
+
+/* The arguments are $DLOCK_OUTER, $DLOCK_OWNER and $DLOCK_FENCE, and may be NULL. The last two add
+ * an entry if the list lacks it, because versions up to 0.5 write no list. A malformed entry is
+ * skipped, and so is a later field that this version does not know. */
+void outers_parse(struct outers *outers, const char *list, const char *owner, const char *fence);
+
+void outers_print(const struct outers *outers, char text[OUTER_TEXT_MAX]);
+
+/* The index of the entry for this owner's factory, or -1. */
+int outers_find(const struct outers *outers, const char *owner);
+
+#endif /* OUTER_TEXT_H */
