@@ -236,8 +236,13 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
     dlocki_put_end(out, 1);
     dlocki_put_bulk(out, command->key, command->key_length);
     if (key_count >= 3) {
+        const dlocki_helpers *untagged = dlocki_helpers_of("", 0);
         size_t from = out->to;
-        dlocki_put_helper(out, command, names->head, names->queue);
+        if (names == untagged) {   /* a fast path: the compiler knows these texts */
+            dlocki_put_helper(out, command, untagged->head, untagged->queue);
+        } else {
+            dlocki_put_helper(out, command, names->head, names->queue);
+        }
         dlocki_put(out, out->bytes + from, out->to - from - strlen("queue\r\n"));
         dlocki_put_words(out, "fence\r\n");   /* the two names differ only in this word */
     }
