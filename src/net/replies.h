@@ -330,12 +330,12 @@ static void dlocki_on_reply(dlocki_link *link)
     dlocki_node *node = link->node;
     bool more = link->reader->len > link->reader->pos;
     dlocki_flight flight = link->flights[link->flight_first];
-    dlocki_verdict verdict;
+    dlocki_verdict verdict =
+        flight.script == 1u << DLOCKI_SCRIPT_NONE &&
+                (flight.kind == DLOCKI_COMMAND_EXTEND || flight.kind == DLOCKI_COMMAND_RELEASE)
+            ? dlocki_judge_plain(flight.kind, &link->reply)
+            : dlocki_judge(flight.kind, flight.fenced, flight.expiry_ms, &link->reply);
     bool left;
-    verdict = flight.script == 1u << DLOCKI_SCRIPT_NONE && (flight.kind == DLOCKI_COMMAND_EXTEND ||
-                                                            flight.kind == DLOCKI_COMMAND_RELEASE)
-                  ? dlocki_judge_plain(flight.kind, &link->reply)
-                  : dlocki_judge(flight.kind, flight.fenced, flight.expiry_ms, &link->reply);
     if (verdict.kind == DLOCKI_VERDICT_GRANTED && flight.kind != DLOCKI_COMMAND_ADOPT) {
         dlocki_judge_seat(flight.holders, &verdict);
     } else if (verdict.kind == DLOCKI_VERDICT_SEEN && verdict.lease_ms != -2 &&
