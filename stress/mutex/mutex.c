@@ -6,6 +6,7 @@
  * which everybody notes what happened. A nemesis stops and kills processes, servers and
  * connections meanwhile. The verdict is made from the tapes when all is over. */
 #include "dlock.h"
+#include "stress/shared/workers/counter.h"
 #include "stress/shared/workers/crew.h"
 #include "stress/shared/judge/judge.h"
 #include "stress/shared/servers/link.h"
@@ -83,7 +84,9 @@ static const char usage[] =
     "  --hold-us N      typical time between a holder's read and its write,\n"
     "                   up to 1000000 (default: 500)\n"
     "  --faults LIST    comma-separated faults, \"none\", or \"all\" that are possible\n"
-    "                   with this server (default: all)\n"
+    "                   with this server (default: all). With --sentinel or --cluster,\n"
+    "                   \"failover\" and \"rolling-restart\" are planned maintenance,\n"
+    "                   which must lose no lock.\n"
     "  --list-faults    list the faults\n"
     "  --seed N         seed of the random choices; timing still varies between runs\n"
     "                   (default: a new seed)\n"
@@ -363,6 +366,14 @@ static enum origin origin_of_server(void)
                                          : ORIGIN_SEALED;
 }
 
+static enum setup setup_of_servers(void)
+{
+    if (settings.quorum > 0 || (settings.url != NULL && link_is_quorum(settings.url))) {
+        return SETUP_QUORUM;
+    }
+    return settings.cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
+}
+
 static bool prepare_nemesis(void)
 {
     char why[256];
@@ -430,23 +441,40 @@ static bool prepare(void)
         return false;
     }
     run.has_keys = true;
+    run.work.url_prefix = link_prefix(run.work.url);
+    run.work.counter_url =
+        settings.demo || setup_of_servers() == SETUP_QUORUM ? NULL : run.work.url;
     return prepare_nemesis();
+}
+
+/* Each seat has a counter. */
+static int counters_per_key(void)
+{
+    int most = run.work.counter_url != NULL;
+    for (int i = 0; i < run.work.limit_count; i++) {
+        most = run.work.limits[i] > most ? run.work.limits[i] : most;
+    }
+    return most;
 }
 
 /* Our keys on one of the user's servers, or in the user's cluster. */
 static void remove_keys(const char *url)
 {
-    static const char *const affixes[][2] = {{"", ""}, {"{", "}:queue"}, {"{", "}:fence"}};
+    static const char *const parts[] = {NULL, "queue", "fence"};
     dlock_error error;
-    dlock_config config = {.command_timeout_ms = REMOVE_MS};
+    dlock_config config = {.command_timeout_ms = REMOVE_MS, .prefix = ""};
     dlock_factory *factory = dlock_open(url, &config, &error);
     bool good = factory != NULL;
     for (int key = 0; key < run.work.keys; key++) {
         char name[WORKER_KEY_MAX];
-        char whole[2 * WORKER_KEY_MAX];
+        char whole[LINK_KEY_MAX];
         worker_key(&run.work, key, name);
-        for (size_t i = 0; good && i < sizeof affixes / sizeof *affixes; i++) {
-            snprintf(whole, sizeof whole, "%s%s%s", affixes[i][0], name, affixes[i][1]);
+        for (size_t i = 0; good && i < sizeof parts / sizeof *parts; i++) {
+            link_key(run.work.url_prefix, name, parts[i], whole);
+            good = dlock_server_command(factory, "DEL", whole, NULL, 0, &error);
+        }
+        for (int seat = 0; good && seat < counters_per_key(); seat++) {
+            counter_key(&run.work, key, seat, whole);
             good = dlock_server_command(factory, "DEL", whole, NULL, 0, &error);
         }
     }
@@ -551,14 +579,6 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
     return true;
 }
 
-static enum setup setup_of_servers(void)
-{
-    if (settings.quorum > 0 || (settings.url != NULL && link_is_quorum(settings.url))) {
-        return SETUP_QUORUM;
-    }
-    return settings.cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
-}
-
 /* Returns the exit status. The verdict is the last line too, because scripts read it there. */
 static int print_report(const struct verdict *verdict)
 {
@@ -618,6 +638,8 @@ static int say_verdict(void)
         .faults = &run.fault_tape,
         .setup = setup_of_servers(),
         .replicated = run.replicated,
+        .awaits_replicas = settings.replicas > 0,
+        .one_server = run.origin == ORIGIN_SERVER || run.origin == ORIGIN_URL,
         .ledger = ledgers[0],
         .fenced_ledger = ledgers[1],
         .lost_acquires = run.history.lost_acquires,

@@ -1,5 +1,6 @@
 #include "stress/mutex/nemesis.h"
 
+#include "stress/mutex/maintenance.h"
 #include "stress/shared/servers/link.h"
 #include "stress/shared/servers/proxy.h"
 #include "stress/shared/workers/witness.h"
@@ -124,6 +125,7 @@ static enum need need_of(int fault)
     case FAULT_KILL_MASTER:
     case FAULT_STOP_MASTER:
     case FAULT_KILL_REPLICA:
+    case FAULT_ROLLING_RESTART:
         return NEEDS_REPLICAS;
     case FAULT_KILL_SENTINEL:
         return NEEDS_FLEET;
@@ -246,6 +248,7 @@ struct nemesis {
     struct lane lanes[LANES];
     struct proxy proxy;
     struct strike strike;
+    struct maintenance maintenance;
     redisContext *link;
     uint64_t link_dice;
     int deck[FAULT_COUNT];    /* how often each fault may still be chosen in this round */
@@ -302,11 +305,10 @@ static void rest_us(long span)
 
 static void put_down(struct nemesis *nemesis, const struct lane *lane, int process, int64_t to)
 {
-    struct fault_tape *tape = nemesis->options.tape;
-    uint32_t count = atomic_load(&tape->count);
-    if (process != NOT_DONE && count < tape->room) {
-        tape->notes[count] = (struct fault_note){lane->from, to, lane->wanted, process};
-        atomic_store(&tape->count, count + 1);
+    const struct fault_note note = {
+        .from = lane->from, .to = to, .fault = lane->wanted, .process = process};
+    if (process != NOT_DONE) {
+        fault_tape_append(nemesis->options.tape, &note);
     }
 }
 
@@ -435,7 +437,8 @@ static void stop_ends(struct nemesis *nemesis, struct lane *lane)
 static bool kill_begins(struct nemesis *nemesis, struct lane *lane)
 {
     bool holder = lane->wanted == FAULT_KILL_HOLDER;
-    if (!seize_one(nemesis, lane, holder ? HOLDING : WAITING)) {
+    if (maintenance_forbids_kills(&nemesis->maintenance) ||
+        !seize_one(nemesis, lane, holder ? HOLDING : WAITING)) {
         return false;
     }
     bool later = !holder && nemesis->turns[lane->wanted] % 2 == 1;
@@ -730,13 +733,10 @@ static void proxy_ends(struct nemesis *nemesis, struct lane *lane)
 
 /* ------------------------------------------------------------------- servers behind sentinels */
 
-/* Whom it strikes; NULL: nobody, a failover is an order. */
 static struct member *victim_of(struct nemesis *nemesis, struct lane *lane)
 {
     struct member *members = nemesis->options.fleet->members;
     switch (lane->wanted) {
-    case FAULT_FAILOVER:
-        return NULL;
     case FAULT_KILL_REPLICA:
         return &members[(nemesis->master + between(lane, 1, FLEET_SERVERS - 1)) % FLEET_SERVERS];
     case FAULT_KILL_SENTINEL:
@@ -753,24 +753,26 @@ static bool is_felt(const struct nemesis *nemesis, int fault)
            (fault == FAULT_KILL_REPLICA && nemesis->options.replicated);
 }
 
-static bool fleet_begins(struct nemesis *nemesis, struct lane *lane)
+/* No fault begins near the end of the run, or before the sentinels agree. */
+static bool fleet_is_ready(const struct nemesis *nemesis)
 {
-    struct fleet *fleet = nemesis->options.fleet;
     int64_t lasts_ms = nemesis->options.lasts_ms;
     int64_t last_ms = lasts_ms > 2 * FLEET_MOST_MS ? lasts_ms - FLEET_MOST_MS : lasts_ms / 2;
-    if (now_us() > nemesis->began + last_ms * 1000 ||
-        fleet_settle(fleet, -1, 0) != nemesis->master) {
+    return now_us() <= nemesis->began + last_ms * 1000 &&
+           fleet_settle(nemesis->options.fleet, -1, 0) == nemesis->master;
+}
+
+static bool fleet_begins(struct nemesis *nemesis, struct lane *lane)
+{
+    if (!fleet_is_ready(nemesis)) {
         return false;
     }
     lane->from = now_us();
     nemesis->victim = victim_of(nemesis, lane);
-    if (nemesis->victim == NULL && !fleet_failover(fleet)) {
-        return false;
-    }
     drop_link(nemesis);
     if (lane->wanted == FAULT_STOP_MASTER) {
         member_freeze(nemesis->victim);
-    } else if (nemesis->victim != NULL) {
+    } else {
         member_kill(nemesis->victim);
     }
     nemesis->mend_at = lane->from + between(lane, 0, FLEET_DOWN_MAX_MS) * 1000;
@@ -884,6 +886,37 @@ static void nodes_ends(struct nemesis *nemesis, struct lane *lane)
     }
 }
 
+/* ------------------------------------------------------------------------ planned maintenance */
+
+/* It takes the lane of the servers' other faults: an operator begins only while all are healthy. */
+static bool maintenance_begins(struct nemesis *nemesis, struct lane *lane)
+{
+    if (nemesis->lanes[LANE_SERVER].active ||
+        (nemesis->options.fleet != NULL && !fleet_is_ready(nemesis))) {
+        return false;
+    }
+    drop_link(nemesis);
+    nemesis->maintenance.master = nemesis->master;
+    maintenance_begin(&nemesis->maintenance, lane->wanted);
+    lane->from = now_us();
+    lane->until = lane->from;
+    lane->active = true;
+    return true;
+}
+
+static void maintenance_ends(struct nemesis *nemesis, struct lane *lane)
+{
+    if (!maintenance_step(&nemesis->maintenance, nemesis->calm)) {
+        give_up(nemesis, "%s: the servers do not recover", kinds[lane->wanted].name);
+    }
+    lane->until = now_us() + maintenance_rest_us(&nemesis->maintenance);
+    if (nemesis->maintenance.stage == STAGE_NONE) {
+        nemesis->master = nemesis->maintenance.master;
+        finish(nemesis, lane, NOT_DONE);
+        watch_fleet(nemesis, now_us());
+    }
+}
+
 /* ------------------------------------------------------------------------------ the schedule */
 
 static int lane_of(const struct nemesis *nemesis, int fault)
@@ -948,7 +981,8 @@ static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
     if (lane->wanted < 0) {
         choose_fault(nemesis, lane, kind);
     }
-    if (!begins[kind](nemesis, lane)) {
+    bool planned = lane->wanted == FAULT_FAILOVER || lane->wanted == FAULT_ROLLING_RESTART;
+    if (!(planned ? maintenance_begins : begins[kind])(nemesis, lane)) {
         bool asks = kind == LANE_SERVER || kind >= LANE_FLEET;
         lane->next = now_us() + (asks ? ASK_AGAIN_MS : AGAIN_MS) * 1000;
     }
@@ -959,7 +993,8 @@ static void end(struct nemesis *nemesis, struct lane *lane, int kind)
     static void (*const ends[LANES])(struct nemesis *, struct lane *) = {
         stop_ends,  stop_ends,  kill_ends,  server_ends,
         proxy_ends, proxy_ends, fleet_ends, nodes_ends};
-    ends[kind](nemesis, lane);
+    bool planned = kind >= LANE_FLEET && nemesis->maintenance.stage != STAGE_NONE;
+    (planned ? maintenance_ends : ends[kind])(nemesis, lane);
 }
 
 /* What has ended by itself, and what has come back. */
@@ -1100,6 +1135,8 @@ struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, s
     nemesis->link_dice = options->seed;
     nemesis->strike =
         (struct strike){.nodes = options->nodes, .work = options->work, .dice = ~options->seed};
+    nemesis->maintenance =
+        (struct maintenance){.options = &nemesis->options, .dice = options->seed + LANES};
     bool proxied = total_weight(nemesis, LANE_PROXY) + total_weight(nemesis, LANE_REPLIES) > 0;
     if (proxied && !start_proxy(nemesis, why, room)) {
         nemesis_close(nemesis);

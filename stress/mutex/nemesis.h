@@ -43,7 +43,7 @@ struct nemesis_options {
     struct server *server;       /* ORIGIN_SERVER; else NULL                                   */
     struct fleet *fleet;         /* ORIGIN_FLEET; else NULL                                    */
     struct nodes *nodes;         /* ORIGIN_CLUSTER and ORIGIN_QUORUM; else NULL                */
-    const struct work *work;     /* with `nodes`                                               */
+    const struct work *work;     /* may be NULL without `nodes`                                */
     bool replicated;             /* as in struct history                                       */
     int64_t lasts_ms;            /* the run: no master is replaced near its end                */
     struct place *places;        /* `processes` of them, shared with those                     */

@@ -15,7 +15,7 @@ static const struct rule {
     {"holders exclude each other", FINDING_OVERLAP, FINDING_WRONG_SEAT},
     {"fences grow", FINDING_SPLIT_FENCE, FINDING_TURNED_AWAY},
     {"no protected update is lost", FINDING_LOST_FENCED, FINDING_LEDGER},
-    {"a lock lasts for its lease", FINDING_GONE, FINDING_GONE},
+    {"a lock lasts for its lease", FINDING_GONE, FINDING_EXPIRED},
     {"waiters are served in time, and in order except on a quorum", FINDING_OVERTAKEN,
      FINDING_STARVED},
     {"processes end cleanly", FINDING_CRASHED, FINDING_LITTERED},

@@ -8,7 +8,6 @@
 enum {
     NODE_TIMEOUT_MS = 2000,
     NODE_DOWN_MAX_MS = 7000,      /* a replica takes over after 3 to 5 s        */
-    FAILOVER_MS = 10000,          /* by then a planned failover has been given up */
     MOVE_MAX_MS = 2000,
     KEY_ONE_IN = 3,               /* of the steps of a move                     */
     SERVER_DOWN_MAX_MS = 3000,
@@ -132,9 +131,6 @@ static enum strike_state begin_in_cluster(struct strike *strike)
     case FAULT_MOVE_SLOT:
         last_for_leases(strike, MOVE_MAX_MS);
         return nodes_move_begin(strike->nodes, &strike->move) ? STRIKE_LASTS : STRIKE_FAILED;
-    case FAULT_FAILOVER:
-        strike->mend_at = strike->began;
-        return nodes_failover(strike->nodes, strike->replica, "") ? STRIKE_LASTS : STRIKE_OVER;
     case FAULT_KILL_REPLICA:
         take_down(strike, strike->replica);
         return STRIKE_LASTS;
@@ -146,8 +142,7 @@ static enum strike_state begin_in_cluster(struct strike *strike)
 
 /* ---------------------------------------------------------------------------------------- steps */
 
-/* nodes_settle notices a node that has ended by itself, and ignores it from then on. */
-static bool all_run(const struct nodes *nodes)
+bool strike_all_run(const struct nodes *nodes)
 {
     for (int node = 0; node < nodes->count; node++) {
         if (nodes->members[node].pid == 0) {
@@ -160,7 +155,7 @@ static bool all_run(const struct nodes *nodes)
 enum strike_state strike_begin(struct strike *strike, int fault)
 {
     if (!nodes_settle(strike->nodes, 0) || (!is_quorum(strike->nodes) && !aim(strike))) {
-        return all_run(strike->nodes) ? STRIKE_OVER : STRIKE_FAILED;
+        return strike_all_run(strike->nodes) ? STRIKE_OVER : STRIKE_FAILED;
     }
     strike->fault = fault;
     strike->began = now_us();
@@ -185,17 +180,11 @@ static bool mend(struct strike *strike)
     }
 }
 
-static bool awaits_failover(struct strike *strike)
-{
-    return strike->fault == FAULT_FAILOVER && now_us() < strike->began + FAILOVER_MS * 1000 &&
-           nodes_master(strike->nodes, strike->move.slot) != strike->replica;
-}
-
 /* A step that fails is repeated: on a busy machine the cluster can be down for a moment. */
 enum strike_state strike_step(struct strike *strike, bool hurry)
 {
     if (strike->mended) {
-        if (!awaits_failover(strike) && nodes_settle(strike->nodes, 0)) {
+        if (nodes_settle(strike->nodes, 0)) {
             return STRIKE_OVER;
         }
     } else if (hurry || now_us() >= strike->mend_at) {
@@ -203,6 +192,6 @@ enum strike_state strike_step(struct strike *strike, bool hurry)
     } else if (strike->fault == FAULT_MOVE_SLOT && below(strike, KEY_ONE_IN) == 0) {
         nodes_move_key(strike->nodes, &strike->move, NULL);
     }
-    bool crashed = strike->mended && !all_run(strike->nodes);
+    bool crashed = strike->mended && !strike_all_run(strike->nodes);
     return crashed || now_us() >= strike->began + GIVEN_UP_MS * 1000 ? STRIKE_FAILED : STRIKE_LASTS;
 }

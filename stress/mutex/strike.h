@@ -30,6 +30,9 @@ struct strike {
 
 enum strike_state { STRIKE_LASTS, STRIKE_OVER, STRIKE_FAILED /* nodes->why */ };
 
+/* nodes_settle notices a node that has ended by itself, and ignores it from then on. */
+bool strike_all_run(const struct nodes *nodes);
+
 /* STRIKE_OVER: the nodes were not ready, and nothing was done. */
 enum strike_state strike_begin(struct strike *strike, int fault);
 

@@ -110,7 +110,8 @@ static void note_fault(struct fault_tape *tape, int process)
 {
     uint32_t count = atomic_load(&tape->count);
     if (count < tape->room) {
-        tape->notes[count] = (struct fault_note){now_us(), 0, FAULT_NETWORK, process};
+        tape->notes[count] =
+            (struct fault_note){.from = now_us(), .fault = FAULT_NETWORK, .process = process};
         atomic_store(&tape->count, count + 1);
     }
 }

@@ -60,11 +60,14 @@ static inline struct note *write_note(int process, int kind, int key, int64_t at
     return &paper.notes[process][count];
 }
 
-static inline void write_fault(int fault, int process, int64_t from, int64_t to)
+/* The note may be changed further. */
+static inline struct fault_note *write_fault(int fault, int process, int64_t from, int64_t to)
 {
     uint32_t count = atomic_fetch_add(&paper.faults.count, 1);
     assert_true(count < FAULTS_ROOM);
-    paper.fault_notes[count] = (struct fault_note){from, to, fault, process};
+    paper.fault_notes[count] =
+        (struct fault_note){.from = from, .to = to, .fault = fault, .process = process};
+    return &paper.fault_notes[count];
 }
 
 static inline void enter(int process, int key, int64_t asked, int64_t entered, int64_t until,

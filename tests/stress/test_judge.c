@@ -663,7 +663,8 @@ static void test_waits_that_nothing_explains_are_found(void **state)
     assert_int_equal(paper.verdict.longest_wait, most / 2 - 50);
     assert_int_equal(paper.verdict.quiet,
                      paper.history.ended - 1 - judge_settle_us(&paper.history));
-    paper.fault_notes[0] = (struct fault_note){60, 0, FAULT_STOP_SERVER, -1};   /* to the end */
+    paper.fault_notes[0] =
+        (struct fault_note){.from = 60, .fault = FAULT_STOP_SERVER, .process = -1};   /* to the end */
     assert_good();
     assert_int_equal(paper.verdict.quiet, 60);
     paper.fault_notes[0].to = 10 * most - 1;
@@ -1310,6 +1311,118 @@ static void test_a_cluster_and_a_quorum_must_survive_more(void **state)
     }
 }
 
+static void test_a_planned_failover_excuses_only_outside_its_conditions(void **state)
+{
+    static const struct {
+        int fault;
+        enum plan plan;
+        bool unfinished;
+        bool survives;
+    } cases[] = {
+        {FAULT_FAILOVER, PLAN_KEPT, false, true},
+        {FAULT_FAILOVER, PLAN_NONE, false, false},
+        {FAULT_FAILOVER, PLAN_LAGGED, false, false},
+        {FAULT_FAILOVER, PLAN_SLOW, false, false},
+        {FAULT_FAILOVER, PLAN_SLOW, true, true},
+        {FAULT_ROLLING_RESTART, PLAN_NONE, false, true},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        clear(2, 1);
+        hold(0, 10, 20, 100, 1);
+        struct fault_note *note = write_fault(cases[i].fault, -1, 30, 40);
+        note->plan = cases[i].plan;
+        note->unfinished = cases[i].unfinished;
+        hold(1, 50, 60, 200, 2);
+        assert_bad(FINDING_OVERLAP, cases[i].survives);
+        assert_int_equal(paper.verdict.faults[cases[i].fault], !cases[i].unfinished);
+        assert_int_equal(paper.verdict.failovers[cases[i].plan],
+                         cases[i].fault == FAULT_FAILOVER && !cases[i].unfinished);
+    }
+}
+
+/* Process 0 finds that its lease has ended, just after a failover. */
+static void expire_in_failover(int64_t expiry_ms, enum manner manner, enum plan plan)
+{
+    int64_t until = 10 + expiry_ms * 1000;
+    clear(2, 1);
+    paper.history.expiry_ms = expiry_ms;
+    paper.history.ended = 2 * until;
+    enter(0, 0, 10, 20, until, 1);
+    paper.notes[0][0].code = (int)manner;
+    write_note(0, NOTE_STALE, 0, until + 10);
+    leave(0, 0, until + 20, until + 30, DLOCK_LOST);
+    write_fault(FAULT_FAILOVER, -1, 1000, 2000)->plan = plan;
+}
+
+static void test_a_renewed_lease_of_four_seconds_outlasts_maintenance(void **state)
+{
+    (void)state;
+    expire_in_failover(4000, MANNER_RENEW, PLAN_KEPT);
+    assert_bad(FINDING_EXPIRED, 1);
+    write_fault(FAULT_STOP_HOLDER, 1, 500, 3000);
+    assert_bad(FINDING_EXPIRED, 1);
+    paper.history.awaits_replicas = true;
+    assert_good();
+    expire_in_failover(4000, MANNER_RENEW, PLAN_KEPT);
+    write_fault(FAULT_STOP_HOLDER, 0, 500, 3000);
+    assert_good();
+    expire_in_failover(3999, MANNER_RENEW, PLAN_KEPT);
+    assert_good();
+    expire_in_failover(4000, MANNER_QUEUE, PLAN_KEPT);
+    assert_good();
+    expire_in_failover(4000, MANNER_RENEW, PLAN_SLOW);
+    assert_good();
+}
+
+/* A holder has read 5, and writes through DLOCK_IF_HELD at `at`. */
+static void write_guarded(int64_t at, enum guarded result, uint64_t overwritten)
+{
+    clear(1, 1);
+    paper.history.one_server = true;
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    struct note *note = write_note(0, NOTE_GUARDED, 0, at);
+    note->until = at + 5;
+    note->code = (int)result;
+    note->before = 5;
+    note->after = overwritten;
+    leave(0, 0, 3 * EXPIRY, 3 * EXPIRY + 5, DLOCK_LOST);
+}
+
+static void test_a_guarded_write_overwrites_only_what_it_has_read(void **state)
+{
+    (void)state;
+    write_guarded(100, GUARDED_WRITTEN, 5);
+    assert_good();
+    assert_int_equal(paper.verdict.guarded.writes, 1);
+    write_guarded(2 * EXPIRY, GUARDED_WRITTEN, 8);   /* an expired lease is no excuse */
+    write_fault(FAULT_FAILOVER, -1, 50, 60)->plan = PLAN_KEPT;
+    assert_bad(FINDING_LOST_GUARDED, 1);
+    assert_int_equal(paper.verdict.guarded.lost, 3);
+    write_fault(FAULT_KILL_MASTER, -1, 50, 60);
+    assert_good();
+    assert_int_equal(paper.verdict.found[FINDING_EXCUSED], 1);
+    write_guarded(100, GUARDED_FAILED, 0);
+    assert_good();
+    assert_int_equal(paper.verdict.guarded.failed, 1);
+}
+
+static void test_only_a_late_guarded_write_is_rejected(void **state)
+{
+    (void)state;
+    write_guarded(2 * EXPIRY, GUARDED_REJECTED, 0);
+    assert_good();
+    assert_int_equal(paper.verdict.guarded.late, 1);
+    write_guarded(100, GUARDED_REJECTED, 0);
+    assert_bad(FINDING_REJECTED, 1);
+    write_fault(FAULT_FLUSHALL, -1, 50, 60);
+    assert_good();
+    write_guarded(100, GUARDED_REJECTED, 0);
+    paper.history.one_server = false;   /* it may have gone to a former master */
+    assert_good();
+    assert_int_equal(paper.verdict.guarded.late, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1356,6 +1469,10 @@ int main(void)
         cmocka_unit_test(test_a_lock_that_works_is_accepted),
         cmocka_unit_test(test_each_broken_lock_is_found),
         cmocka_unit_test(test_a_cluster_and_a_quorum_must_survive_more),
+        cmocka_unit_test(test_a_planned_failover_excuses_only_outside_its_conditions),
+        cmocka_unit_test(test_a_renewed_lease_of_four_seconds_outlasts_maintenance),
+        cmocka_unit_test(test_a_guarded_write_overwrites_only_what_it_has_read),
+        cmocka_unit_test(test_only_a_late_guarded_write_is_rejected),
     };
     return cmocka_run_group_tests(tests, setup, NULL);
 }

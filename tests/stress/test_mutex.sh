@@ -116,6 +116,7 @@ check 'no faults: JSON' json_parses "$work/json"
 check 'no faults: JSON: good' json verdict '"good"'
 check 'no faults: JSON: the seed' json seed 7
 check 'no faults: nothing was lost' lost unfenced 0
+check 'no faults: DLOCK_IF_HELD has written' json 'if_held": \{"writes' '[1-9][0-9]*'
 check 'no faults: SVG: the verdict' svg_has_the_verdict
 check 'no faults: SVG: how many in what time' svg_scale_fits
 leaves_nothing 'no faults'
@@ -210,7 +211,7 @@ no_key_but_theirs() { [ "$(redis keys '*')" = theirs ]; }
 redis set theirs 1 >/dev/null
 redis config resetstat >/dev/null
 
-run 60 "$mutex" --url "unix://$socket" --seconds 4 --json "$work/json"
+run 60 "$mutex" --url "unix://$socket?prefix=tenant:" --seconds 4 --json "$work/json"
 check "a server of the user's: status 0" is "$status" 0
 check "a server of the user's: processes were killed" json 'kill-holder' '[1-9][0-9]*'
 check "a server of the user's: our keys are gone, theirs is not" no_key_but_theirs
@@ -280,6 +281,9 @@ broken 'a release takes what is not its own' \
 broken 'fences do not grow' \
     "s/ahead = now, nil/ahead = '5000000000'/; /ZINCRBY/s/'1'/'0'/" \
     --seconds 2 --faults none
+broken 'DLOCK_IF_HELD checks nothing' 's/"if holder ~= owner or owner == .. then "/"if false then "/' \
+    --seconds 4 --faults stop-holder --expiry-ms 50 --processes 4 --keys 1 --hold-us 2000
+check 'DLOCK_IF_HELD checks nothing: updates are lost' json lost_if_held '[1-9][0-9]*'
 broken 'all holders get one seat' 's/if taken > probe then/if false then/' \
     --seconds 2 --faults none --holders 4 --keys 1 --hold-us 20000
 check 'all holders get one seat: the judge sees it' json seats_twice '[1-9][0-9]*'

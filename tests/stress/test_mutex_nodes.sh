@@ -14,11 +14,12 @@ happened() { grep -qE "\"($1)\": [1-9]" "$work/json"; }
 
 # passes WHAT FAULTS ARGUMENT...: a run in which one of these faults happens, and no rule is broken.
 # A run that was too short to prove that, on a slow machine, is followed by a longer one.
+lengths='2 8 32'
 passes() {
     name=$1
     faults=$2
     shift 2
-    for seconds in 2 8 32; do
+    for seconds in $lengths; do
         rm -f "$work/json"
         run 180 "$mutex" --processes 6 --keys 3 --hold-us 10000 --seconds "$seconds" \
             --json "$work/json" "$@"
@@ -47,6 +48,9 @@ passes 'slots move' move-slot --cluster --holders 2,shared --faults move-slot,ki
 passes 'a master fails' 'failover|kill-master|stop-master' --cluster --replicas 1 \
     --faults failover,kill-master,stop-master
 passes 'a quorum' '(stop|restart|lose)-server' --quorum 5
+lengths='12 90'
+passes 'a rolling restart' rolling-restart --cluster --faults rolling-restart
+lengths='2 8 32'
 
 # --------------------------------------------------------------------------- the user's servers
 

@@ -29,11 +29,17 @@ done
 
 # -------------------------------------------------------------------------- servers of its own
 
-run 120 "$mutex" --sentinel --seconds 12 --faults failover,kill-holder --json "$work/json"
-check 'a failover: status 0' is "$status" 0
-check 'a failover: there was one' json failover '[1-9][0-9]*'
-check 'a failover: no violation' json violations 0
-leaves_nothing 'a failover'
+# On a slow machine the first run can end before the last server has restarted.
+for seconds in 30 120; do
+    run 300 "$mutex" --sentinel --seconds $seconds --processes 6 --keys 3 --hold-us 10000 \
+        --faults rolling-restart,kill-holder,stop-holder --json "$work/json"
+    is "$status" 0 && json rolling-restart '0}' || break
+done
+check 'a rolling restart: status 0' is "$status" 0
+check 'a rolling restart: there was one' json rolling-restart '[1-9][0-9]*}'
+check 'a rolling restart: with a failover' json failover '[1-9][0-9]*'
+check 'a rolling restart: the report names it' says ' rolling-restart'
+leaves_nothing 'a rolling restart'
 
 run 120 "$mutex" --sentinel --replicas 2 --seconds 20 --faults kill-master --json "$work/json"
 check 'all replicas know: status 0' is "$status" 0

@@ -227,7 +227,7 @@ static void expect(const char *command, const char *answer)
 
 /* Sets of faults. */
 enum { REFUSED = -1 };
-enum { FLEET = (1 << FAULT_MOVE_SLOT) - (1 << FAULT_FAILOVER) };
+enum { FLEET = ((1 << FAULT_MOVE_SLOT) - (1 << FAULT_FAILOVER)) | 1 << FAULT_ROLLING_RESTART };
 enum { ALL = (1 << FAULT_FAILOVER) - 1 };
 enum { PROXY = (1 << FAULT_FAILOVER) - (1 << FAULT_PROXY_DELAY) };
 enum { CONSENT = 1 << FAULT_SCRIPT_FLUSH | 1 << FAULT_FLUSHALL | 1 << FAULT_CLIENT_PAUSE };
@@ -268,6 +268,7 @@ static void lists_are_read(void **state)
         {"proxy-cut", ORIGIN_SEALED, REFUSED},
         {"kill-master", ORIGIN_SERVER, REFUSED},
         {"failover", ORIGIN_SEALED, REFUSED},
+        {"rolling-restart", ORIGIN_QUORUM, REFUSED},
         {"", ORIGIN_SERVER, REFUSED},
         {"stop-holder,", ORIGIN_SERVER, REFUSED},
         {"stop-holder,,proxy-cut", ORIGIN_SERVER, REFUSED},

@@ -20,6 +20,8 @@ enum note_kind {
     NOTE_RENEWED,   /* still inside, and the validity has grown: `until`                       */
     NOTE_WROTE,     /* an unprotected read-modify-write of the ledger: `before` -> `after`     */
     NOTE_FENCED,    /* the same into the fenced ledger; code 0: taken, 1: turned away          */
+    NOTE_GUARDED,   /* a write through DLOCK_IF_HELD: `before` was read, and `after` was
+                       overwritten; code: enum guarded                                         */
     NOTE_STALE,     /* dlock_is_acquired said false inside: the process stopped working there  */
     NOTE_LEAVING,   /* dlock_release is about to be called                                     */
     NOTE_LEFT,      /* it answered; code, DLOCK_OK: it was still ours                          */
@@ -27,6 +29,12 @@ enum note_kind {
     NOTE_OLD_FENCE, /* valid, and yet the witness had seen fence `before`, not below ours      */
     NOTE_DIED       /* the process ended, or was killed, then; noted by the parent; code: the
                        signal, 0 = none                                                        */
+};
+
+enum guarded {
+    GUARDED_WRITTEN,
+    GUARDED_REJECTED,   /* the server replied LOST                      */
+    GUARDED_FAILED      /* no reply or another error, also for the read */
 };
 
 /* How a process asks. */
@@ -39,12 +47,12 @@ enum manner {
 };
 
 struct note {
-    int64_t at;       /* microseconds; WROTE, FENCED: before the write */
-    int64_t until;    /* ENTERED, RENEWED, CLASH; WROTE, FENCED: after the write */
+    int64_t at;       /* microseconds; WROTE, FENCED, GUARDED: before the write */
+    int64_t until;    /* ENTERED, RENEWED, CLASH; WROTE, FENCED, GUARDED: after the write */
     uint64_t fence;   /* ENTERED, WROTE, FENCED, OLD_FENCE */
-    uint64_t before;  /* WROTE, FENCED, OLD_FENCE */
-    uint64_t after;   /* WROTE, FENCED */
-    int32_t code;     /* enum dlock_code: REFUSED, LEFT; see ASKED, FENCED, DIED */
+    uint64_t before;  /* WROTE, FENCED, GUARDED, OLD_FENCE */
+    uint64_t after;   /* WROTE, FENCED, GUARDED */
+    int32_t code;     /* enum dlock_code: REFUSED, LEFT; see ASKED, FENCED, GUARDED, DIED */
     int32_t other;    /* CLASH */
     int16_t kind;
     int16_t key;      /* DIED: -1 */
@@ -82,12 +90,13 @@ struct tape {
     X(LOSE_RELEASE, "lose-release", "a release is executed, and its reply is lost", false) \
     X(DELAY_GRANT, "delay-grant", "a grant arrives near the end of its lease, or after 2 s", \
       false) \
-    X(FAILOVER, "failover", "a replica takes the master's place", true) \
+    X(FAILOVER, "failover", "a planned SENTINEL FAILOVER or CLUSTER FAILOVER", false) \
     X(KILL_MASTER, "kill-master", "SIGKILL of the master; it comes back", true) \
     X(STOP_MASTER, "stop-master", "SIGSTOP of the master for a while", true) \
     X(KILL_REPLICA, "kill-replica", "SIGKILL of a replica; it comes back", false) \
     X(KILL_SENTINEL, "kill-sentinel", "SIGKILL of a sentinel; it comes back", false) \
-    X(MOVE_SLOT, "move-slot", "the slot of a lock moves to another master, key by key", false)
+    X(MOVE_SLOT, "move-slot", "the slot of a lock moves to another master, key by key", false) \
+    X(ROLLING_RESTART, "rolling-restart", "restart each server, a master after its failover", false)
 
 #define FAULT(name, text, means, outside) FAULT_##name,
 enum fault {
@@ -97,11 +106,25 @@ enum fault {
 };
 #undef FAULT
 
+/* What was measured about a failover: PLAN_ name, name in the JSON, and what it means. With
+ * Sentinel, only one that has KEPT the conditions must keep every lock. */
+#define PLANS(X) \
+    X(NONE, "unplanned", "not planned: the sentinels took the master for dead") \
+    X(KEPT, "planned", "planned, and within the conditions for keeping every lock") \
+    X(LAGGED, "lagged", "planned, but replication may have lagged behind the warning") \
+    X(SLOW, "slow", "planned, but the promotion took 2 s or more")
+
+#define PLAN(name, text, means) PLAN_##name,
+enum plan { PLANS(PLAN) PLAN_COUNT };
+#undef PLAN
+
 struct fault_note {
     int64_t from;   /* microseconds */
     int64_t to;
     int32_t fault;
     int32_t process;   /* whom it struck; -1 = the server, or everybody */
+    enum plan plan;    /* FAILOVER */
+    bool unfinished;   /* it was aborted or cut short: it disturbs, but is not counted */
 };
 
 /* Written by the parent only. */
@@ -140,6 +163,8 @@ struct history {
     enum setup setup;
     bool replicated;                    /* a lock was nobody's before all replicas knew it: a new
                                            master is within the promise */
+    bool awaits_replicas;               /* no lock is renewed while too few replicas are up */
+    bool one_server;                    /* a guarded write cannot reach a former master */
     const uint64_t *ledger;             /* at the end, one of each key: unfenced, then fenced */
     const uint64_t *fenced_ledger;
     uint64_t lost_acquires;             /* replies that the proxy has dropped or cut */

@@ -16,6 +16,9 @@ enum { SETTLE_US = 1000000, INBOX_US = 7000000 };
  * wanted it all the time. */
 enum { IDLE_US = 3000000, GHOST_US = 2000000, GLANCE_US = 20000, AGAIN_US = 100000 };
 
+/* A renewed lease of this length outlasts the pause of a planned failover. */
+enum { OUTLASTS_PAUSE_MS = 4000 };
+
 /* One call of dlock_acquire, and the hold that came of it. */
 struct hold {
     int64_t asked;
@@ -38,6 +41,7 @@ struct hold {
     int16_t holders;    /* 0 = alone, a limit, or DLOCK_SHARED         */
     int16_t seat;
     bool unsure;        /* the validity had ended before it could be read */
+    bool stale;         /* the holder found that it no longer had the lock */
     bool killed;
     bool struck;
     bool died_waiting;
@@ -75,7 +79,7 @@ struct write {
     bool valid;       /* within what nobody else may touch */
 };
 
-/* A note that accuses: of the witness, or a write that was turned away. */
+/* A note that may accuse: of the witness, a write that was turned away, or a guarded write. */
 struct charge {
     const struct note *note;
     size_t hold;      /* before the holds are sorted */
@@ -196,16 +200,18 @@ static const struct window *windows_meet(const struct windows *windows, int64_t 
     return i < windows->count && windows->list[i].from <= to ? &windows->list[i] : NULL;
 }
 
-static bool fault_outside(const struct history *history, int fault)
+static bool fault_outside(const struct history *history, const struct fault_note *note)
 {
 #define FAULT_OUTSIDE(name, text, means, outside) outside,
     static const bool outside[FAULT_KINDS] = {FAULTS(FAULT_OUTSIDE)};
 #undef FAULT_OUTSIDE
+    int fault = note->fault;
+    bool unsafe = fault == FAULT_FAILOVER && note->plan != PLAN_KEPT && !note->unfinished;
     bool replaces = fault >= FAULT_FAILOVER && fault <= FAULT_STOP_MASTER;
     bool survived = (replaces && history->replicated) ||
                     (fault == FAULT_FAILOVER && history->setup == SETUP_CLUSTER) ||
                     (fault == FAULT_LOSE_SERVER && history->setup == SETUP_QUORUM);
-    return outside[fault] && !survived;
+    return (outside[fault] || unsafe) && !survived;
 }
 
 enum { OUTSIDE_THE_PROMISE = -2, ANY_PROCESS = -3 };
@@ -219,7 +225,7 @@ static void windows_make(struct court *court, struct windows *windows, int whom,
     windows->count = 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct fault_note *note = &faults->notes[i];
-        bool wanted = whom == OUTSIDE_THE_PROMISE ? fault_outside(court->history, note->fault)
+        bool wanted = whom == OUTSIDE_THE_PROMISE ? fault_outside(court->history, note)
                                                   : whom == ANY_PROCESS || note->process == whom;
         if (wanted) {
             int64_t to = note->to >= note->from ? note->to : court->history->ended;
@@ -369,6 +375,7 @@ static bool reader_inside(struct reader *reader, const struct note *note)
         hold->until = larger(hold->until, note->until);
         return inside;
     case NOTE_STALE:
+        hold->stale = true;
         hold->stay = smaller(hold->stay, note->at);
         return inside;
     case NOTE_LEAVING:
@@ -385,7 +392,7 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_FENCED:
         reader_write(reader, note);
         return inside;
-    default:   /* CLASH, OLD_FENCE */
+    default:   /* CLASH, OLD_FENCE, GUARDED */
         court->charges[court->charge_count++] =
             (struct charge){note, (size_t)(hold - court->holds)};
         return inside;
@@ -431,6 +438,28 @@ static bool read_tapes(struct court *court)
 
 /* ------------------------------------------------------------------- what each hold has proven */
 
+/* Did a renewed lock expire although only maintenance had disturbed its last lease? */
+static bool expired_in_maintenance(const struct history *history, const struct hold *hold)
+{
+    uint32_t count = history->faults == NULL ? 0 : atomic_load(&history->faults->count);
+    bool maintained = false;
+    if (hold->manner != MANNER_RENEW || !hold->stale || hold->unsure || hold->stay < hold->until ||
+        history->expiry_ms < OUTLASTS_PAUSE_MS || history->awaits_replicas) {
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct fault_note *note = &history->faults->notes[i];
+        if (note->from <= hold->until && note->to >= hold->until - history->expiry_ms * 1000 &&
+            (note->process == -1 || note->process == hold->process)) {
+            if (note->fault != FAULT_ROLLING_RESTART && note->plan != PLAN_KEPT) {
+                return false;
+            }
+            maintained = true;
+        }
+    }
+    return maintained;
+}
+
 /* Nobody else may hold the key from `start` to `end`: until the process began to give it back,
  * stopped its work or died, or the validity ended. A release that says "it was still ours" proves
  * the lease until then, whatever the validity was. Where the server lost its data nothing is proven
@@ -442,6 +471,14 @@ static void settle_hold(struct court *court, struct hold *hold)
     const struct window *loss = windows_meet(&court->outside, hold->earliest, last);
     hold->end = smaller(hold->until, hold->stay);
     hold->struck = loss != NULL;
+    if (expired_in_maintenance(court->history, hold)) {
+        find(court, &(struct finding){.kind = FINDING_EXPIRED,
+                                      .key = hold->key,
+                                      .process = hold->process,
+                                      .other = -1,
+                                      .from = hold->until,
+                                      .to = hold->stay});
+    }
     if (hold->code == DLOCK_OK) {
         hold->end = hold->leaving;
         hold->unsure = false;   /* it held it when it entered */
@@ -531,6 +568,41 @@ static void hear_charge(struct court *court, const struct charge *charge)
         court->verdict->exercised[SITUATION_STALE_WRITE]++;
     } else {
         find(court, &finding);
+    }
+}
+
+/* A write that the server accepts must overwrite the value that its holder has read, however late
+ * it comes. After a failover, a valid holder's connection may still lead to the old master, which
+ * is right to reject the write. */
+static void hear_guarded(struct court *court, const struct charge *charge)
+{
+    const struct note *note = charge->note;
+    const struct hold *hold = &court->holds[charge->hold];
+    struct verdict *verdict = court->verdict;
+    bool struck = windows_meet(&court->outside, hold->earliest, note->until) != NULL;
+    struct finding finding = {.kind = FINDING_REJECTED,
+                              .excused = FINDING_LOST_GUARDED,
+                              .key = hold->key,
+                              .process = hold->process,
+                              .other = -1,
+                              .from = note->at,
+                              .to = note->until};
+    if (note->code == GUARDED_WRITTEN) {
+        verdict->guarded.writes++;
+        if (note->after != note->before) {
+            verdict->guarded.lost += note->after > note->before ? note->after - note->before : 1;
+            finding.kind = struck ? FINDING_EXCUSED : FINDING_LOST_GUARDED;
+            finding.a = note->before;
+            finding.b = note->after;
+            find(court, &finding);
+        }
+    } else if (note->code == GUARDED_REJECTED && (note->until >= hold->until || struck)) {
+        verdict->guarded.late++;
+    } else {
+        verdict->guarded.failed++;
+        if (note->code == GUARDED_REJECTED && court->history->one_server) {
+            find(court, &finding);
+        }
     }
 }
 
@@ -1183,16 +1255,18 @@ static bool court_open(struct court *court)
             int kind = tape->notes[i].kind;
             asked += kind == NOTE_ASKED;
             wrote += kind == NOTE_WROTE || kind == NOTE_FENCED;
-            charged += kind == NOTE_CLASH || kind == NOTE_OLD_FENCE || kind == NOTE_FENCED;
+            charged += kind == NOTE_CLASH || kind == NOTE_OLD_FENCE || kind == NOTE_FENCED ||
+                       kind == NOTE_GUARDED;
         }
     }
     for (size_t i = 0; i < faults; i++) {
         const struct fault_note *note = &history->faults->notes[i];
         if (note->fault < 0 || note->fault >= FAULT_KINDS || note->process < -1 ||
-            note->process >= history->processes) {
+            note->process >= history->processes || note->plan >= PLAN_COUNT) {
             return false;
         }
-        court->verdict->faults[note->fault]++;
+        court->verdict->faults[note->fault] += !note->unfinished;
+        court->verdict->failovers[note->plan] += note->fault == FAULT_FAILOVER && !note->unfinished;
     }
     court->holds = malloc((asked + 1) * sizeof *court->holds);
     court->writes = malloc((wrote + 1) * sizeof *court->writes);
@@ -1257,7 +1331,8 @@ bool judge(const struct history *history, struct verdict *verdict)
     bool good = court_hear(&court, judge_settle_us(history));
     if (good) {
         for (size_t i = 0; i < court.charge_count; i++) {
-            hear_charge(&court, &court.charges[i]);
+            bool guarded = court.charges[i].note->kind == NOTE_GUARDED;
+            (guarded ? hear_guarded : hear_charge)(&court, &court.charges[i]);
         }
         judge_keys(&court);
         judge_ledgers(&court);

@@ -87,6 +87,12 @@ static const char *const fault_texts[] = {
 #undef FAULT_TEXT
 };
 
+static const char *const plan_texts[] = {
+#define PLAN_TEXT(name, text, means) text,
+    PLANS(PLAN_TEXT)
+#undef PLAN_TEXT
+};
+
 /* NULL: no such code. */
 static const char *code_name(int code)
 {
@@ -200,6 +206,18 @@ static void print_locks(FILE *out, const struct verdict *verdict)
     print_spread(out, "  hand-off time     ", &verdict->gaps);
 }
 
+static void print_guarded(FILE *out, const struct verdict *verdict)
+{
+    if (verdict->guarded.writes + verdict->guarded.late + verdict->guarded.failed > 0) {
+        fprintf(out,
+                "  DLOCK_IF_HELD     %" PRIu64 " written, %" PRIu64 " lost, %" PRIu64
+                " rejected as late",
+                verdict->guarded.writes, verdict->guarded.lost, verdict->guarded.late);
+        print_count(out, ", ", verdict->guarded.failed, " failed");
+        fputs("\n", out);
+    }
+}
+
 static void print_updates(FILE *out, const struct verdict *verdict)
 {
     bool is_expected = verdict->lost_unfenced > 0 && verdict_violations(verdict) == 0;
@@ -215,6 +233,7 @@ static void print_updates(FILE *out, const struct verdict *verdict)
             verdict->lost_fenced);
     print_count(out, ", ", verdict->turned_away, " rejected as stale");
     fputs("\n", out);
+    print_guarded(out, verdict);
 }
 
 /* The first few, by the time since the run began. */
@@ -291,6 +310,20 @@ static void print_faults(FILE *out, const struct verdict *verdict, bool happened
     fputs(column > 0 ? "\n" : "", out);
 }
 
+static void print_failovers(FILE *out, const struct verdict *verdict)
+{
+#define PLAN_MEANS(name, text, means) means,
+    static const char *const means[] = {PLANS(PLAN_MEANS)};
+#undef PLAN_MEANS
+    const char *title = "failovers";
+    for (int plan = 0; plan < PLAN_COUNT; plan++) {
+        if (verdict->failovers[plan] > 0) {
+            print_title(out, &title);
+            fprintf(out, "%8" PRIu64 "  %s\n", verdict->failovers[plan], means[plan]);
+        }
+    }
+}
+
 static void print_not_exercised(FILE *out, const struct verdict *verdict)
 {
     const char *title = "NOT exercised, so this run proves nothing about these cases";
@@ -329,6 +362,7 @@ void verdict_print(FILE *out, const struct verdict *verdict)
     print_exercised(out, verdict);
     print_not_exercised(out, verdict);
     print_faults(out, verdict, true, "faults");
+    print_failovers(out, verdict);
     print_findings(out, verdict, false, "not violations, because no lock can prevent them");
     if (verdict->acquisitions > 0) {
         print_locks(out, verdict);
@@ -430,11 +464,17 @@ void verdict_json(FILE *out, const struct verdict *verdict)
     json_codes(out, "released", verdict->released);
     json_codes(out, "refused", verdict->refused);
     json_counts(out, "faults", fault_texts, verdict->faults, FAULT_COUNT);
+    json_counts(out, "failovers", plan_texts, verdict->failovers, PLAN_COUNT);
     json_counts(out, "exercised", situation_texts, verdict->exercised, SITUATION_COUNT);
     json_ledger(out, "unfenced", verdict->writes, verdict->lost_unfenced, verdict->holds,
                 verdict->unnoted);
     json_ledger(out, "fenced", verdict->fenced_writes, verdict->lost_fenced, verdict->fenced_holds,
                 verdict->fenced_unnoted);
+    fprintf(out,
+            "\"if_held\": {\"writes\": %" PRIu64 ", \"lost\": %" PRIu64 ", \"late\": %" PRIu64
+            ", \"failed\": %" PRIu64 "},\n",
+            verdict->guarded.writes, verdict->guarded.lost, verdict->guarded.late,
+            verdict->guarded.failed);
     json_counts(out, "found", finding_texts, verdict->found, FINDING_COUNT);
     json_examples(out, verdict);
     json_number(out, "violations", verdict_violations(verdict));

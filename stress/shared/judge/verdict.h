@@ -22,8 +22,11 @@
     X(TURNED_AWAY, "turned_away_valid", "the fence rejected a valid holder's write", true) \
     X(LOST_FENCED, "lost_fenced", "an update was lost despite its fence", true) \
     X(LOST_UNFENCED, "lost_unexplained", "an update was lost, and no lease had expired", true) \
+    X(LOST_GUARDED, "lost_if_held", "an update was lost despite DLOCK_IF_HELD", true) \
+    X(REJECTED, "rejected_valid", "DLOCK_IF_HELD rejected a valid holder's write", true) \
     X(LEDGER, "ledger", "a counter does not match its writes", true) \
     X(GONE, "gone", "a lock was lost during its lease", true) \
+    X(EXPIRED, "expired", "a renewed lock expired during planned maintenance", true) \
     X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
     X(STARVED, "starved", "a waiter was not served in time", true) \
     X(CRASHED, "crashed", "a process crashed", true) \
@@ -110,6 +113,7 @@ struct verdict {
     uint64_t refused[VERDICT_CODES];
     uint64_t released[VERDICT_CODES];
     uint64_t faults[FAULT_KINDS];
+    uint64_t failovers[PLAN_COUNT];
     uint64_t exercised[SITUATION_COUNT];
 
     /* what was found */
@@ -121,6 +125,14 @@ struct verdict {
     uint64_t writes, lost_unfenced, holds, unnoted;
     uint64_t fenced_writes, lost_fenced, fenced_holds, fenced_unnoted;
     uint64_t turned_away;
+
+    /* The counters that are written through DLOCK_IF_HELD. */
+    struct {
+        uint64_t writes;
+        uint64_t lost;
+        uint64_t late;     /* rejected after the lease had ended or the server had lost it */
+        uint64_t failed;   /* all others that were not written, or whose reply is missing  */
+    } guarded;
 
     /* times, in microseconds */
     int64_t quiet;              /* for so long no fault was on, nor just over           */

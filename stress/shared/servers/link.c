@@ -193,9 +193,22 @@ static bool link_greet(redisContext *link, const dlocki_url *url, char *why, siz
             link_obeys(link, redisCommand(link, "SELECT %d", (int)url->database), why, room));
 }
 
-/* `host` selects one of a cluster's nodes. */
-static redisContext *link_open_one(const char *text, int host, int timeout_ms, char *why,
-                                   size_t room)
+/* An address without a host means another port of the same host. */
+static void link_redirect(dlocki_place *place, const char *address)
+{
+    const char *port = address != NULL ? strrchr(address, ':') : NULL;
+    if (port != NULL) {
+        place->port = strtol(port + 1, NULL, 10);
+    }
+    if (port != NULL && port > address) {
+        snprintf(place->host, sizeof place->host, "%.*s", (int)(port - address), address);
+        place->is_unix = false;
+    }
+}
+
+/* `host` selects one of a cluster's nodes, and `address`, unless it is NULL, any other. */
+static redisContext *link_open_one(const char *text, int host, const char *address, int timeout_ms,
+                                   char *why, size_t room)
 {
     redisContext *link = NULL;
     dlocki_place place;
@@ -206,6 +219,7 @@ static redisContext *link_open_one(const char *text, int host, int timeout_ms, c
         return NULL;
     }
     place = url.places[host];
+    link_redirect(&place, address);
     if (link_find(&url, timeout_ms, &place, why, room)) {
         link = link_connect(&url, &place, timeout_ms, why, room);
     }
@@ -253,7 +267,13 @@ redisContext *link_open_nth(const char *text, int nth, int timeout_ms, char *why
 {
     char url[LINK_URL_MAX];
     int host = link_split(text, nth, url) > 1 ? 0 : nth;
-    return link_open_one(url, host, timeout_ms, why, room);
+    return link_open_one(url, host, NULL, timeout_ms, why, room);
+}
+
+redisContext *link_open_at(const char *text, const char *address, int timeout_ms)
+{
+    char why[256];
+    return link_open_one(text, 0, address, timeout_ms, why, sizeof why);
 }
 
 redisContext *link_open(const char *text, int timeout_ms, char *why, size_t room)
@@ -266,6 +286,34 @@ void link_each_url(const char *text, void (*visit)(const char *url))
     char url[LINK_URL_MAX];
     for (int nth = 0; nth < link_split(text, nth, url); nth++) {
         visit(url);
+    }
+}
+
+/* ----------------------------------------------------------------------------------------- keys */
+
+const char link_if_held[] = DLOCK_IF_HELD;
+
+const char *link_prefix(const char *text)
+{
+    static char prefix[DLOCK_KEY_MAX];
+    char one[LINK_URL_MAX];
+    prefix[0] = '\0';
+    for (int nth = 0; prefix[0] == '\0' && nth < link_split(text, nth, one); nth++) {
+        dlocki_url url = {0};
+        if (dlocki_url_parse(one, &url, NULL)) {
+            memcpy(prefix, url.prefix, sizeof prefix);
+        }
+        dlocki_wipe(&url, sizeof url);
+    }
+    return prefix;
+}
+
+void link_key(const char *prefix, const char *name, const char *part, char key[LINK_KEY_MAX])
+{
+    snprintf(key, LINK_KEY_MAX, "%s%s", prefix, name);
+    if (part != NULL) {
+        bool tagged = dlocki_key_has_tag(key, strlen(key));
+        snprintf(key, LINK_KEY_MAX, tagged ? "%s%s:dlock:%s" : "{%s%s}:%s", prefix, name, part);
     }
 }
 
@@ -304,7 +352,8 @@ void link_stand_in(const char *text, const char *socket, char *to, size_t room)
     dlocki_url url = {0};
     to[0] = '\0';
     if (dlocki_url_parse(text, &url, NULL) &&
-        3 * (url.username_length + url.password_length) + strlen(path) + 64 < room) {
+        3 * (url.username_length + url.password_length + DLOCK_KEY_MAX) + strlen(path) + 64 <
+            room) {
         to += sprintf(to, "unix://");
         to = link_code(to, url.username, url.username_length);
         if (url.has_password) {
@@ -312,7 +361,9 @@ void link_stand_in(const char *text, const char *socket, char *to, size_t room)
             to = link_code(to, url.password, url.password_length);
         }
         bool nobody = to[-1] == '/';
-        sprintf(to, "%s%s?db=%d", nobody ? "" : "@", path, (int)url.database);
+        to += sprintf(to, "%s%s?db=%d%s", nobody ? "" : "@", path, (int)url.database,
+                      url.prefix[0] != '\0' ? "&prefix=" : "");
+        link_code(to, url.prefix, strlen(url.prefix));
     }
     dlocki_wipe(&url, sizeof url);
 }

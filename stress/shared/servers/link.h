@@ -17,6 +17,9 @@ int link_servers(const char *url);
 /* As link_open, for one of those servers. */
 redisContext *link_open_nth(const char *url, int nth, int timeout_ms, char *why, size_t room);
 
+/* As link_open, for the "host:port" that a cluster names in a redirection. NULL on failure. */
+redisContext *link_open_at(const char *url, const char *address, int timeout_ms);
+
 bool link_is_quorum(const char *url);
 
 /* Calls `visit` with each URL of a quorum, or once with any other URL. */
@@ -26,8 +29,20 @@ void link_each_url(const char *url, void (*visit)(const char *url));
  * because a redis:// URL can lead into a cluster. */
 bool link_is_plain(const char *url);
 
-/* The URL of a socket, "unix://" and a path, that stands in for the server of `url`: with the user,
- * the password and the database of that. "" if it is none, or does not fit. */
+/* DLOCK_IF_HELD. It is here because the tests plant their bugs only in this copy of the library. */
+extern const char link_if_held[];
+
+/* The URL's ?prefix=, or "". The text is valid until the next call. */
+const char *link_prefix(const char *url);
+
+enum { LINK_KEY_MAX = 2048 };
+
+/* The key of a lock as the server stores it. With a `part` such as "fence", it is the name of that
+ * helper key instead, which has the same slot in a cluster. */
+void link_key(const char *prefix, const char *name, const char *part, char key[LINK_KEY_MAX]);
+
+/* The URL of a socket, "unix://" and a path, that stands in for the server of `url`: with its user,
+ * password, database and prefix. "" if it is none, or does not fit. */
 void link_stand_in(const char *url, const char *socket, char *to, size_t room);
 
 /* Do these bytes of a client run one of the library's acquire scripts, or its release script? */

@@ -86,6 +86,15 @@ uint32_t tape_left(const struct tape *tape)
     return tape->room - atomic_load_explicit(&tape->count, memory_order_relaxed);
 }
 
+void fault_tape_append(struct fault_tape *tape, const struct fault_note *note)
+{
+    uint32_t count = atomic_load(&tape->count);
+    if (count < tape->room) {
+        tape->notes[count] = *note;
+        atomic_store(&tape->count, count + 1);
+    }
+}
+
 /* ------------------------------------------------------------------------------------- store */
 
 static const struct store_cell *store_cell(const struct store *store, uint64_t word)

@@ -67,6 +67,9 @@ void tape_append(struct tape *tape, const struct note *note);
 /* How many more notes fit. */
 uint32_t tape_left(const struct tape *tape);
 
+/* A full tape drops the note. */
+void fault_tape_append(struct fault_tape *tape, const struct fault_note *note);
+
 /* False: turned away. */
 bool store_read(struct store *store, int process, uint64_t fence, uint64_t *value);
 bool store_write(struct store *store, int process, uint64_t fence, uint64_t value);

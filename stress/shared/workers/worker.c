@@ -2,6 +2,7 @@
 
 #include "dlock.h"
 #include "stress/shared/program/program.h"
+#include "stress/shared/workers/counter.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -14,6 +15,8 @@ enum {
     LONG_HOLD_LEASES = 32,   /* so often a key is held beyond one lease, with renewals  */
     SEVERAL_ONE_IN = 4,      /* of the holds: may write more than once                  */
     DIRECT_ONE_IN = 4,
+    GUARDED_ONE_IN = 4,      /* of the keys: they have counters on the server, too      */
+    OWNER_MAX = 64,
     WRITER_ONE_IN = 5,       /* of the requests, if locks are shared                    */
     STRUCK_LEAVING_ONE_IN = 8,
     NOTES_MAX = 128,         /* of one round, at most                                   */
@@ -43,6 +46,8 @@ static struct worker {
     char name[WORKER_KEY_MAX];
     uint64_t fence;
     int seat;                   /* as in struct presence                 */
+    bool guards;                /* it writes its counter on the server   */
+    char owner[OWNER_MAX];      /* a copy: only the server may reject it */
     int64_t until;              /* the end of the validity, as last seen */
     pthread_mutex_t asking_mutex;
     bool waited;                /* WAITING has been noted for this ask   */
@@ -227,6 +232,9 @@ static bool ask(dlock_factory *factory, enum manner manner)
     int holders = options.holders == 1 ? 0 : options.holders;
     me.seat = holders == 0 ? SEAT_ALONE : seat;
     me.fence = dlock_fence(&lock);
+    me.guards =
+        me.work->counter_url != NULL && me.seat != SEAT_READER && me.key % GUARDED_ONE_IN == 0;
+    snprintf(me.owner, sizeof me.owner, "%s", dlock_owner(&lock));
     me.until = validity_end();
     be_at(HOLDING);
     struct note what = note_of(NOTE_ENTERED);
@@ -342,10 +350,40 @@ static void write_fenced(bool taken, uint64_t before)
     tape_grow(me.tape);
 }
 
+static int counter_seat(void)
+{
+    return me.seat == SEAT_ALONE ? 0 : me.seat;
+}
+
+static uint64_t read_guarded(void)
+{
+    uint64_t value = 0;
+    if (me.guards && !counter_read(me.work, me.key, counter_seat(), &value)) {
+        me.guards = false;
+        note(NOTE_GUARDED, GUARDED_FAILED);
+    }
+    return value;
+}
+
+/* A write without a reply may still arrive. So it is the last one of this hold. */
+static void write_guarded(uint64_t before)
+{
+    if (me.guards) {
+        struct note what = note_of(NOTE_GUARDED);
+        what.before = before;
+        what.code =
+            (int)counter_write(me.work, me.key, counter_seat(), me.owner, before + 1, &what.after);
+        what.until = now_us();
+        tape_append(me.tape, &what);
+        me.guards = what.code == GUARDED_WRITTEN;
+    }
+}
+
 /* A little work between the reading and the writing, of both ledgers; the lock is asked before it,
  * as a careful program does, and nothing more can be done: the process may be stopped just then. */
 static bool read_modify_write(int64_t hold_us)
 {
+    uint64_t guarded = read_guarded();
     uint64_t fenced = 0;
     uint64_t plain = atomic_load(&me.witness->ledger[me.key]);
     bool taken = store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &fenced);
@@ -359,20 +397,26 @@ static bool read_modify_write(int64_t hold_us)
     atomic_store(&me.place->exposed, 0);
     write_plainly(plain);
     write_fenced(taken, fenced);
+    write_guarded(guarded);
     return true;
 }
 
-/* A sharer only reads. The store must accept its fence, even after other sharers have joined. */
+/* A sharer only reads the ledger. The store must accept its fence, even after other sharers have
+ * joined. The holder of a seat also writes that seat's counter. */
 static bool read_only(int64_t hold_us)
 {
+    uint64_t guarded = read_guarded();
     uint64_t value = 0;
     if (!still_inside()) {
         return false;
     }
+    atomic_store(&me.place->exposed, me.guards ? now_us() : 0);
     sleep_us(hold_us);
+    atomic_store(&me.place->exposed, 0);
     if (!store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &value)) {
         write_fenced(false, value);
     }
+    write_guarded(guarded);
     return true;
 }
 

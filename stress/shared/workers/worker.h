@@ -9,6 +9,8 @@ enum { LIMITS_MAX = 8 };
 
 struct work {
     const char *url;
+    const char *counter_url;   /* the same server without a proxy; NULL = no guarded writes */
+    const char *url_prefix;    /* its ?prefix=; needed only with `counter_url` */
     const char *prefix;   /* of the keys; and the name of every connection */
     int processes;
     int keys;
