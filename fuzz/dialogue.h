@@ -9,7 +9,8 @@
  *     .        time passes, up to the library's next timer or for a second
  *
  * A VALUE is +status, -error, :integer, _ for nil, [VALUE|VALUE], or else a string, in which ~ is
- * CR LF and ^ is LF. Lengths are added here, so that a mutation leaves the reply well-formed. */
+ * CR LF, ^ is LF and & is +. Lengths are added here, so that a mutation leaves the reply
+ * well-formed. */
 #ifndef FUZZ_DIALOGUE_H
 #define FUZZ_DIALOGUE_H
 
@@ -70,7 +71,7 @@ static void dialogue_scalar(struct dialogue *world, struct fuzz_input *line, boo
         if (is_string && (c == '~' || c == '^')) {
             dialogue_put(world, c == '~' ? "\r\n" : "\n", c == '~' ? 2 : 1);
         } else {
-            dialogue_put(world, &c, 1);
+            dialogue_put(world, is_string && c == '&' ? "+" : &c, 1);
         }
     }
     if (type == '_' && world->length == at + 1) {
@@ -412,6 +413,8 @@ static void dialogue_try(struct fuzz_input input)
         "redis+cluster://n0:7000",
         "redis://q0 redis://q1 redis://q2?abstain_ms=0",
         "redis://server?replicas=1",
+        "redis://server?prefix=a*",
+        "redis://user:secret@server/1",
     };
     struct dialogue world = {.input = input, .now = 1000000, .said = malloc(DIALOGUE_SAID)};
     const dlock_config config = {.alloc = dialogue_alloc, .free = dialogue_free, .user = &world};
