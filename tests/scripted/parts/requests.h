@@ -74,7 +74,7 @@ static inline void request_look(const struct request *request, struct seen *seen
         assert_true(word_is(request, 3, "NX") && word_is(request, 4, "PX"));
         word_copy(request, 2, seen->owner, sizeof seen->owner);
         seen->expiry_ms = number_at(request, 5);
-    } else if (seen->kind == DLOCKI_COMMAND_SUBSCRIBE) {
+    } else if (seen->kind == DLOCKI_COMMAND_SUBSCRIBE && request->count > 1) {
         word_copy(request, 1, seen->owner, sizeof seen->owner);
     }
 }
