@@ -4,6 +4,7 @@
  * connection gets the lowest free number.
  *
  *     acquire  extend  release  list  describe  query     only the first letter counts
+ *     bID  fID   begin or finish the job with this id
  *     1VALUE   the server sends a reply on connection 1
  *     1!       the server closes that connection
  *     .        time passes, up to the library's next timer or for a second
@@ -349,10 +350,25 @@ static void dialogue_acquire(struct dialogue *world, dlock_factory *factory, dlo
     }
 }
 
+/* An attempt, or that the job is done, must be what a server has said. */
+static void dialogue_job(struct dialogue *world, dlock_lock *lock, struct fuzz_input line)
+{
+    bool finishes = fuzz_byte(&line) == 'f';
+    char *id = fuzz_copy(line.at, line.left, 1);
+    int attempt = finishes ? dlock_once_finish(lock, id, 1) - 1 : dlock_once_begin(lock, id, 0);
+    char said[24];
+    snprintf(said, sizeof said, ":%d\r\n", attempt);
+    FUZZ_CHECK(attempt == -1 || (dialogue_has_said(world, said) && dlock_is_acquired(lock)));
+    FUZZ_CHECK(attempt == -1 || (id[0] != 0 && strlen(id) <= DLOCK_ONCE_ID_MAX));
+    FUZZ_CHECK(attempt >= 0 || dlock_why(lock)->code != DLOCK_OK);
+    free(id);
+}
+
 static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_lock *lock)
 {
     const dlocki_audience audience = {dialogue_listed, NULL, world, NULL, 0};
-    int call = *fuzz_until(&world->input, '\n').at;
+    const struct fuzz_input line = fuzz_until(&world->input, '\n');
+    int call = *line.at;
     dlock_error error = {0};
     char reply[24];
     world->key_length = 0;
@@ -360,6 +376,8 @@ static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_
         dialogue_acquire(world, factory, lock);
     } else if (call == 'e') {
         (void)dlock_extend(lock, 0);
+    } else if (call == 'b' || call == 'f') {
+        dialogue_job(world, lock, line);
     } else if (call == 'r') {
         (void)dlock_release(lock);
     } else {

@@ -70,7 +70,8 @@ SET-UPS
 KEYS
     The key K is a plain string, so dlock can share a lock with any library that uses SET NX PX and
     compare-and-delete. dlock also stores {K}:fence, {K}:queue and, with a label, {K}:label. If K
-    already has a hash tag, they are named K:dlock:fence and so on.
+    already has a hash tag, they are named K:dlock:fence and so on. dlock_once_begin() adds {K}:once
+    for the running job, and {K}:once:ID for the record of each job.
 
     With config.prefix or ?prefix=, K is the prefix followed by the program's key. Only dlock_key()
     shows K: all other calls, events and listings use keys without the prefix. The prefix is literal

@@ -9,6 +9,7 @@ REVISION HISTORY
            New: config.prefix and ?prefix= put a prefix before every key; dlock_key returns both.
            A planned failover under Sentinel pauses commands for up to 2 s, and loses no lock.
            New: DLOCK_IF_HELD guards a write. In C++: dlock::recursive_mutex, mutex::key and owner.
+           New: dlock_once_begin and dlock_once_finish, for a job that must succeed once.
     0.5.0  The factory keeps the state of a lock, so a handle may be dropped, copied, moved, or kept
            after dlock_close. New: dlock_move and config.reserve_locks. Beyond 64 locks an acquire
            can allocate. BUSY and TIMEOUT say so if the same factory holds the lock.

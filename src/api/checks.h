@@ -236,8 +236,40 @@ static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
     return lock;
 }
 
+static const char *dlocki_job_fault(const dlocki_record *lock, const dlocki_job *job)
+{
+    if (job->id == NULL || job->id[0] == 0 || strlen(job->id) > DLOCK_ONCE_ID_MAX) {
+        return "The id must have 1 to " DLOCKI_QUOTED(DLOCK_ONCE_ID_MAX) " bytes.";
+    }
+    if (job->remember_ms < 0 || job->remember_ms > DLOCK_EXPIRY_MAX_MS) {
+        return "remember_ms must be 0 to 30 days.";
+    }
+    if (lock->_options.holders != 0) {
+        return "A job needs an exclusive lock: readers and seats could run it at the same time.";
+    }
+    if (lock->_factory->quorums != NULL) {
+        return "A quorum cannot record a job: its servers could disagree on whether it is done.";
+    }
+    if (lock->_phase == DLOCKI_PHASE_DEGRADED) {
+        return "The lock is degraded: only the server knows whether a job is done.";
+    }
+    return lock->_plain != DLOCKI_PLAIN_NO ? "A job needs a server that allows scripts." : NULL;
+}
+
+/* Notes the job of an extend, or that it has none. Returns what is wrong with the call, or NULL. */
+static const char *dlocki_extend_aim(dlocki_record *lock, const dlocki_request *request)
+{
+    lock->_subject.job = request->subject != NULL ? request->subject->job : NULL;
+    if (request->lease_ms == 0) {
+        return lock->_subject.job != NULL ? dlocki_job_fault(lock, lock->_subject.job) : NULL;
+    }
+    return dlocki_expiry_is_legal(request->lease_ms)
+               ? dlocki_margin_fault(lock->_options.margin_ms, request->lease_ms, false)
+               : "The expiry must be 0, or 3 ms to 30 days.";
+}
+
 /* Checks a call about a lock that the handle should hold. `lock` is its record, or NULL. */
-static inline bool dlocki_held_check(dlock_lock *handle, const dlocki_record *lock, int names,
+static inline bool dlocki_held_check(dlock_lock *handle, dlocki_record *lock, int names,
                                      const dlocki_request *request)
 {
     int phase = lock != NULL ? lock->_phase : handle->_last_phase;
@@ -260,10 +292,8 @@ static inline bool dlocki_held_check(dlock_lock *handle, const dlocki_record *lo
                                                 : "The handle holds no lock. " DLOCKI_SAYS_CLOSED;
     } else if (lock->_caller != NULL) {
         fault = DLOCKI_SAYS_COPY;
-    } else if (request->call == DLOCKI_EVENT_EXTEND && lease_ms != 0) {
-        fault = dlocki_expiry_is_legal(lease_ms)
-                    ? dlocki_margin_fault(lock->_options.margin_ms, lease_ms, false)
-                    : "The expiry must be 0, or 3 ms to 30 days.";
+    } else if (request->call == DLOCKI_EVENT_EXTEND) {
+        fault = dlocki_extend_aim(lock, request);
     }
     if (fault == NULL && lease_ms != 0) {
         fault = dlocki_layout_fault(lock->_factory, request->call, 0, lease_ms);

@@ -35,8 +35,8 @@ static void dlocki_step_add(dlocki_round *round, size_t at, const dlocki_query *
     dlocki_step *step = &round->steps[at];
     dlock_options options = DLOCK_INIT;
     dlocki_use use;
-    const dlocki_subject subject = {
-        NULL, &step->info, query != NULL ? &step->query : NULL, &step->cause, -1, false, false};
+    dlocki_query *own = query != NULL ? &step->query : NULL;
+    const dlocki_subject subject = {NULL, &step->info, own, &step->cause, -1, false, false, NULL};
     dlocki_request request = dlocki_key_request(
         query != NULL ? DLOCKI_EVENT_QUERY : DLOCKI_EVENT_INSPECT, round->factory, key, &options);
     if (query != NULL) {

@@ -52,6 +52,14 @@ public:
     {
         return dlock_release_after(get(), delay.count);
     }
+    int once_begin(detail::text id, detail::milliseconds remember) noexcept
+    {
+        return dlock_once_begin(get(), detail::job_id(id).bytes, remember.count);
+    }
+    bool once_finish(detail::text id, detail::milliseconds remember) noexcept
+    {
+        return dlock_once_finish(get(), detail::job_id(id).bytes, remember.count);
+    }
 
     /* This object is empty afterwards. The release goes on if you drop the result. */
     pending<result> release_async()

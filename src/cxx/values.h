@@ -62,6 +62,17 @@ struct text {
     size_t size;
 };
 
+/* The id of a job, as a C string. An invalid one becomes "", so that the C functions report it. */
+struct job_id {
+    explicit job_id(text id) noexcept
+    {
+        if (id.size > 0 && id.size < sizeof bytes && !std::memchr(id.data, 0, id.size)) {
+            std::memcpy(bytes, id.data, id.size);
+        }
+    }
+    char bytes[DLOCK_ONCE_ID_MAX + 1] = {};
+};
+
 /* Any std::chrono::duration, rounded up to milliseconds. A negative one becomes 0, because -1 would
  * mean forever. The longest ones, such as hours::max(), do not overflow. */
 struct milliseconds {

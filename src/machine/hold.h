@@ -101,7 +101,12 @@ static unsigned dlocki_extend_replied(dlocki_record *lock, const dlocki_event *i
     if (in->verdict->flags == 0 || (renewal && in->now >= lock->_valid_until)) {
         return dlocki_lose(lock, in);
     }
-    if (lock->_phase == DLOCKI_PHASE_LEAVE) {
+    if (lock->_phase == DLOCKI_PHASE_EXTEND && lock->_subject.job != NULL) {
+        if (!in->verdict->has_attempt) {
+            return dlocki_command_fail(lock, in, DLOCK_PROTOCOL);
+        }
+        lock->_subject.job->attempt = in->verdict->attempt;
+    } else if (lock->_phase == DLOCKI_PHASE_LEAVE) {
         bool holds = (in->traits & DLOCKI_TRAIT_LEAVE_HOLDS) != 0;
         return (holds ? DLOCKI_GO(HELD) : DLOCKI_GO(RELEASED)) | dlocki_finish(lock, true);
     }

@@ -32,6 +32,7 @@ typedef struct dlocki_subject {
     int32_t seat;          /* INSPECT: -1 = the whole lock                       */
     bool watches;          /* INSPECT: repeat it until it differs from *info     */
     bool forces;           /* BREAK: even if the key holds data                  */
+    dlocki_job *job;       /* valid only in the phase EXTEND; NULL = none        */
 } dlocki_subject;
 
 /* The state of one lock. It belongs to the factory; the program's dlock_lock only names it. */

@@ -71,6 +71,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.seat = lock->_seat;
         command.mark = lock->_mark;
         command.forces = lock->_subject.forces;
+        command.job = lock->_phase == DLOCKI_PHASE_EXTEND ? lock->_subject.job : NULL;
     }
     command.holders = lock->_options.holders;
     command.plain = lock->_plain;

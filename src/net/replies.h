@@ -118,8 +118,11 @@ static void dlocki_say_verdict(const dlocki_node *node, const dlocki_flight *fli
                                const dlocki_verdict *verdict, dlock_error *why)
 {
     dlocki_say_cause(node, why, verdict->cause);
-    if (verdict->cause == DLOCKI_CAUSE_DENIED && flight->kind != DLOCKI_COMMAND_EXTEND &&
-        flight->kind != DLOCKI_COMMAND_RELEASE) {   /* their texts need the space */
+    if (flight->script == 1u << DLOCKI_SCRIPT_ONCE &&
+        (verdict->cause == DLOCKI_CAUSE_DENIED || verdict->cause == DLOCKI_CAUSE_OTHER_TYPE)) {
+        dlocki_append(why, " A job also uses the keys {KEY}:once and {KEY}:once:ID.");
+    } else if (verdict->cause == DLOCKI_CAUSE_DENIED && flight->kind != DLOCKI_COMMAND_EXTEND &&
+               flight->kind != DLOCKI_COMMAND_RELEASE) { /* their texts need the space */
         dlocki_name_keys(flight->lock, why);
     } else if (verdict->cause == DLOCKI_CAUSE_SCRIPTLESS && !DLOCKI_HOLDS(flight->lock->_phase)) {
         dlocki_append(why,

@@ -56,6 +56,14 @@ typedef struct dlocki_query {
     bool is_single;        /* it is not sent again after a connection has failed           */
 } dlocki_query;
 
+/* A call of dlock_once_begin or dlock_once_finish. */
+typedef struct dlocki_job {
+    const char *id;
+    bool finishes;
+    int64_t remember_ms;
+    int attempt;   /* from the reply; 0 = the job is done */
+} dlocki_job;
+
 /* How a lock is released where scripts are forbidden, in the order in which they are tried. */
 enum dlocki_plain { DLOCKI_PLAIN_NO, DLOCKI_PLAIN_DELEX, DLOCKI_PLAIN_DELIFEQ };
 
@@ -76,12 +84,13 @@ typedef struct dlocki_command {
     char letter;        /* the kind of the ticket to write or to remove; 0 = none */
     int32_t holders;    /* as in the options; 0 = alone                           */
     bool seated;        /* EXTEND, INSPECT: it is about `seat`                    */
+    bool forces;        /* BREAK: even if the key holds data                      */
     int32_t seat;
     uint32_t mark;      /* BREAK: the number of the mark to leave; 0 = none       */
     int64_t score;      /* of an earlier ticket; 0 = none; or NEEDS_NO_CLOCK      */
     const char *owner;
     const char *label;  /* ASK, EXTEND; NULL: none                                */
-    bool forces;        /* BREAK: even if the key holds data                      */
+    const dlocki_job *job;   /* EXTEND; NULL = none                               */
     dlocki_query *query;   /* QUERY                                               */
     uint64_t lift;      /* EXTEND: a fence for the server to remember; 0 = none   */
     int plain;          /* EXTEND, RELEASE: enum dlocki_plain                     */
@@ -96,7 +105,8 @@ typedef struct dlocki_command {
     size_t key_length;
 } dlocki_command;
 
-/* The longest command: a script, four keys, an owner, numbers and their frames. */
+/* The longest command: a script, four keys, an owner, numbers and their frames. That of a job has
+ * six keys, but a far shorter script. */
 #define DLOCKI_COMMAND_BYTES (DLOCKI_SCRIPT_MAX + 4 * (DLOCK_KEY_MAX + 32) + 512)
 /* The send buffer must fit a handshake and two commands. */
 typedef char
@@ -166,8 +176,8 @@ static inline void dlocki_put_owner(dlocki_out *out, const char *owner)
     dlocki_put_end(out, 5 + DLOCKI_OWNER_LENGTH);
 }
 
-static inline void dlocki_put_helper(dlocki_out *out, const dlocki_command *command,
-                                     const char *head, const char *tail)
+static DLOCKI_HOT void dlocki_put_helper(dlocki_out *out, const dlocki_command *command,
+                                         const char *head, const char *tail)
 {
     size_t before = head[0] != 0;   /* "{" or nothing */
     size_t behind = strlen(tail);
@@ -198,7 +208,9 @@ static inline int dlocki_script_of(const dlocki_command *command)
     case DLOCKI_COMMAND_ADOPT:
         return DLOCKI_SCRIPT_ADOPT;
     case DLOCKI_COMMAND_EXTEND:
-        return command->holders != 0 ? DLOCKI_SCRIPT_PROLONG : DLOCKI_SCRIPT_EXTEND;
+        return command->job != NULL    ? DLOCKI_SCRIPT_ONCE
+               : command->holders != 0 ? DLOCKI_SCRIPT_PROLONG
+                                       : DLOCKI_SCRIPT_EXTEND;
     case DLOCKI_COMMAND_RELEASE:
         return dlocki_releases_by_extend(command) ? DLOCKI_SCRIPT_EXTEND : DLOCKI_SCRIPT_RELEASE;
     case DLOCKI_COMMAND_INSPECT:
@@ -247,6 +259,21 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
         dlocki_put_words(out, "fence\r\n");   /* the two names differ only in this word */
     }
     if (key_count == 2 || key_count == 4) {
+        dlocki_put_helper(out, command, names->head, names->label);
+    }
+}
+
+/* The same for once.lua. After K Q F come the running job, the job's record, and perhaps L. */
+static void dlocki_put_once(dlocki_out *out, const dlocki_command *command, const char *id,
+                            bool labelled, size_t argument_count)
+{
+    const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
+    char record[DLOCK_ONCE_ID_MAX + 16];
+    (void)snprintf(record, sizeof record, "%s:%s", names->once, id);
+    dlocki_put_script(out, command, 5 + labelled, argument_count);
+    dlocki_put_helper(out, command, names->head, names->once);
+    dlocki_put_helper(out, command, names->head, record);
+    if (labelled) {
         dlocki_put_helper(out, command, names->head, names->label);
     }
 }
@@ -337,16 +364,23 @@ static void dlocki_put_release(dlocki_out *out, const dlocki_command *command)
 static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
 {
     const char *label = command->label != NULL && !command->detour.split ? command->label : "";
-    const char kind[2] = {command->letter, 0};
+    const dlocki_job *job = command->job;
+    char kind[32] = {command->letter, 0};
     bool adopts = command->kind == DLOCKI_COMMAND_ADOPT;
     bool lifts = command->lift != 0 || command->reads_mark;
-    size_t count = command->keep_ms != 0        ? 6
-                   : command->seated || lifts   ? 5
-                   : command->exactly || adopts ? 4
-                   : label[0] != 0              ? 3
-                                                : 2;
+    size_t count = command->keep_ms != 0                       ? 6
+                   : command->seated || lifts                  ? 5
+                   : command->exactly || adopts || job != NULL ? 4
+                   : label[0] != 0                             ? 3
+                                                               : 2;
     int keys = command->holders != 0 || adopts || lifts || count == 6 ? 3 : 1;
-    dlocki_put_script(out, command, keys + (label[0] != 0), count);
+    if (job != NULL) {
+        (void)snprintf(kind, sizeof kind, "%s %lld", job->finishes ? "finish" : "begin",
+                       (long long)job->remember_ms);
+        dlocki_put_once(out, command, job->id, label[0] != 0, count);
+    } else {
+        dlocki_put_script(out, command, keys + (label[0] != 0), count);
+    }
     dlocki_put_owner(out, command->owner);
     dlocki_put_number(out, command->expiry_ms);
     if (count >= 3) {
@@ -414,6 +448,10 @@ static void dlocki_put_query(dlocki_out *out, const dlocki_command *command)
 static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *command)
 {
     bool scans = command->query->script == DLOCKI_SCRIPT_SCAN;
+    if (command->query->script == DLOCKI_SCRIPT_ONCE) {   /* the argument is a job's id */
+        dlocki_put_once(out, command, command->query->argument, false, 0);
+        return;
+    }
     dlocki_put_script(out, command, scans ? 0 : 4, scans ? 2 : 1);
     dlocki_put_text(out, command->query->argument);
 }

@@ -43,12 +43,14 @@ typedef struct dlocki_helpers {
     const char *queue;
     const char *fence;
     const char *label;   /* this key exists only if the holder has a label */
+    const char *once;    /* the running job; with ":ID" after it, the record of a job */
 } dlocki_helpers;
 
 static const dlocki_helpers *dlocki_helpers_of(const char *key, size_t length)
 {
-    static const dlocki_helpers plain = {"{", "}:queue", "}:fence", "}:label"};
-    static const dlocki_helpers tagged = {"", ":dlock:queue", ":dlock:fence", ":dlock:label"};
+    static const dlocki_helpers plain = {"{", "}:queue", "}:fence", "}:label", "}:once"};
+    static const dlocki_helpers tagged = {"", ":dlock:queue", ":dlock:fence", ":dlock:label",
+                                          ":dlock:once"};
     return dlocki_key_has_tag(key, length) ? &tagged : &plain;
 }
 

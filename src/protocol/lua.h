@@ -15,6 +15,10 @@
 /* The first value in a reply of extend that has the mark of a break. */
 #define DLOCKI_LUA_MARKED 4
 
+/* The first value in a reply of once, and the limit of the second. */
+#define DLOCKI_LUA_JOB 5
+#define DLOCKI_LUA_ATTEMPT_MAX 1000000000
+
 /* Flags in a BUSY reply. */
 #define DLOCKI_LUA_FOREIGN_HOLDER 1   /* the holder uses another library */
 #define DLOCKI_LUA_NOT_SUBSCRIBED 2   /* the caller's inbox is not subscribed on this server */
@@ -1073,6 +1077,46 @@ static const char dlocki_lua_join[] =
       "call('PTTL', lock_key)\n"
     "return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)\n";
 
+/* src/scripts/once.lua */
+static const char dlocki_lua_once[] =
+    DLOCKI_INCLUDE_PRELUDE
+    /* Extends an exclusive lock, and then counts an attempt at a job, or records it as done. */
+    /* KEYS: lock, queue, fence, the running job, the job's record; label if there is one. */
+    /* ARGV: as for extend, but the fourth is 'begin MS' or 'finish MS': how long to remember. */
+    /* Replies {JOB, the attempt or 0 for done}, or as extend if the lock is not held. */
+    /* Without ARGV it only reads, and replies {1 if done or else 0, the running job or ''}. */
+    /* A record is "done" or "attempts owner", and the running job is "owner attempt id". */
+    /* The extend has written, so a full server allows the rest, and WAIT covers a repetition. */
+    "local owner, running_key, record_key = ARGV[1], KEYS[4], KEYS[5]\n"
+    "if not owner then\n"
+      "return {call('GET', record_key) == 'done' and 1 or 0, call('GET', running_key) or ''}\n"
+    "end\n"
+
+    "local function extend()\n"
+      DLOCKI_INCLUDE_EXTEND
+    "end\n"
+    "local held = extend()\n"
+    "if held ~= 1 then return held end\n"
+
+    "local verb, span = string.match(ARGV[4], '(%l+) (%d+)')\n"
+    "if verb == 'finish' then\n"
+      "call('DEL', running_key, record_key)\n"
+      "if span ~= '0' then call('SET', record_key, 'done', 'PX', span) end\n"
+      "return {5, 0}\n"  /* JOB */
+    "end\n"
+
+    "local record = call('GET', record_key) or '0 '\n"
+    "if record == 'done' then return {5, 0} end\n"  /* JOB */
+    "local before, last = string.match(record, '^(%d+) (.*)')\n"
+    "if not before then return {err = 'WRONGTYPE The record of this job holds other data.'} end\n"
+    /* ATTEMPT_MAX */
+    "local attempt = math.min(before + (last == owner and 0 or 1), 1000000000)\n"
+    "local id = string.sub(record_key, #running_key + 2)\n"
+    "span = span + math.max(call('PTTL', lock_key), 0)\n"
+    "call('SET', running_key, owner .. ' ' .. attempt .. ' ' .. id, 'PX', span)\n"
+    "call('SET', record_key, attempt .. ' ' .. owner, 'PX', span)\n"
+    "return {5, attempt}\n"  /* JOB */;
+
 /* src/scripts/shared/trim_fence.lua */
 static const char dlocki_lua_trim_fence[] =
     /* The lock is about to be deleted, so fence_key need not outlast the rest of its lease: */
@@ -1373,6 +1417,7 @@ static const char *const dlocki_lua_included[] = {
 #define DLOCKI_LUA_EXTEND_SHA1 "730af58055307c11296aafadf5d82e7404128c72"
 #define DLOCKI_LUA_INSPECT_SHA1 "ed598e94110ad54cd9aab2ffeed08df2ef79302c"
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
+#define DLOCKI_LUA_ONCE_SHA1 "082905daca46e6465e6fe75e004400891a34aa59"
 #define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
 #define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
 #define DLOCKI_LUA_SCAN_SHA1 "d2ef70a10561aa45e12ec10d756fdfa8c4617e06"

@@ -16,6 +16,7 @@ enum dlocki_script_name {
     DLOCKI_SCRIPT_BREAK,
     DLOCKI_SCRIPT_SCAN,
     DLOCKI_SCRIPT_CLIENTS,
+    DLOCKI_SCRIPT_ONCE,
     DLOCKI_SCRIPTS
 };
 
@@ -34,6 +35,7 @@ static const struct dlocki_script {
     {DLOCKI_LUA_BREAK_SHA1, dlocki_lua_break},
     {DLOCKI_LUA_SCAN_SHA1, dlocki_lua_scan},
     {DLOCKI_LUA_CLIENTS_SHA1, dlocki_lua_clients},
+    {DLOCKI_LUA_ONCE_SHA1, dlocki_lua_once},
 };
 
 /* Writes a source with the files that it includes, without a NUL, and returns the length. If `to`

@@ -32,6 +32,7 @@ typedef struct dlocki_verdict {
     bool foreign;        /* HELD, SEEN: the holder uses another library                    */
     bool unheard;        /* HELD: our inbox is not subscribed on this server               */
     bool requeued;       /* HELD: our ticket was missing, and was added again              */
+    bool has_attempt;    /* FLAGS: the extend has carried a job                            */
     int32_t seat;        /* GRANTED, SEEN: -1 = none                                       */
     int64_t holders;     /* SEEN                                                           */
     int64_t waiters;     /* SEEN                                                           */
@@ -42,6 +43,7 @@ typedef struct dlocki_verdict {
     const char *label;   /* the same                                                       */
     size_t label_length;
     int cause;           /* enum dlocki_cause                                              */
+    int attempt;         /* at that job; 0 = it is done                                    */
 } dlocki_verdict;
 
 typedef struct dlocki_error_class {
@@ -345,9 +347,9 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
                        !dlocki_is_owner(verdict->owner, verdict->owner_length);
 }
 
-/* An extend has succeeded on a server with the mark of a break. `score` receives the mark's sum,
- * and `lease_ms` the time until its end, which is negative if that has passed. */
-static void dlocki_judge_mark(const dlocki_reply *reply, dlocki_verdict *verdict)
+/* An extend has succeeded with a job, or on a server with the mark of a break. `score` receives the
+ * mark's sum, and `lease_ms` the time until its end, which is negative if that has passed. */
+static void dlocki_judge_extended(const dlocki_reply *reply, dlocki_verdict *verdict)
 {
     const int64_t *v = reply->values;
     if (reply->count == 3 && reply->texts == 0 && v[0] == DLOCKI_LUA_MARKED && v[1] > 0 &&
@@ -356,6 +358,12 @@ static void dlocki_judge_mark(const dlocki_reply *reply, dlocki_verdict *verdict
         verdict->flags = 1;
         verdict->score = v[1];
         verdict->lease_ms = v[2];
+    } else if (reply->count == 2 && reply->texts == 0 && v[0] == DLOCKI_LUA_JOB && v[1] >= 0 &&
+               v[1] <= DLOCKI_LUA_ATTEMPT_MAX) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;
+        verdict->flags = 1;
+        verdict->has_attempt = true;
+        verdict->attempt = (int)v[1];
     }
 }
 
@@ -480,7 +488,7 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
             verdict.kind = DLOCKI_VERDICT_FLAGS;
             verdict.flags = reply->values[0];
         } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
-            dlocki_judge_mark(reply, &verdict);
+            dlocki_judge_extended(reply, &verdict);
         }
         break;
     }

@@ -10,6 +10,10 @@ FENCE_EXHAUSTED = 3
 -- The first value in a reply of extend that has the mark of a break.
 MARKED = 4
 
+-- The first value in a reply of once, and the limit of the second.
+JOB = 5
+ATTEMPT_MAX = 1000000000
+
 -- Flags in a BUSY reply.
 FOREIGN_HOLDER = 1   -- the holder uses another library
 NOT_SUBSCRIBED = 2   -- the caller's inbox is not subscribed on this server

@@ -156,14 +156,42 @@ for page in guide README; do
     run 60 dlock break backup
 done
 
+# --- a job that runs once
+
+script migrate <<'END'
+echo "$NAME$DLOCK_ATTEMPT" >>"$work/steps"
+[ "$NAME" != failing ]
+END
+script server <<'END'
+echo serving >>"$work/steps"
+END
+new_scene
+for host in failing second late; do
+    run 60 env -C "$work" RELEASE=v41 NAME=$host sh guide-3.sh
+done
+same 'once: a failed job is taken over, and servers start only after it' \
+    "$(xargs <"$work/steps")" 'failing1 second2 serving serving'
+new_scene
+touch "$work/crashing.busy"
+spawn crashing ./guide-4.c.program
+check 'once in C: the first process works' until_true 60 have_worked crashing
+crash "$pid"
+rm "$work/crashing.busy"
+redis del migrate >/dev/null # as the end of its lease would
+for host in second late; do
+    run 60 env NAME=$host "$work/guide-4.c.program"
+done
+same 'once in C: the second takes over, and the third skips the job' \
+    "$status $(workers)$(cat "$out")" '0 crashing second'
+
 # --- a leader
 
 new_scene
 touch "$work/a.busy" "$work/b.busy"
-spawn a ./guide-4.c.program
+spawn a ./guide-5.c.program
 check 'a leader: the first process leads' until_true 60 have_worked a
 first=$pid
-spawn b ./guide-4.c.program
+spawn b ./guide-5.c.program
 check 'a leader: the second waits' until_true 60 has_waiters leader 1
 left=0
 check 'a leader: the lease is renewed' until_true 30 is_renewed leader
@@ -257,7 +285,7 @@ same 'a pause: the later writes are intact' \
 # --- DLOCK_IF_HELD
 
 for url in "$DLOCK_URL" "$DLOCK_URL?prefix=staging:"; do
-    run 60 env DLOCK_URL="$url" sh -e "$work/guide-3.sh"
+    run 60 env DLOCK_URL="$url" sh -e "$work/guide-4.sh"
 done
 same 'if held: the command adds 10, also with a prefix' "$status $(redis get balance)" '0 20'
 # This redis-cli removes the lock before each command.
@@ -266,14 +294,14 @@ script losing/redis-cli <<'END'
 "$work/bin/redis-cli" del account:42 >/dev/null
 exec "$work/bin/redis-cli" "$@"
 END
-run 60 env PATH="$work/losing:$PATH" sh -e "$work/guide-3.sh"
+run 60 env PATH="$work/losing:$PATH" sh -e "$work/guide-4.sh"
 same 'if held: it writes nothing after a loss' "$(grep -c ^LOST "$out") $(redis get balance)" '1 20'
-run 60 "$work/guide-5.c.program"
+run 60 "$work/guide-6.c.program"
 same 'if held: the program writes' "$status $(cat "$out") $(redis get balance)" '0 OK 0'
 
 # --- a prefix
 
-as_tenant() { run 60 env DLOCK_URL="unix://tenant:pw@$socket" sh -e "$work/guide-4.sh"; }
+as_tenant() { run 60 env DLOCK_URL="unix://tenant:pw@$socket" sh -e "$work/guide-5.sh"; }
 # shellcheck disable=SC2016 # the backquotes are Markdown
 patterns=$(sed -n 's/.* needs the key patterns `\(.*\)` and `\(.*\)`\.$/\1 \2/p' docs/guide.md)
 redis acl setuser tenant on '>pw' +@all '&*' "${patterns% *}" >/dev/null
@@ -287,7 +315,7 @@ same 'a prefix: the patterns suffice, and the command gets both keys' \
 # --- a lock inside a lock
 
 new_scene
-run 60 env -C "$work" NAME=inner sh -e guide-5.sh
+run 60 env -C "$work" NAME=inner sh -e guide-6.sh
 same 'reentering: the inner command runs' "$status $(workers)" '0 inner'
 
 echo "$passed passed, $failed failed"

@@ -31,6 +31,21 @@ inline void a_lock_is_released_at_the_end_of_its_block(scene &s)
     CHECK(lock.release_after(std::chrono::hours(1)) && s.lease("orders:42") > 3000000);
 }
 
+inline void a_job_runs_once(scene &s)
+{
+    const dlock::factory locks = s.open();
+    const std::string id = "v1";
+    dlock::lock lock = locks.acquire("k", dlock::options().expiry(ms(AMPLE_MS)));
+    CHECK(lock.once_begin(id, std::chrono::hours(1)) == 1);
+    CHECK(lock.once_finish("v1", std::chrono::hours(1)) && s.lease("{k}:once:v1") > 3000000);
+    CHECK(lock.once_begin(id, ms(0)) == 0);
+    for (const std::string &invalid : {std::string(), std::string(65, 'x'), id + '\0'}) {
+        CHECK(lock.once_begin(invalid, ms(0)) == -1 && lock.error() == DLOCK_ARGUMENT);
+    }
+    CHECK(lock.once_begin(std::string(64, 'x'), ms(0)) == 1);
+    CHECK(!lock.once_finish(nullptr, ms(0)) && lock);
+}
+
 inline void locks_move_and_outlive_their_factory(scene &s)
 {
     std::vector<dlock::lock> all;

@@ -8,6 +8,7 @@ int main()
 {
     static const CMUnitTest tests[] = {
         TEST(a_lock_is_released_at_the_end_of_its_block),
+        TEST(a_job_runs_once),
         TEST(locks_move_and_outlive_their_factory),
         TEST(keys_and_labels_are_taken_as_they_are),
         TEST(no_duration_turns_into_a_default_or_into_forever),

@@ -166,7 +166,7 @@ static void a_redirect_is_not_followed(void **state)
     quorum_end();
 }
 
-static void several_holders_and_adopt_are_rejected(void **state)
+static void several_holders_adopt_and_jobs_are_rejected(void **state)
 {
     (void)state;
     dlock_factory *factory = quorum_begin("...", 1);
@@ -177,6 +177,8 @@ static void several_holders_and_adopt_are_rejected(void **state)
     assert_no(dlock_adopt(factory, lock, "k", GHOST, ONCE), lock, DLOCK_ARGUMENT);
     assert_int_equal(the_world.connects, 0);
     assert_yes(dlock_acquire(factory, lock, "k", WITH(.holders = 1)), lock);
+    assert_no(dlock_once_begin(lock, "v1", 0) != -1, lock, DLOCK_ARGUMENT);
+    assert_mentions(dlock_why(lock)->text, "quorum");
     quorum_end();
 }
 
@@ -587,7 +589,7 @@ int main(void)
         cmocka_unit_test(
             a_name_that_leads_to_another_of_the_servers_for_a_while_only_loses_its_vote),
         cmocka_unit_test(a_redirect_is_not_followed),
-        cmocka_unit_test(several_holders_and_adopt_are_rejected),
+        cmocka_unit_test(several_holders_adopt_and_jobs_are_rejected),
         cmocka_unit_test(a_server_counts_only_if_its_replicas_confirm),
         cmocka_unit_test(restarted_servers_grant_nothing_while_an_earlier_lease_may_run),
         cmocka_unit_test(the_uptime_is_rounded_down),

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { REQUEST_WORDS = 14 };
+enum { REQUEST_WORDS = 15 };
 
 /* The words lie where they came, and end with their lengths; a CR stands behind each. */
 struct request {
@@ -78,7 +78,7 @@ static inline int64_t word_number(const struct request *request, int i)
 
 #include "tests/support/scripts.h"
 
-enum { SCRIPTS = 8 };
+enum { SCRIPTS = 9 };
 
 static const struct script {
     int kind; /* enum dlocki_command_kind */
@@ -94,6 +94,7 @@ static const struct script {
     {DLOCKI_COMMAND_ASK, 3, SCRIPT_TEXT(JOIN), DLOCKI_LUA_JOIN_SHA1},
     {DLOCKI_COMMAND_EXTEND, 3, SCRIPT_TEXT(PROLONG), DLOCKI_LUA_PROLONG_SHA1},
     {DLOCKI_COMMAND_ADOPT, 3, SCRIPT_TEXT(ADOPT), DLOCKI_LUA_ADOPT_SHA1},
+    {DLOCKI_COMMAND_EXTEND, 5, SCRIPT_TEXT(ONCE), DLOCKI_LUA_ONCE_SHA1},
 };
 
 /* The script that it runs; NULL: none of the library's. */

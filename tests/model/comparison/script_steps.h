@@ -38,6 +38,10 @@ static void line_script(struct line *line, const char *sum, int lock)
     }
     if (script->keys == 4) {
         line_key(line, lock, "label");
+    } else if (script->keys == 5) {
+        int length = (int)strlen(helper_formats[lock]) - 2;
+        line_add(line, "%.*sonce", length, helper_formats[lock]);
+        line_add(line, "%.*sonce:v%d", length, helper_formats[lock], pick(2));
     }
     if (!both.own_clock) {
         line_add(line, "%lld", (long long)(both.clock_us / 1000000));
@@ -120,15 +124,23 @@ static void step_release(int lock)
     ask_both(&line, NO_LEASE);
 }
 
+/* Half of them carry a job, whose record outlasts the sequence. */
 static void step_extend(int lock)
 {
+    static const char *const jobs[] = {"begin 86400000", "begin 86400000", "finish 86400000",
+                                       "finish 0"};
     struct line line = {0};
     int owner = likely_holder(lock);
+    bool has_job = one_in(2);
     char name[64];
     owner_name(owner, name);
-    line_script(&line, DLOCKI_LUA_EXTEND_SHA1, lock);
+    line_script(&line, has_job ? DLOCKI_LUA_ONCE_SHA1 : DLOCKI_LUA_EXTEND_SHA1, lock);
     line_add(&line, "%s", name);
     line_add(&line, "%d", 5000 + pick(200000));
+    if (has_job) {
+        line_add(&line, "%s", "");
+        line_add(&line, "%s", jobs[pick(4)]);
+    }
     ask_both(&line, NO_LEASE);
 }
 

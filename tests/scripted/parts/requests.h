@@ -65,7 +65,8 @@ static inline void request_look(const struct request *request, struct seen *seen
         int keys = (int)number_at(request, 2);   /* there may be one more, for the label */
         bool extends = seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_ADOPT;
         bool labels = seen->kind == DLOCKI_COMMAND_ASK && request->count == 3 + keys + 7;
-        int least = extends && request->count >= 3 + keys + 5 ? 3 : script->keys;   /* a fence */
+        bool has_fence = extends && request->count >= 3 + keys + 5;
+        int least = has_fence && script->keys < 3 ? 3 : script->keys;
         assert_in_range(keys, least,
                         least + (extends || labels || seen->kind == DLOCKI_COMMAND_RELEASE));
         seen->whole = word_is(request, 0, "EVAL");

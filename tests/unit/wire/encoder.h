@@ -279,6 +279,9 @@ static void the_whole_script_stands_where_its_sha1_stood(void **state)
         if (strcmp(scripts[i].sum, DLOCKI_LUA_JOIN_SHA1) == 0 ||
             strcmp(scripts[i].sum, DLOCKI_LUA_PROLONG_SHA1) == 0) {
             command.holders = 5;
+        } else if (strcmp(scripts[i].sum, DLOCKI_LUA_ONCE_SHA1) == 0) {
+            static const dlocki_job job = {.id = "v1", .remember_ms = 1};
+            command.job = &job;
         }
         empty();
         assert_true(dlocki_put_command(&out, &command));
@@ -327,6 +330,9 @@ static void the_longest_command_fits_its_limit(void **state)
     for (i = 0; i < COUNT(scripts); i++) {
         assert_true(strlen(scripts[i].text) <= DLOCKI_SCRIPT_MAX);
     }
+    /* With the largest DLOCK_KEY_MAX, the two further keys of a job take the script's room. */
+    assert_true(strlen(SCRIPT_TEXT(ONCE)) + 2 * (1024 + 32 + DLOCK_ONCE_ID_MAX) <=
+                DLOCKI_SCRIPT_MAX);
     /* a handshake of the longest kind, and a script, both twice */
     assert_true(2 * (2 * DLOCKI_SECRET_MAX + DLOCKI_NAME_MAX + 256 + DLOCKI_COMMAND_BYTES) <=
                 DLOCKI_OUT_MAX);

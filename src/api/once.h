@@ -1,0 +1,29 @@
+/* dlock_once_begin and dlock_once_finish. Each is an extend that carries a job, so it has the rules
+ * of an extend for losses, lost replies, replicas and callbacks. */
+#pragma once
+#include "base/config.h"
+#include "base/errors.h"
+#include "protocol/commands.h"
+#include "api/checks.h"
+#include "api/verbs.h"
+
+/* Returns the attempt, 0 if the job is done, or -1. */
+static int dlocki_once(dlock_lock *lock, const char *id, bool finishes, int64_t remember_ms)
+{
+    dlocki_job job = {id, finishes, remember_ms, -1};
+    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_EXTEND, 0);
+    dlocki_subject subject = DLOCK_INIT;
+    subject.job = &job;
+    request.subject = &subject;
+    return dlocki_perform(lock, &request) ? job.attempt : -1;
+}
+
+DLOCK_DEF int dlock_once_begin(dlock_lock *lock, const char *id, int64_t remember_ms)
+{
+    return dlocki_once(lock, id, false, remember_ms != 0 ? remember_ms : DLOCK_EXPIRY_MAX_MS);
+}
+
+DLOCK_DEF bool dlock_once_finish(dlock_lock *lock, const char *id, int64_t remember_ms)
+{
+    return dlocki_once(lock, id, true, remember_ms) == 0;
+}

@@ -1,0 +1,252 @@
+/* dlock_once_begin and dlock_once_finish: the record of a job, which only the holder changes. */
+#include "tests/engine/features/clients.h"
+
+enum { REMEMBER = 60000 };
+
+#define JOB_RECORD "{k}:once:v1"
+
+static dlock_lock *job_holder(const dlock_config *config, const dlock_options *options)
+{
+    struct call *call = arrive_with(config, options);
+    assert_true(holds(call));
+    return &call->lock;
+}
+
+/* A new client holds the lock, begins the job, and releases the lock without finishing. */
+static int next_attempt(const char *id)
+{
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    int attempt = dlock_once_begin(lock, id, REMEMBER);
+    assert_yes(dlock_release(lock), lock);
+    return attempt;
+}
+
+static void assert_job_fails(dlock_lock *lock, const char *id, int64_t remember_ms, int code,
+                             const char *words)
+{
+    assert_no(dlock_once_begin(lock, id, remember_ms) != -1, lock, code);
+    assert_says(dlock_why(lock), words);
+    assert_no(dlock_once_finish(lock, id, remember_ms), lock, code);
+}
+
+static int job_teardown(void **state)
+{
+    static const char *const keys[] = {"{k}:once", JOB_RECORD, "{k}:once:v2"};
+    for (size_t i = 0; i < COUNT(keys); i++) {
+        world_delete(&the_world, keys[i]);
+    }
+    return scene_teardown(state);
+}
+
+static void a_job_that_is_done_is_skipped_until_its_record_expires(void **state)
+{
+    (void)state;
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
+    assert_yes(dlock_once_finish(lock, "v1", REMEMBER), lock);
+    assert_int_equal(seen_count(EXTEND), 2);
+    assert_null(world_find(&the_world, "{k}:once"));
+    assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 0);
+    assert_yes(dlock_release(lock), lock);
+    run(REMEMBER - 1000);
+    assert_int_equal(next_attempt("v1"), 0);
+    assert_int_equal(next_attempt("v2"), 1);
+    run(1000);
+    assert_int_equal(next_attempt("v1"), 1);
+}
+
+static void each_holder_counts_one_attempt_and_a_finish_with_0_forgets_them(void **state)
+{
+    (void)state;
+    assert_int_equal(next_attempt("v1"), 1);
+    dlock_lock *lock = job_holder(NULL, OPTIONS(.no_fence = true));
+    assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 2);
+    assert_int_equal(dlock_once_begin(lock, "v2", REMEMBER), 1);
+    assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 2);
+    assert_yes(dlock_once_finish(lock, "v1", 0), lock);
+    assert_null(world_find(&the_world, JOB_RECORD));
+    assert_yes(dlock_release(lock), lock);
+    assert_int_equal(next_attempt("v1"), 1);
+    world_delete(&the_world, JOB_RECORD);
+    model_set(&the_world, 0, JOB_RECORD, strlen(JOB_RECORD), "1000000000 dl1-", AGES);
+    assert_int_equal(next_attempt("v1"), 1000000000);
+}
+
+static void an_attempt_is_remembered_beyond_the_lease_and_always_expires(void **state)
+{
+    (void)state;
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    assert_int_equal(dlock_once_begin(lock, "v1", 1), 1);
+    assert_int_equal(world_lease(&the_world, JOB_RECORD), LEASE + 1 - LATENCY);
+    assert_int_equal(world_lease(&the_world, "{k}:once"), LEASE + 1 - LATENCY);
+    assert_int_equal(dlock_once_begin(lock, "v1", 0), 1);
+    assert_true(world_lease(&the_world, JOB_RECORD) == LEASE + DLOCK_EXPIRY_MAX_MS - LATENCY);
+}
+
+static void a_holder_that_has_lost_its_lock_changes_no_record(void **state)
+{
+    (void)state;
+    for (int finishes = 0; finishes < 2; finishes++) {
+        dlock_lock *late = job_holder(NULL, ONCE);
+        assert_int_equal(dlock_once_begin(late, "v1", REMEMBER), 2 * finishes + 1);
+        run(LEASE);
+        dlock_lock *next = job_holder(NULL, ONCE);
+        assert_no(finishes ? dlock_once_finish(late, "v1", REMEMBER)
+                           : dlock_once_begin(late, "v1", REMEMBER) != -1,
+                  late, DLOCK_LOST);
+        assert_int_equal(dlock_once_begin(next, "v1", REMEMBER), 2 * finishes + 2);
+        assert_yes(dlock_release(next), next);
+        assert_job_fails(next, "v1", REMEMBER, DLOCK_LOST, "released");
+    }
+}
+
+static void a_lost_reply_counts_no_attempt_twice(void **state)
+{
+    (void)state;
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    world_fault(&the_world, FAULT_CLOSE_AFTER, EXTEND);
+    assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
+    world_fault(&the_world, FAULT_DROP_REPLY, EXTEND)->times = 0;
+    assert_job_fails(lock, "v1", REMEMBER, DLOCK_UNREACHABLE, "");
+    the_world.fault_count = 0;
+    assert_yes(dlock_once_finish(lock, "v1", REMEMBER), lock);
+    assert_string_equal(world_holder(&the_world, JOB_RECORD), "done");
+}
+
+/* The renewal has the same key and owner, and its reply is an ordinary 1. */
+static void a_job_and_a_renewal_do_not_get_each_others_command_or_reply(void **state)
+{
+    (void)state;
+    dlock_lock *lock = job_holder(NULL, RENEWED);
+    reply_late(EXTEND, 100);
+    (void)seen_next(EXTEND);
+    assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
+    world_delete(&the_world, JOB_RECORD);
+    run(2 * LEASE);
+    assert_yes(dlock_extend(lock, 0), lock);
+    assert_null(world_find(&the_world, JOB_RECORD));
+}
+
+static void a_reply_without_a_valid_attempt_does_not_mean_done(void **state)
+{
+    (void)state;
+    static const char *const replies[] = {":1\r\n", "*2\r\n:5\r\n:-1\r\n", "*2\r\n:4\r\n:0\r\n",
+                                          "*2\r\n:5\r\n:4294967296\r\n", "*2\r\n:5\r\n$1\r\n0\r\n"};
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    for (size_t i = 0; i < COUNT(replies); i++) {
+        world_answer(&the_world, EXTEND, replies[i]);
+        assert_no(dlock_once_begin(lock, "v1", REMEMBER) != -1, lock, DLOCK_PROTOCOL);
+    }
+}
+
+static void replicas_must_confirm_an_attempt_and_a_success(void **state)
+{
+    (void)state;
+    world_switches(&the_world)->replicas = 1;
+    dlock_lock *lock = job_holder(&(dlock_config){.replicas = 1}, ONCE);
+    world_switches(&the_world)->replicas = 0;
+    assert_job_fails(lock, "v1", REMEMBER, DLOCK_UNREACHABLE, "replicas");
+    world_switches(&the_world)->replicas = 1;
+    assert_yes(dlock_once_finish(lock, "v1", REMEMBER), lock);
+}
+
+static void a_full_server_records_a_job_and_a_replica_does_not_say_done(void **state)
+{
+    (void)state;
+    struct model_switches *switches = world_switches(&the_world);
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    switches->out_of_memory = true;
+    assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
+    assert_yes(dlock_once_finish(lock, "v1", REMEMBER), lock);
+    switches->out_of_memory = false;
+    switches->read_only = true;
+    assert_job_fails(lock, "v1", REMEMBER, DLOCK_UNREACHABLE, "replica");
+    switches->read_only = false;
+}
+
+static void the_label_lasts_as_long_as_the_lease_that_a_job_has_extended(void **state)
+{
+    (void)state;
+    dlock_lock *lock = job_holder(NULL, OPTIONS(.expiry_ms = LEASE, .label = "worker"));
+    run(LEASE / 2);
+    assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
+    assert_int_equal(world_lease(&the_world, "k"), LEASE - LATENCY);
+    assert_int_equal(world_lease(&the_world, "{k}:label"), LEASE - LATENCY);
+}
+
+static void a_record_has_the_slot_of_a_key_with_a_hash_tag(void **state)
+{
+    (void)state;
+    dlock_lock *lock = new_handle();
+    assert_yes(dlock_acquire(first_factory(), lock, "a{b}", ONCE), lock);
+    assert_yes(dlock_once_finish(lock, "v1", SETTLE), lock);
+    assert_string_equal(world_holder(&the_world, "a{b}:dlock:once:v1"), "done");
+}
+
+static void other_data_in_the_record_is_refused(void **state)
+{
+    (void)state;
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    world_hold(&the_world, JOB_RECORD, AGES);
+    assert_no(dlock_once_begin(lock, "v1", REMEMBER) != -1, lock, DLOCK_REFUSED);
+    assert_says(dlock_why(lock), ":once:ID");
+    assert_string_equal(world_holder(&the_world, JOB_RECORD), "somebody else");
+}
+
+static void an_invalid_id_or_time_is_refused(void **state)
+{
+    (void)state;
+    char id[DLOCK_ONCE_ID_MAX + 2] = "";
+    assert_job_fails(new_handle(), "v1", REMEMBER, DLOCK_ARGUMENT, "holds no lock");
+    assert_int_equal(dlock_once_begin(NULL, "v1", REMEMBER), -1);
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    assert_job_fails(lock, NULL, REMEMBER, DLOCK_ARGUMENT, "1 to 64 bytes");
+    assert_job_fails(lock, id, REMEMBER, DLOCK_ARGUMENT, "1 to 64 bytes");
+    memset(id, 'x', sizeof id - 1);
+    assert_job_fails(lock, id, REMEMBER, DLOCK_ARGUMENT, "1 to 64 bytes");
+    assert_job_fails(lock, "v1", -1, DLOCK_ARGUMENT, "30 days");
+    assert_job_fails(lock, "v1", DLOCK_EXPIRY_MAX_MS + 1, DLOCK_ARGUMENT, "30 days");
+    assert_int_equal(seen_count(EXTEND), 0);
+    assert_yes(dlock_once_finish(lock, id + 1, 0), lock);
+}
+
+static void a_lock_that_cannot_protect_a_record_is_refused(void **state)
+{
+    (void)state;
+    static const int32_t sharing[] = {READER, 2};
+    for (size_t i = 0; i < COUNT(sharing); i++) {
+        dlock_lock *lock = job_holder(NULL, OPTIONS(.holders = sharing[i]));
+        assert_job_fails(lock, "v1", REMEMBER, DLOCK_ARGUMENT, "exclusive");
+        assert_yes(dlock_release(lock), lock);
+    }
+    world_answer(&the_world, ASK, SAYS_LATER);
+    dlock_lock *degraded = job_holder(NULL, OPTIONS(.fail_open = true));
+    assert_job_fails(degraded, "v1", REMEMBER, DLOCK_ARGUMENT, "degraded");
+    struct model_switches *switches = world_switches(&the_world);
+    switches->no_scripts = switches->has_set_ifeq = switches->has_delifeq = true;
+    dlock_lock *plain = job_holder(NULL, OPTIONS(.no_fence = true));
+    assert_job_fails(plain, "v1", REMEMBER, DLOCK_ARGUMENT, "scripts");
+}
+
+#define JOB_SCENE(test) cmocka_unit_test_setup_teardown(test, scene_setup, job_teardown)
+
+static int once_tests(void)
+{
+    const struct CMUnitTest tests[] = {
+        JOB_SCENE(a_job_that_is_done_is_skipped_until_its_record_expires),
+        JOB_SCENE(each_holder_counts_one_attempt_and_a_finish_with_0_forgets_them),
+        JOB_SCENE(an_attempt_is_remembered_beyond_the_lease_and_always_expires),
+        JOB_SCENE(a_holder_that_has_lost_its_lock_changes_no_record),
+        JOB_SCENE(a_lost_reply_counts_no_attempt_twice),
+        JOB_SCENE(a_job_and_a_renewal_do_not_get_each_others_command_or_reply),
+        JOB_SCENE(a_reply_without_a_valid_attempt_does_not_mean_done),
+        JOB_SCENE(replicas_must_confirm_an_attempt_and_a_success),
+        JOB_SCENE(a_full_server_records_a_job_and_a_replica_does_not_say_done),
+        JOB_SCENE(the_label_lasts_as_long_as_the_lease_that_a_job_has_extended),
+        JOB_SCENE(a_record_has_the_slot_of_a_key_with_a_hash_tag),
+        JOB_SCENE(other_data_in_the_record_is_refused),
+        JOB_SCENE(an_invalid_id_or_time_is_refused),
+        JOB_SCENE(a_lock_that_cannot_protect_a_record_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
