@@ -126,6 +126,7 @@ static void hand_hold(struct hand *hand)
     hand->copy = *hand->lock;
     hand->leave_at = world->now + pick(world, span + 1);
     hand->acts_at = one_in(world, 4) ? world->now + pick(world, span + 1) : hand->leave_at;
+    job_draw(hand);
 }
 
 void hand_told(dlock_lock *lock, bool answer, void *user)
@@ -357,6 +358,10 @@ static void hand_act(struct hand *hand)
         hand_rest(hand, MS, client->expiry_scale_ms * MS);
     } else if (hand->doing == IDLE) {
         hand_ask(hand);
+    } else if (job_is_due(hand)) {
+        hand_begin(hand, EXTENDING);
+        hand->extended = true;
+        hand_told(hand->lock, job_act(hand), hand);
     } else if (world->now < least(hand->stays_until, world->calm_at) && hand->renews &&
                dlock_is_acquired(hand->lock)) {
         hand->acts_at = least(hand->stays_until, world->calm_at);

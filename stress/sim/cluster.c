@@ -99,19 +99,21 @@ void cluster_settle(struct world *world, int lock, int shard)
  * left, and takes a millisecond. */
 static bool move_key(struct world *world, int lock)
 {
-    static const char *const names[] = {NULL, "queue", "fence", "label"};
+    static const char *const names[] = {NULL,   "queue",  "fence", "label",
+                                        "once", "once:a", "once:b"};
+    int count = world->jobs.run ? 5 + JOBS : 4;
     const struct slot *slot = &world->cluster.slots[lock];
     struct server *from = &world->servers[slot->source];
     struct server *to = &world->servers[slot->target];
     int64_t ahead_us = server_clock(to, world->now) - server_clock(from, world->now);
-    int first = (int)pick(world, 4);
-    for (int i = first; i < first + 4; i++) {
-        struct model_key *key = server_own_key(world, from, lock, names[i % 4]);
+    int first = (int)pick(world, count);
+    for (int i = first; i < first + count; i++) {
+        struct model_key *key = server_own_key(world, from, lock, names[i % count]);
         if (key != NULL) {
             tell(world, "%s moves to server %d", key->key, to->number);
             key = model_key_move(from->model, to->model, key);
             key->ends += key->ends != MODEL_NEVER && ahead_us != 0 ? ahead_us / MS + 1 : 0;
-            cluster_settle(world, lock, names[i % 4] == NULL ? to->number : slot->home);
+            cluster_settle(world, lock, names[i % count] == NULL ? to->number : slot->home);
             return true;
         }
     }

@@ -333,6 +333,9 @@ static void print_table(void)
            counts->handed_over);
     printf("           %" PRIu64 " beside another holder, %" PRIu64 " adopted\n", counts->joined,
            counts->adopted);
+    printf("jobs       %" PRIu64 " done, %" PRIu64 " skipped, %" PRIu64 " taken over, %" PRIu64
+           " repeated after a loss of data\n",
+           counts->jobs_done, counts->jobs_skipped, counts->jobs_taken_over, counts->jobs_repeated);
     printf("handles    %" PRIu64 " moved, %" PRIu64 " dropped, %" PRIu64 " reclaimed; %" PRIu64
            " used after the release, %" PRIu64 " after the close\n",
            counts->moved, counts->dropped, counts->reclaimed, counts->stale, counts->outlived);

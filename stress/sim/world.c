@@ -127,6 +127,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->last_pid = 0;
     world->socket_count = 0;
     draw_setup(world, kind);
+    jobs_begin(world);
     scale_ms = draw_scale_ms(world);
     longest_us = LONGEST * scale_ms * MS;
     world->calm_at = most(2 * SECOND, scale_ms * MS * between(world, 5, 30));

@@ -52,6 +52,7 @@ check '--seeds: a verdict' says '^verdict: good'
 check '--seeds: all faults strike' says ' slow-callback [1-9]'
 check '--seeds: all states of the machine' says '12 of 12 states'
 check '--seeds: handles are used in every way' says '^handles( +[1-9][0-9]* [a-z ,;]+){5}$'
+check '--seeds: jobs are done, skipped and taken over' says '^jobs( +[1-9][0-9]* [a-z ]+,){3}'
 check '--seeds: some with sentinels' says '^sentinels  50 more lives'
 
 run 300 "$sim" --seeds 40
@@ -160,6 +161,8 @@ finds deafness 's/^\( *\)\(factory->inbox\.\|inbox->\)stale = true;/\1(void)0;/'
 finds untruth '/^static .* dlocki_answer_collect/,/^}/{
     s/^    if (/&false \&\& /
     }'
+finds forgetful 's/job->finishes ? "finish" : "begin"/"begin"/; s/\(true, remember_ms)\) == 0/\1 >= 0/'
+check 'forgetful: a job that is done starts again' says 'again, which is recorded as done'
 finds first-vote '/^static void dlocki_votes_count/,/^}/{
     s/dlocki_votes_close_at(node, &best)/best.votes > 0 \&\& best.witness == 0 ? 0 : &/
     }' --sentinels
