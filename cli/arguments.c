@@ -11,7 +11,7 @@
 #include <string.h>
 
 #define MS_MAX INT64_C(1000000000000)
-enum { LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS = 5000 };
+enum { LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS = 5000, REMEMBER_MS = 86400000 };
 
 /* Long options without a letter. */
 enum {
@@ -20,6 +20,8 @@ enum {
     OPTION_ON_LOST,
     OPTION_JSON,
     OPTION_KEEP,
+    OPTION_ONCE,
+    OPTION_REMEMBER,
     OPTION_HOLDERS,
     OPTION_NO_SCRIPTS,
     OPTION_INSECURE,
@@ -67,6 +69,10 @@ static const struct option names[] = {
     {"grace", required_argument, NULL, OPTION_GRACE},
     {"max-hold", required_argument, NULL, OPTION_MAX_HOLD},
     {"on-lost", required_argument, NULL, OPTION_ON_LOST},
+    {"o", required_argument, NULL, OPTION_ON_LOST},   /* these two are older than --once */
+    {"on", required_argument, NULL, OPTION_ON_LOST},
+    {"once", required_argument, NULL, OPTION_ONCE},
+    {"remember", required_argument, NULL, OPTION_REMEMBER},
     {"no-scripts", no_argument, NULL, OPTION_NO_SCRIPTS},
     {"insecure", no_argument, NULL, OPTION_INSECURE},
     {"json", no_argument, NULL, OPTION_JSON},
@@ -195,6 +201,20 @@ static char *move_secret(char *argument)
     return copy;
 }
 
+static void read_once_option(struct settings *settings, int option, char **argv)
+{
+    switch (option) {
+    case OPTION_ONCE:
+        settings->once = optarg;
+        break;
+    case OPTION_REMEMBER:
+        settings->remember_ms = read_time("--remember", optarg, 0);
+        break;
+    default:
+        refuse_option(option, argv);
+    }
+}
+
 static void read_long_option(struct settings *settings, int option, char **argv)
 {
     switch (option) {
@@ -250,7 +270,7 @@ static void read_long_option(struct settings *settings, int option, char **argv)
         settings->force = true;
         break;
     default:
-        refuse_option(option, argv);
+        read_once_option(settings, option, argv);
     }
 }
 
@@ -465,6 +485,9 @@ const char *reenter_conflict(const struct settings *settings)
         return "cannot be combined with --keep or --max-hold, because the enclosing dlock decides "
                "when the lock ends";
     }
+    if (settings->once != NULL) {
+        return "cannot be combined with --once, because only the holder can record a job";
+    }
     return NULL;
 }
 
@@ -482,6 +505,35 @@ static void check_job(const struct settings *settings)
     if (settings->label != NULL && settings->action != ACTION_RUN &&
         settings->action != ACTION_HOLD) {
         usage("--label works only with a command, or with hold");
+    }
+}
+
+/* An empty id is an error: it is usually a variable that is not set. */
+static void check_once(const struct settings *settings)
+{
+    if (settings->once == NULL) {
+        if (settings->remember_ms >= 0) {
+            usage("--remember works only with --once");
+        }
+        return;
+    }
+    if (settings->once[0] == '\0' || strlen(settings->once) > DLOCK_ONCE_ID_MAX) {
+        usage("--once needs an id of 1 to %d bytes", DLOCK_ONCE_ID_MAX);
+    }
+    if (settings->remember_ms > DLOCK_EXPIRY_MAX_MS) {
+        usage("--remember must be at most 30 days");
+    }
+    if (settings->action != ACTION_RUN) {
+        usage("--once works only with a command");
+    }
+    if (settings->keep_ms > 0) {
+        usage("--once cannot be combined with --keep, which would not let another host take over");
+    }
+    if (wants_sharing(settings)) {
+        usage("--once needs an exclusive lock, or two holders could run the job at the same time");
+    }
+    if (settings->no_scripts) {
+        usage("--once needs scripts, so --no-scripts is not possible");
     }
 }
 
@@ -540,6 +592,7 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     *settings = (struct settings){.wait_ms = DLOCK_FOREVER,
                                   .lease_ms = LEASE_MS,
                                   .grace_ms = -1,
+                                  .remember_ms = -1,
                                   .max_locks = -1,
                                   .busy_status = STATUS_BUSY,
                                   .title = argv[0],
@@ -572,6 +625,8 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     check_holders(settings);
     check_status(settings);
     check_job(settings);
+    check_once(settings);
+    settings->remember_ms = settings->remember_ms >= 0 ? settings->remember_ms : REMEMBER_MS;
     if (settings->grace_ms < 0) {
         settings->grace_ms = settings->lease_ms / 4 < GRACE_MS ? settings->lease_ms / 4 : GRACE_MS;
     } else if (settings->grace_ms > settings->lease_ms / 2) {

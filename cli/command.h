@@ -20,6 +20,7 @@
  *   help         has the text of --help         launch     sets variables, and executes
  *   outer        finds an enclosing dlock       outer_text parses $DLOCK_OUTER
  *   reenter      runs under that dlock's lock
+ *   once         begins and records a job       once_record  reads the records of jobs
  *   slips        refuses a guessed action       proc_text  parses the files of /proc */
 #ifndef COMMAND_H
 #define COMMAND_H
@@ -37,7 +38,7 @@ enum {
     STATUS_USAGE = 64,
     STATUS_NO_SERVER = 69,
     STATUS_SYSTEM = 71,       /* no process, no descriptor, no memory                           */
-    STATUS_LOST = 75,         /* while the command ran                                          */
+    STATUS_LOST = 75,         /* while the command ran; or --once has not recorded its success  */
     STATUS_REFUSED = 77,
     STATUS_CANNOT_RUN = 126,
     STATUS_NOT_FOUND = 127,
@@ -65,6 +66,8 @@ struct settings {
     int64_t wait_ms;      /* 0 = one attempt; DLOCK_FOREVER. With --keep: only for the server   */
     int64_t lease_ms;
     int64_t keep_ms;      /* --keep; 0 = release the lock when the command ends                 */
+    const char *once;     /* --once: the job's id; NULL = not given                             */
+    int64_t remember_ms;  /* --remember                                                         */
     int64_t grace_ms;     /* from TERM to KILL                                                  */
     int64_t max_hold_ms;  /* --max-hold; 0 = no limit                                           */
     int32_t seats;        /* --holders; 0 = not given                                           */

@@ -8,7 +8,7 @@ function __dlock_operands
         switch $words[1]
             case -{,n,s,v,x}{u,w,E,c} --url --wait --conflict-exit-code --command --lease \
                 --keep --on-lost --grace --holders --match --max-locks --url-file --label \
-                --max-hold
+                --max-hold --once --remember
                 set -e words[1]
             case --
                 break
@@ -65,6 +65,8 @@ complete $option -l holders -x -d 'Allow this number of holders at a time'
 complete $option -l reenter -d 'Run under the lock of an enclosing dlock'
 complete $option -l lease -x -d 'The lock expires this soon if the host dies'
 complete $option -l keep -x -d 'Keep the lock after the command has succeeded'
+complete $option -l once -x -d 'Skip the command if this job is done'
+complete $option -l remember -x -d 'How long a success of --once counts'
 complete $option -l on-lost -x -a 'term kill ignore' -d 'If the lock is lost'
 complete $option -l grace -x -d 'Time from TERM to KILL'
 complete $option -l max-hold -x -d 'End the command after this time'

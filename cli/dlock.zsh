@@ -14,6 +14,8 @@ local -a options_of_dlock=(
     '--reenter[run under the lock of an enclosing dlock]'
     '--lease=[the lock expires this soon if the host dies]:time:'
     '--keep=[keep the lock after the command has succeeded]:time:'
+    '--once=[skip the command if this job is done]:id:'
+    '--remember=[how long a success of --once counts]:time:'
     '--on-lost=[what happens to the command if the lock is lost]:signal:(term kill ignore)'
     '--grace=[time from TERM to KILL]:time:'
     '--max-hold=[end the command after this time]:time:'
@@ -45,7 +47,7 @@ local -i first
 for ((first = 2; first < CURRENT; first++)); do
     case $words[first] in
     --) ((first++)); break ;;
-    -(|[nsvx])[uwEc] | --(url-file|label|max-hold) | \
+    -(|[nsvx])[uwEc] | --(url-file|label|max-hold|once|remember) | \
         --(url|wait|conflict-exit-code|command|lease|keep|on-lost|grace|holders|match|max-locks))
         ((first++))
         ;;

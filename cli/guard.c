@@ -27,7 +27,7 @@ enum { MARGIN_PART = 20 };
 /* The state of the guard process. */
 struct watch {
     struct guard guard;   /* a copy of dlock's, with the other end of the socket */
-    struct settings settings;   /* guard.settings, with a key that is not in argv */
+    struct settings settings;   /* guard.settings, with texts that are not in argv */
     struct relay relay;
     struct takeover takeover;
     struct some detached;
@@ -310,7 +310,8 @@ static bool see_job_through(struct watch *watch)
     }
     aim_tripwire(&watch->guard, 0);
     read_orders(watch);
-    takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0);
+    takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0,
+                    has_succeeded && !must_end);
     if (must_end && !survivors && watch->detached.count > 0) {
         complain("the command was interrupted, so dlock has also ended its detached %s",
                  name_some(watch->detached).text);
@@ -362,6 +363,7 @@ static void become_guard(struct watch *watch, void (*execute)(void *), void *use
     watch->is_parent = is_first;
     watch->settings = *settings;
     watch->settings.key = allocated(strdup(settings->key));
+    watch->settings.once = settings->once != NULL ? allocated(strdup(settings->once)) : NULL;
     watch->guard.settings = &watch->settings;
     set_title(settings, GUARD_NAME);
     const int own[] = {STDERR_FILENO, watch->guard.socket, watch->guard.tripwire[0],

@@ -4,6 +4,7 @@
 #include "label.h"
 #include "library.h"
 #include "line.h"
+#include "once_record.h"
 #include "reenter.h"
 #include "system.h"
 #include "text.h"
@@ -293,19 +294,23 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
     }
 }
 
-bool holder_open(struct holder *holder, const struct settings *settings, int *status)
+/* False: `status` is the exit status, and nothing needs closing. */
+static bool prepare_factory(struct holder *holder, int *status)
 {
-    struct signal signal;
+    const struct settings *settings = holder->settings;
     dlock_error error;
     dlock_config config = {
         .on_event = on_event, .user = holder, .tls_insecure = settings->insecure};
-    int64_t began = clock_ms();
-    memset(holder, 0, sizeof *holder);
-    holder->settings = settings;
     holder->factory = dlock_open(settings->url, &config, &error);
     if (holder->factory == NULL) {
         complain("%s", error.text);
         *status = status_of(settings, error.code);
+        return false;
+    }
+    if (settings->once != NULL && library_setup(holder->factory).quorum > 0) {
+        complain("--once does not work with a quorum: its servers could disagree on what is done");
+        dlock_close(holder->factory);
+        *status = STATUS_USAGE;
         return false;
     }
     library_rename(holder->factory, job_name(settings));   /* readers and waiters have no label */
@@ -317,9 +322,26 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         *status = STATUS_SYSTEM;
         return false;
     }
+    return true;
+}
+
+bool holder_open(struct holder *holder, const struct settings *settings, int *status)
+{
+    struct signal signal;
+    dlock_error error;
+    int64_t began = clock_ms();
+    memset(holder, 0, sizeof *holder);
+    holder->settings = settings;
+    if (!prepare_factory(holder, status)) {
+        return false;
+    }
     waiting_open(&holder->waiting, settings, holder->factory);
-    bool ended = !acquire_in_time(holder, &signal, &error) ||
-                 (is_busy(&error) && !waiting_explain_skip(&holder->waiting, &signal));
+    bool ended = !acquire_in_time(holder, &signal, &error);
+    /* The holder may run another job, or only be finding out that this one is done. */
+    bool is_done = !ended && is_busy(&error) && once_is_done(settings, holder->factory);
+    if (!ended && !is_done && is_busy(&error)) {
+        ended = !waiting_explain_skip(&holder->waiting, &signal);
+    }
     line_clear();
     if (!ended && settings->reenter && holder->waiting.look.outer.is_found) {
         *status = reenter(settings, holder->factory, &holder->waiting.look.outer);
@@ -331,7 +353,10 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         }
         return true;
     }
-    if (!ended) {
+    if (is_done) {
+        once_tell_done(settings);
+        error.code = DLOCK_OK;
+    } else if (!ended) {
         tell_not_acquired(holder, &error);
     }
     if (!ended && settings->wait_ms > 0) {
@@ -383,14 +408,19 @@ static bool keep(struct holder *holder, int64_t until)
     }
 }
 
-bool holder_close(struct holder *holder, bool is_success)
+void holder_await_call(struct holder *holder)
 {
-    const struct settings *settings = holder->settings;
     const int fds[] = {dlock_fd(holder->factory), -1, -1};
     while (dlock_is_pending(&holder->lock)) {
         system_wait(fds, NEVER);
         dlock_process(holder->factory);
     }
+}
+
+bool holder_close(struct holder *holder, bool is_success)
+{
+    const struct settings *settings = holder->settings;
+    holder_await_call(holder);
     int64_t until = holder->asked_at + settings->keep_ms;
     bool keeps = is_success && clock_ms() < until;
     bool released = keeps ? keep(holder, until) : dlock_release(&holder->lock);

@@ -19,7 +19,7 @@ struct holder {
     bool told;           /* the loss has been printed */
     char trouble[256];   /* why the last connection ended; "": none did */
     bool retries_keep;   /* the command ended within the lease, so a loss no longer affects it */
-    struct signal ended_by;   /* has ended those retries; number 0 = none */
+    struct signal ended_by;   /* has ended those retries, or a job of --once; number 0 = none */
 };
 
 /* Waits for the lock as the settings say. True: the lock is held, and is renewed while the caller
@@ -35,6 +35,9 @@ void holder_tell_lost(struct holder *holder, const char *why);
 
 /* The same for a lease that is about to end, with the reason why it was not renewed. */
 void holder_tell_unrenewed(struct holder *holder);
+
+/* Waits until the lock has no pending call. */
+void holder_await_call(struct holder *holder);
 
 /* Releases the lock, or lets it expire at the time of --keep after a success. False: the lock had
  * been lost, so another client may have held it. */

@@ -34,6 +34,7 @@ bool launch_prepare(const struct settings *settings, const dlock_factory *factor
            set_text("DLOCK_OWNER", grant.owner) &&
            set_number("DLOCK_FENCE", (int64_t)grant.fence, 1) &&
            set_number("DLOCK_SEAT", grant.seat, 0) &&
+           set_number("DLOCK_ATTEMPT", grant.attempt, 1) &&
            set_text("DLOCK_IF_HELD", library_setup(factory).quorum == 0 ? DLOCK_IF_HELD : NULL);
 }
 

@@ -9,6 +9,7 @@ struct grant {
     const char *owner;
     uint64_t fence;   /* 0 = none  */
     int32_t seat;     /* -1 = none */
+    int attempt;      /* 0 = none  */
 };
 
 /* Changes this process's environment. False: out of memory. */

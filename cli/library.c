@@ -207,6 +207,18 @@ bool library_question_start(dlock_factory *factory, dlock_lock *request, const c
     return dlocki_start(request, &call, ignore_answer, NULL);
 }
 
+bool library_read_job(dlock_factory *factory, const char *key, const char *id, struct buffer reply,
+                      dlock_error *error)
+{
+    dlocki_query query = {.command = "EVAL",
+                          .script = DLOCKI_SCRIPT_ONCE,
+                          .argument = id,
+                          .by_key = true,
+                          .reply = {.bytes = reply.bytes, .size = reply.size}};
+    reply.bytes[0] = '\0';
+    return dlocki_question(factory, key, 0, DLOCKI_EVENT_QUERY, &query, error);
+}
+
 bool library_next_sharer(const char **reply, dlock_client *sharer)
 {
     dlocki_part rest = {*reply, *reply + strlen(*reply)};

@@ -121,6 +121,10 @@ struct buffer {
 bool library_question_start(dlock_factory *factory, dlock_lock *request, const char *key,
                             enum question question, int server, struct buffer reply);
 
+/* Reads the record of the job `id`, and the key's running job: see once_record.c. */
+bool library_read_job(dlock_factory *factory, const char *key, const char *id, struct buffer reply,
+                      dlock_error *error);
+
 struct clients {
     int64_t now_us;   /* the server's time; 0 = unknown */
     bool has_names;   /* this user may ask for them     */

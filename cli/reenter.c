@@ -21,7 +21,7 @@ static int tell_uncovered(const struct settings *settings, const dlock_client *h
 int reenter(const struct settings *settings, dlock_factory *factory,
             const struct outer_holder *outer)
 {
-    const struct grant grant = {outer->client.owner, outer->fence, outer->client.seat};
+    const struct grant grant = {outer->client.owner, outer->fence, outer->client.seat, 0};
     bool is_prepared = launch_prepare(settings, factory, grant);
     dlock_close(factory);
     if (!outer_covers(outer, settings)) {

@@ -4,6 +4,7 @@
 #include "holder.h"
 #include "launch.h"
 #include "listener.h"
+#include "once.h"
 #include "outer.h"
 #include "terminal.h"
 #include "text.h"
@@ -21,6 +22,7 @@ struct run {
     struct holder holder;
     struct guard guard;
     struct listener listener;
+    int attempt;           /* at the job of --once; 0 = there is none                    */
     int terminal;
     bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
     bool lent_terminal;    /* the command has had it                                     */
@@ -72,11 +74,11 @@ static void become_command(void *user)
     launch(run->holder.settings);
 }
 
-static bool set_environment(const struct holder *holder)
+static bool set_environment(const struct holder *holder, int attempt)
 {
     const dlock_lock *lock = &holder->lock;
-    return launch_prepare(holder->settings, holder->factory,
-                          (struct grant){dlock_owner(lock), dlock_fence(lock), dlock_seat(lock)});
+    const struct grant grant = {dlock_owner(lock), dlock_fence(lock), dlock_seat(lock), attempt};
+    return launch_prepare(holder->settings, holder->factory, grant);
 }
 
 static bool is_in_pipeline(void)
@@ -130,7 +132,7 @@ static bool start(struct run *run)
     if (run->terminal >= 0) {
         listener_prepare(&run->listener);
     }
-    if (set_environment(&run->holder)) {
+    if (set_environment(&run->holder, run->attempt)) {
         run->command = guard_start(guard, become_command, run);
     }
     if (run->command > 0) {
@@ -532,6 +534,9 @@ int run_command(const struct settings *settings)
     if (!holder_open(&run.holder, settings, &status)) {
         return status;
     }
+    if (settings->once != NULL && (run.attempt = once_begin(&run.holder, &status)) == 0) {
+        return status;
+    }
     run.terminal = terminal_open();
     if (!start(&run)) {
         complain("cannot start the command: %s", strerror(errno));
@@ -542,6 +547,9 @@ int run_command(const struct settings *settings)
     listener_stop(&run.listener);
     bool had_terminal = take_terminal_back(&run);
     bool is_success = run.wait_status == 0 && !run.ending;
+    if (is_success && settings->once != NULL) {
+        return once_finish(&run.holder, run.guard.orders.interrupted_by);
+    }
     run.holder.lost = !holder_close(&run.holder, is_success) || run.holder.lost;
     if (run.holder.ended_by.number != 0) {
         return signal_status(&run.holder.ended_by);

@@ -86,6 +86,10 @@ bool status_read(struct status *status, dlock_factory *factory, const struct set
             memcpy(status->lock.owner, now.owner, sizeof now.owner);
         }
     }
+    if (status->lock.held && !status->lock.foreign &&
+        !once_read_running(factory, key, status->lock.owner, &status->job, error)) {
+        return false;
+    }
     if (status->lock.held) {
         status->lock.seat = 0;   /* as in DLOCK_SEAT */
         add_seat(status, &status->lock);
@@ -126,6 +130,11 @@ static void print_json(const char *key, const struct status *status)
         printf(", \"finished\": %s}", status->seats[i].finished ? "true" : "false");
     }
     fputs("], ", stdout);
+    if (status->job.attempt > 0) {
+        fputs("\"once\": {\"id\": ", stdout);
+        text_print_json(status->job.id, strlen(status->job.id));
+        printf(", \"attempt\": %d}, ", status->job.attempt);
+    }
     describe_json_details(&status->details);
     puts("}");
 }
@@ -219,6 +228,11 @@ void status_print(FILE *out, const char *key, const struct status *status)
     free(escaped);
     if (lock->held) {
         print_holders(out, status);
+        if (status->job.attempt > 0) {
+            char *id = text_escape(status->job.id, strlen(status->job.id));
+            fprintf(out, "  once     %s, attempt %d\n", id, status->job.attempt);
+            free(id);
+        }
         if (held_ms >= 0) {
             fprintf(out, "  since    %s, %s ago\n", text_time(held_ms).text,
                     text_duration(held_ms).text);

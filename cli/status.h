@@ -2,6 +2,7 @@
 #ifndef STATUS_H
 #define STATUS_H
 
+#include "once_record.h"
 #include "snapshot.h"
 
 #include <stdio.h>
@@ -12,6 +13,7 @@ struct status {
     dlock_info *seats;   /* allocated; one for each holder that has a seat */
     int64_t seat_count;
     int64_t readers;
+    struct running_job job;
     dlock_listing details;   /* names, times and waiters; points into `snapshot` */
     struct snapshot snapshot;
     dlock_error incomplete;   /* why holders are missing; the code OK = they are not */

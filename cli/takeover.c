@@ -1,6 +1,7 @@
 /* See takeover.h. */
 #include "takeover.h"
 
+#include "once_record.h"
 #include "system.h"
 
 #include <fcntl.h>
@@ -45,6 +46,19 @@ static void renew(const struct takeover *takeover, dlock_lock *lock)
     }
 }
 
+static void record(const struct settings *settings, dlock_lock *lock)
+{
+    const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
+    int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
+    while (!dlock_once_finish(lock, settings->once, settings->remember_ms)) {
+        if (dlock_why(lock)->code != DLOCK_UNREACHABLE || clock_ms() >= gives_up_at) {
+            complain(UNRECORDED_FORMAT, settings->once, dlock_why(lock)->text);
+            return;
+        }
+        system_wait(no_fds, clock_ms() + RETRY_MS);
+    }
+}
+
 static void release(const struct takeover *takeover, dlock_lock *lock)
 {
     const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
@@ -76,6 +90,9 @@ static void *hold_on(void *user)
     if (library_take_over(factory, &lock, settings->key, &options, &takeover->tenure, taken->server,
                           takeover->valid_until - clock_ms())) {
         renew(takeover, &lock);
+        if (takeover->is_done) {
+            record(settings, &lock);
+        }
         release(takeover, &lock);
     }
     taken->error = *dlock_why(&lock);
@@ -106,7 +123,7 @@ void takeover_start(struct takeover *takeover, const struct settings *settings,
     }
 }
 
-void takeover_finish(struct takeover *takeover, int64_t keep_until)
+void takeover_finish(struct takeover *takeover, int64_t keep_until, bool is_done)
 {
     const dlock_error *failure = NULL;
     int failures = 0;
@@ -114,6 +131,7 @@ void takeover_finish(struct takeover *takeover, int64_t keep_until)
         return;
     }
     takeover->keep_until = keep_until;
+    takeover->is_done = is_done && takeover->settings->once != NULL;
     close(takeover->ending[1]);
     for (struct taken_lock *taken = takeover->locks; taken < takeover->locks + takeover->count;
          taken++) {

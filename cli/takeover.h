@@ -23,6 +23,7 @@ struct takeover {
     struct tenure tenure;
     int64_t valid_until;           /* on clock_ms()                                     */
     _Atomic int64_t keep_until;    /* the same; if it has passed, the lock is released  */
+    _Atomic bool is_done;          /* the job of --once is yet to be recorded           */
     dlock_factory *whole;          /* knows the servers, and connects to none           */
     int ending[2];                 /* a pipe that is closed when the job is over        */
     int count;
@@ -33,7 +34,8 @@ struct takeover {
 void takeover_start(struct takeover *takeover, const struct settings *settings,
                     const struct tenure *tenure, int64_t valid_until);
 
-/* Releases the lock, or lets it expire at `keep_until` if that is still to come. */
-void takeover_finish(struct takeover *takeover, int64_t keep_until);
+/* Releases the lock, or lets it expire at `keep_until` if that is still to come. If the job
+ * `is_done`, and is one of --once, it is recorded first. */
+void takeover_finish(struct takeover *takeover, int64_t keep_until, bool is_done);
 
 #endif /* TAKEOVER_H */

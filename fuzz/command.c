@@ -7,6 +7,7 @@
  *     words       a password on one line, and then a server's error
  *     url         the file of --url-file
  *     outer       $DLOCK_OWNER and $DLOCK_FENCE, each on one line, and then $DLOCK_OUTER
+ *     job         the reply about the jobs of --once
  *     process     a file of /proc, or the name of a process
  *
  * What was accepted is written again, and must be read as the same. No output may hold a password
@@ -130,6 +131,7 @@ static void settings_write(const struct settings *is, struct arguments *to)
       times[] = {{is->wait_ms >= 0, "wait", is->wait_ms},
                  {true, "lease", is->lease_ms},
                  {is->keep_ms > 0, "keep", is->keep_ms},
+                 {is->once != NULL, "remember", is->remember_ms},
                  {is->max_hold_ms > 0, "max-hold", is->max_hold_ms},
                  {true, "grace", is->grace_ms}};
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
@@ -148,6 +150,9 @@ static void settings_write(const struct settings *is, struct arguments *to)
     argument_add(to, "--url=%s", is->url);
     if (is->label != NULL) {
         argument_add(to, "--label=%s", is->label);
+    }
+    if (is->once != NULL) {
+        argument_add(to, "--once=%s", is->once);
     }
     if (is->match != NULL) {
         argument_add(to, "--match=%s", is->match);
@@ -180,6 +185,8 @@ static void settings_check(const struct settings *is)
     FUZZ_CHECK(is->key != NULL ? is->key[0] != 0
                                : is->action == ACTION_STATUS || is->action == ACTION_DOCTOR);
     FUZZ_CHECK((is->action == ACTION_RUN) == (is->command != NULL && is->command[0] != NULL));
+    FUZZ_CHECK(is->once == NULL || (is->action == ACTION_RUN && is->keep_ms == 0 &&
+                                    !wants_sharing(is) && !is->no_scripts));
     argument_add(&again, "dlock");
     settings_write(is, &again);
     FUZZ_CHECK(arguments_read(&again));
@@ -190,6 +197,7 @@ static void settings_check(const struct settings *is)
     FUZZ_CHECK(is_same_text(is->url, other->url) && is_same_text(is->key, other->key));
     FUZZ_CHECK(is_same_text(is->match, other->match) && is->max_locks == other->max_locks);
     FUZZ_CHECK(is_same_text(is->label, other->label) && is->max_hold_ms == other->max_hold_ms);
+    FUZZ_CHECK(is_same_text(is->once, other->once) && is->remember_ms == other->remember_ms);
     arguments_free(&again);
 }
 
@@ -469,6 +477,22 @@ static void process_try(char *text)
     FUZZ_CHECK(process.parent_id == 41 && process.started == 4300 && !process.is_dead);
 }
 
+/* A job that is shown is the holder's, and is what the reply ends with. */
+static void job_try(const char *text)
+{
+    const struct settings settings = {.key = "k", .once = "v1", .verbose = true};
+    struct running_job job;
+    dlock_error error;
+    char end[sizeof job.id + 16];
+    FUZZ_CHECK(once_read_running(&world_master, "k", "dl1-0", &job, &error) && job.attempt >= 0);
+    snprintf(end, sizeof end, "%d %s", job.attempt, job.id);
+    FUZZ_CHECK(job.attempt == 0 || (strstr(text, "\ndl1-0 ") != NULL && strstr(text, end) != NULL));
+    if (once_is_done(&settings, &world_master)) {
+        FUZZ_CHECK(text[0] == '1');
+        once_tell_done(&settings);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_input input = {data, size};
@@ -492,6 +516,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         url_file_try(text, input.left);
     } else if (how[0] == 'o') {
         outer_try(input);
+    } else if (how[0] == 'j') {
+        job_try(text);
     } else if (how[0] == 'p') {
         process_try(text);
     } else {   /* a number in the first line is a width, and a time */

@@ -73,6 +73,7 @@ static __attribute__((noreturn)) void world_exit(int status)
 #include "cli/help.c"
 #include "cli/line.c"
 #include "cli/metrics.c"
+#include "cli/once_record.c"
 #include "cli/outer_text.c"
 #include "cli/proc_text.c"
 #include "cli/server.c"
@@ -130,6 +131,25 @@ struct ignored library_ignored(const dlock_factory *factory)
 {
     (void)factory;
     return (struct ignored){""};
+}
+
+struct setup library_setup(const dlock_factory *factory)
+{
+    (void)factory;
+    return (struct setup){.quorum = 0};
+}
+
+/* The reply is the input after its first line. */
+bool library_read_job(dlock_factory *factory, const char *key, const char *id, struct buffer reply,
+                      dlock_error *error)
+{
+    (void)factory;
+    (void)key;
+    (void)id;
+    (void)error;
+    const char *text = strchr(world.input, '\n');
+    snprintf(reply.bytes, reply.size, "%s", text != NULL ? text + 1 : "");
+    return true;
 }
 
 bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])

@@ -11,7 +11,7 @@ export work socket
 
 same 'the page has the samples that this script runs' \
     "$(printf '%s\n' "$work"/guide-* | sed 's/.*guide-//' | LC_ALL=C sort | xargs)" \
-    '1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh 5.c 5.sh'
+    '1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh 5.c 5.sh 6.c 6.sh'
 
 # The first sample sets DLOCK_URL. The redis-cli of the samples reaches the same server.
 unset DLOCK_URL REDIS_URL

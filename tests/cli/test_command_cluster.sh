@@ -26,6 +26,9 @@ check 'a seat stays taken when its slot moves' holds job1 1
 run 60 "$dlock" status "$key"
 check 'status: lists both seats' eval 'says "seat 0 " && says "seat 1 "'
 check 'both are released at the new master' eval 'leaves job0 && leaves job1'
+run 60 "$dlock" --once v1 "$key" sh -c 'echo "move $DLOCK_KEY" >&7 && read -r reply <&8'
+run 60 "$dlock" --once v1 "$key" false
+check '--once: a job is recorded although its slot has moved' is "$status" 0
 for node in 0 1 2 3; do
     run 60 "$dlock" -u "redis://:hunter2@$(address_of $node)" "$key" true
     check "a plain URL of node $node works" is "$status" 0
