@@ -128,8 +128,10 @@ static bool has_flags(const struct mode *mode, const struct fuzz_reply *reply,
     if (verdict->score == 0) {
         return reply->type == ':' && verdict->flags == n[0];
     }
-    return mode->kind == DLOCKI_COMMAND_EXTEND && reply->type == '*' && reply->count == 3 &&
-           n[0] == 4 && verdict->flags == 1 && verdict->score == n[1] && verdict->lease_ms == n[2];
+    return mode->kind == DLOCKI_COMMAND_EXTEND && reply->type == '*' && reply->count == 4 &&
+           n[0] == 4 && verdict->flags == 1 && verdict->score == n[1] &&
+           verdict->lease_ms == n[2] && verdict->mark_age_ms >= 0 &&
+           (verdict->mark_age_ms == 0 || verdict->mark_age_ms <= n[3]);
 }
 
 /* The verdict against the reply as it is read here. */

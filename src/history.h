@@ -10,6 +10,7 @@ REVISION HISTORY
            A planned failover under Sentinel pauses commands for up to 2 s, and loses no lock.
            New: DLOCK_IF_HELD guards a write. In C++: dlock::recursive_mutex, mutex::key and owner.
            New: dlock_once_begin and dlock_once_finish, for a job that must succeed once.
+           An extend confirms all of the remaining validity, so on a quorum it cannot shorten it.
     0.5.0  The factory keeps the state of a lock, so a handle may be dropped, copied, moved, or kept
            after dlock_close. New: dlock_move and config.reserve_locks. Beyond 64 locks an acquire
            can allocate. BUSY and TIMEOUT say so if the same factory holds the lock.

@@ -350,7 +350,7 @@ DLOCK_DEF bool dlock_adopt(dlock_factory *factory, dlock_lock *lock, const char 
 
 /* Makes the lease last at least `expiry_ms` from now; 0 means the expiry_ms of the acquire.
  * Returns true on success. Never shortens the lease, and never recreates a lost lock.
- * After any error except LOST, the lock keeps its previous validity.
+ * After any error except LOST, the validity stays the same, unless a quorum's server lost the lock.
  * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_extend(dlock_lock *lock, int64_t expiry_ms);
 

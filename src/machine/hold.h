@@ -115,6 +115,11 @@ static unsigned dlocki_extend_replied(dlocki_record *lock, const dlocki_event *i
         dlocki_say(&lock->_why, DLOCK_UNREACHABLE, 0, DLOCKI_SAYS_LATE);
         return DLOCKI_GO(HELD) | dlocki_finish(lock, false);
     }
+    if (!renewal && lock->_valid_until < lock->_valid_before_extend) {   /* because of _cap_ms */
+        dlocki_say(&lock->_why, DLOCK_UNREACHABLE, 0,
+                   "A server has lost the lock, and a late command may shorten it on another.");
+        return DLOCKI_GO(HELD) | dlocki_finish(lock, false);
+    }
     return DLOCKI_GO(HELD) | DLOCKI_DO_RENEWED | (renewal ? 0u : dlocki_finish(lock, true));
 }
 
@@ -223,7 +228,6 @@ static unsigned dlocki_in_command(dlocki_record *lock, const dlocki_event *in)
     }
 }
 
-/* The new lease covers all of the validity: after a failover the master may know a shorter one. */
 static unsigned dlocki_renew(dlocki_record *lock, const dlocki_event *in)
 {
     int64_t wanted = dlocki_renews_at(lock, in->now) ? lock->_options.expiry_ms : 0;
@@ -236,8 +240,7 @@ static unsigned dlocki_renew(dlocki_record *lock, const dlocki_event *in)
         lock->_wake_at = DLOCKI_NEVER;
         return DLOCKI_STEP(lock->_phase);
     }
-    lock->_lease_ms = dlocki_most(
-        wanted, dlocki_lease_for(lock->_valid_until - in->now + lock->_options.margin_ms));
+    lock->_lease_ms = dlocki_lease_covering(lock, in->now, wanted);
     if (lock->_phase == DLOCKI_PHASE_DEGRADED) {
         dlocki_lengthen(lock, in->now);
         return DLOCKI_GO(DEGRADED);
@@ -276,7 +279,9 @@ static unsigned dlocki_call_begin(dlocki_record *lock, const dlocki_event *in)
         return DLOCKI_GO(ADOPT);
     case DLOCKI_EVENT_EXTEND:
         lock->_leaves = false;
-        lock->_lease_ms = in->lease_ms > 0 ? in->lease_ms : lock->_options.expiry_ms;
+        lock->_valid_before_extend = lock->_valid_until;
+        lock->_lease_ms = dlocki_lease_covering(
+            lock, in->now, in->lease_ms > 0 ? in->lease_ms : lock->_options.expiry_ms);
         if (degraded) {
             dlocki_lengthen(lock, in->now);
             return DLOCKI_GO(DEGRADED) | DLOCKI_DO_RENEWED | dlocki_finish(lock, true);

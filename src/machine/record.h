@@ -126,6 +126,7 @@ struct dlocki_record {
     char _label[65];
     unsigned short _key_length;
     char _key[DLOCK_KEY_MAX];         /* as it is stored, with the prefix                         */
+    int64_t _valid_before_extend;
     dlock_error _why;
     dlock_error _lost_why;            /* LOST: why; before that, why the last extend failed       */
 };

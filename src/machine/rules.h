@@ -114,28 +114,30 @@ static int64_t dlocki_lease_for(int64_t valid_ms)
     return valid_ms + 2 + (valid_ms + 1) / 99;
 }
 
+/* The lease that a renewal or an extend asks for. It covers all of the validity, because the
+ * servers that confirm it may know a shorter lease: a new master, or another majority. */
+static int64_t dlocki_lease_covering(const dlocki_record *lock, int64_t now, int64_t wanted_ms)
+{
+    return dlocki_most(wanted_ms,
+                       dlocki_lease_for(lock->_valid_until - now + lock->_options.margin_ms));
+}
+
 /* A lease, cut to a limit; 0 is no limit. */
 static int64_t dlocki_capped(int64_t lease_ms, int64_t cap_ms)
 {
     return cap_ms != 0 && (cap_ms < lease_ms || lease_ms == 0) ? cap_ms : lease_ms;
 }
 
-/* LEAVE and a plain extend set the lease exactly, so they can shorten it. A plain extend therefore
- * asks for at least the validity that is left. If such a command has no reply when its connection
- * ends, it may still run after a later, longer extend. Its lease then becomes _cap_ms, the limit
- * for every later validity. */
-static void dlocki_extend_prepare(dlocki_record *lock, int64_t now, uint64_t connection)
+/* LEAVE and a plain extend set the lease exactly, so they can shorten it. If such a command has no
+ * reply when its connection ends, it may still run after a later, longer extend. Its lease then
+ * becomes _cap_ms, the limit for every later validity. */
+static void dlocki_extend_prepare(dlocki_record *lock, uint64_t connection)
 {
-    bool plain = lock->_plain != DLOCKI_PLAIN_NO;
-    if (plain && lock->_phase != DLOCKI_PHASE_LEAVE && now < lock->_valid_until) {
-        lock->_lease_ms = dlocki_most(
-            lock->_lease_ms, dlocki_lease_for(lock->_valid_until - now + lock->_options.margin_ms));
-    }
     if (connection != lock->_stray_on) {
         lock->_cap_ms = dlocki_capped(lock->_stray_ms, lock->_cap_ms);
     }
     lock->_stray_on = connection;
-    if (plain || lock->_phase == DLOCKI_PHASE_LEAVE) {
+    if (lock->_plain != DLOCKI_PLAIN_NO || lock->_phase == DLOCKI_PHASE_LEAVE) {
         lock->_stray_ms = dlocki_capped(lock->_lease_ms, lock->_stray_ms);
     }
 }

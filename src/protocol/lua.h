@@ -538,7 +538,8 @@ static const char dlocki_lua_extend[] =
     /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember */
     /* (0: none; '': no quorum), and the expiry of the fence key. */
     /* Replies 1, or 0 if not held. Fails if the lock cannot be read or written. */
-    /* In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time}. */
+    /* In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time, */
+    /* ms since the last break ran or 0 if that is unknown}. */
     "local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''\n"
     "local exactly = ARGV[4] == 'exactly'\n"
 
@@ -585,7 +586,10 @@ static const char dlocki_lua_extend[] =
     "if not now then return no_clock end\n"
     "local ends_in = math.floor(ends) - math.floor(now / 1000)\n"
     "if ends_in < -86400000 then return 1 end\n"  /* DLOCKI_MARK_MS */
-    "return {4, math.floor(call('ZSCORE', fence_key, 's')), ends_in}\n"  /* MARKED */;
+    "local sum = call('ZSCORE', fence_key, 's')\n"
+    "local ran = call('ZSCORE', fence_key, 't') == sum and call('ZSCORE', fence_key, 'r')\n"
+    /* MARKED */
+    "return {4, math.floor(sum), ends_in, ran and math.floor(now / 1000 - ran) or 0}\n";
 #define DLOCKI_INCLUDE_EXTEND DLOCKI_INCLUDE_MARK "\021"
 
 /* src/scripts/shared/label_seat.lua */
@@ -728,9 +732,11 @@ static const char dlocki_lua_replica_error[] =
 /* src/scripts/shared/leave_mark.lua */
 static const char dlocki_lua_leave_mark[] =
     /* Records a quorum's break, which has this `number` on all servers, and succeeds within */
-    /* `span` or not at all. Returns an error reply if that fails. The mark has two scores: */
+    /* `span` or not at all. Returns an error reply if that fails. The mark has these scores: */
     /*   b  the latest time, in milliseconds, at which a break of this key can succeed */
     /*   s  the sum of those breaks' numbers, from 1 to 2^32 */
+    /*   r  the time, in milliseconds, at which the last of them ran here */
+    /*   t  the sum at that time. It differs from s if version 0.5 has run a later break. */
     "local function leave_mark(number, span, now)\n"
       "local now_ms = math.ceil(now / 1000)\n"
       "local ends = tonumber(try('ZSCORE', fence_key, 'b')) or 0\n"
@@ -741,7 +747,7 @@ static const char dlocki_lua_leave_mark[] =
 
       /* Removes nothing: a server that is out of memory allows it, and then also the ZADD. */
       "try('ZREM', fence_key, '')\n"
-      "local added = try('ZADD', fence_key, ends, 'b', sum, 's')\n"
+      "local added = try('ZADD', fence_key, ends, 'b', sum, 's', now_ms, 'r', sum, 't')\n"
       "if type(added) == 'table' then return added end\n"
       DLOCKI_INCLUDE_KEEP_FENCE
       "keep_fence(ends - now_ms + 86400000)\n"  /* DLOCKI_MARK_MS */
@@ -1411,13 +1417,13 @@ static const char *const dlocki_lua_included[] = {
 };
 
 #define DLOCKI_LUA_ACQUIRE_SHA1 "690a0787dc05ac00e9eafb472b4fe58ce0570af5"
-#define DLOCKI_LUA_ADOPT_SHA1 "e179313ad04b2749b9404d1350d1e38996215930"
-#define DLOCKI_LUA_BREAK_SHA1 "538f0aadaf76bc8bf815319bf9758c933a3d902f"
+#define DLOCKI_LUA_ADOPT_SHA1 "5b190a363b68b10f61d6269a0d0228a5804df3a3"
+#define DLOCKI_LUA_BREAK_SHA1 "835e7e5d02958836051cede78b532b90169ca820"
 #define DLOCKI_LUA_CLIENTS_SHA1 "36c6a73e1a553c57ed89d6029f0c8dc7701e3f62"
-#define DLOCKI_LUA_EXTEND_SHA1 "730af58055307c11296aafadf5d82e7404128c72"
+#define DLOCKI_LUA_EXTEND_SHA1 "3b5569fdf8bf37864b82ff77622fb06c27bc614a"
 #define DLOCKI_LUA_INSPECT_SHA1 "ed598e94110ad54cd9aab2ffeed08df2ef79302c"
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
-#define DLOCKI_LUA_ONCE_SHA1 "082905daca46e6465e6fe75e004400891a34aa59"
+#define DLOCKI_LUA_ONCE_SHA1 "9b464d586110c30d60fb8bfff8ecf6f91528d5bc"
 #define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
 #define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
 #define DLOCKI_LUA_SCAN_SHA1 "d2ef70a10561aa45e12ec10d756fdfa8c4617e06"

@@ -1,6 +1,7 @@
 /* Decodes each reply into a verdict: its meaning. */
 #pragma once
 #include "base/config.h"
+#include "base/numbers.h"
 #include "base/scan.h"
 #include "protocol/commands.h"
 #include "protocol/replies.h"
@@ -44,6 +45,7 @@ typedef struct dlocki_verdict {
     size_t label_length;
     int cause;           /* enum dlocki_cause                                              */
     int attempt;         /* at that job; 0 = it is done                                    */
+    int32_t mark_age_ms; /* FLAGS: no break has run for this long; 0 = unknown             */
 } dlocki_verdict;
 
 typedef struct dlocki_error_class {
@@ -352,12 +354,13 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
 static void dlocki_judge_extended(const dlocki_reply *reply, dlocki_verdict *verdict)
 {
     const int64_t *v = reply->values;
-    if (reply->count == 3 && reply->texts == 0 && v[0] == DLOCKI_LUA_MARKED && v[1] > 0 &&
+    if (reply->count == 4 && reply->texts == 0 && v[0] == DLOCKI_LUA_MARKED && v[1] > 0 &&
         v[1] < DLOCKI_NUMBER_MAX && v[2] >= -DLOCKI_MARK_MS && v[2] < DLOCKI_NUMBER_MAX) {
         verdict->kind = DLOCKI_VERDICT_FLAGS;
         verdict->flags = 1;
         verdict->score = v[1];
         verdict->lease_ms = v[2];
+        verdict->mark_age_ms = (int32_t)dlocki_least(dlocki_most(v[3], 0), DLOCKI_MARK_MS);
     } else if (reply->count == 2 && reply->texts == 0 && v[0] == DLOCKI_LUA_JOB && v[1] >= 0 &&
                v[1] <= DLOCKI_LUA_ATTEMPT_MAX) {
         verdict->kind = DLOCKI_VERDICT_FLAGS;

@@ -3,7 +3,8 @@
 -- ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember
 -- (0: none; '': no quorum), and the expiry of the fence key.
 -- Replies 1, or 0 if not held. Fails if the lock cannot be read or written.
--- In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time}.
+-- In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time,
+-- ms since the last break ran or 0 if that is unknown}.
 local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''
 local exactly = ARGV[4] == 'exactly'
 
@@ -50,4 +51,6 @@ local now, no_clock = read_clock()
 if not now then return no_clock end
 local ends_in = math.floor(ends) - math.floor(now / 1000)
 if ends_in < -DLOCKI_MARK_MS then return 1 end
-return {MARKED, math.floor(call('ZSCORE', fence_key, 's')), ends_in}
+local sum = call('ZSCORE', fence_key, 's')
+local ran = call('ZSCORE', fence_key, 't') == sum and call('ZSCORE', fence_key, 'r')
+return {MARKED, math.floor(sum), ends_in, ran and math.floor(now / 1000 - ran) or 0}

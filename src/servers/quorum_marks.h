@@ -34,13 +34,16 @@ static void dlocki_mark_note(const dlocki_record *part, const dlocki_event *in)
     dlocki_quorum *quorum = part->_quorum;
     int i = part->_home->index;
     int64_t ends_in = in->verdict->score != 0 ? in->verdict->lease_ms : -DLOCKI_MARK_MS;
+    int64_t age_ms = in->verdict->mark_age_ms;
     quorum->marks[i].sum = in->verdict->score;
+    quorum->marks[i].ran_at = in->now + in->grain_ms - age_ms + dlocki_drift_ms(age_ms);
     quorum->marks[i].ends_at =
         dlocki_plus(in->now, ends_in + dlocki_drift_ms(dlocki_most(ends_in, -ends_in)));
     quorum->doubted |= (1u << i) & ~quorum->trusted;
 }
 
-/* The lock has outlived the mark's breaks, or a trusted part was granted after the same breaks. */
+/* The mark's breaks began before the lock was held, or the lock has outlived them, or a trusted
+ * part was granted after the same breaks. */
 static bool dlocki_mark_is_harmless(const dlock_factory *factory, const dlocki_quorum *quorum,
                                     const dlocki_mark *mark)
 {
@@ -50,7 +53,7 @@ static bool dlocki_mark_is_harmless(const dlock_factory *factory, const dlocki_q
             return true;
         }
     }
-    return mark->ends_at < quorum->unbroken_at;
+    return mark->ran_at < quorum->parent->_held_since || mark->ends_at < quorum->unbroken_at;
 }
 
 /* Trusts each doubted part, or releases it once no reply of a trusted part can remove the doubt. */

@@ -12,12 +12,14 @@
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
 #include "factory/state.h"
+#include "factory/records.h"
 #include "factory/calls.h"
 
 /* What a server has reported about the breaks of a key. */
 typedef struct dlocki_mark {
     int64_t sum;               /* of their numbers; 0 = none                             */
     int64_t ends_at;           /* none of them can succeed after this instant            */
+    int64_t ran_at;            /* all of them had run on that server by this instant     */
 } dlocki_mark;
 
 /* A lock on several servers. Masks have a bit for each part. */
@@ -97,6 +99,11 @@ static void dlocki_quorum_notice(dlock_factory *factory, dlocki_record *lock, in
         return;
     }
     dlocki_quorum_stir(factory, lock->_quorum);
+    /* A part that is granted late outlasts the parent, whose record must be kept until then. */
+    if (lock->_quorum->parent != NULL && lock->_expired_by > lock->_quorum->parent->_expired_by) {
+        lock->_quorum->parent->_expired_by = lock->_expired_by;
+        dlocki_record_unsort(&factory->records, lock->_quorum->parent);
+    }
     if (lock->_is_part && lock->_in_phase.list != &factory->handles.pending) {
         dlocki_list_remove(&lock->_in_phase);   /* the other lists are for the caller's locks */
     } else if (!lock->_is_part && ends) {

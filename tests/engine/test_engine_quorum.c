@@ -480,6 +480,31 @@ static void a_lock_expires_with_its_validity(void **state)
     quorum_end();
 }
 
+/* Server 2 is granted late. The other locks make the factory look for a record to reuse. */
+static void an_expired_lock_is_remembered_while_a_server_still_has_it(void **state)
+{
+    (void)state;
+    static dlock_lock others[2 * DLOCKI_RECORDS];
+    dlock_factory *factory = quorum_begin("..h", 1);
+    dlock_lock *lock = new_handle();
+    assert_yes(dlock_acquire(factory, lock, "k", ONCE), lock);
+    assert_yes(dlock_extend(lock, 0), lock);
+    for (size_t i = 0; i < COUNT(others); i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "other%d", (int)i);
+        assert_yes(dlock_acquire(factory, &others[i], key, NULL), &others[i]);
+        if (i == DLOCKI_RECORDS) {
+            run(LEASE * 3 / 4);
+            strike("..f");
+            run(LEASE * 3 / 4);
+        }
+    }
+    assert_stored("..0");
+    assert_no(dlock_release(lock), lock, DLOCK_LOST);
+    assert_stored("...");
+    quorum_end();
+}
+
 static void a_lock_with_a_margin_is_left_to_expire(void **state)
 {
     (void)state;
@@ -614,6 +639,47 @@ static void the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_l
     quorum_end();
 }
 
+/* Server 2 has missed a long extend, and server 0 then loses the lock. */
+static void a_short_extend_keeps_the_validity_when_another_majority_confirms_it(void **state)
+{
+    (void)state;
+    static const char *const distances[] = {"000", "011", "100"};
+    for (size_t i = 0; i < 2 * COUNT(distances); i++) {
+        struct call *call = quorum_holder("...", WITH(.margin_ms = i % 2 != 0 ? 500 : 0));
+        strike("..k");
+        assert_yes(dlock_extend(&call->lock, 3 * LEASE), &call->lock);
+        int64_t ends = the_world.now + dlock_remaining_ms(&call->lock);
+        dismiss_judge();
+        strike("d.+");
+        run(RECONNECT);
+        set_distances(distances[i / 2], 5);
+        assert_yes(dlock_extend(&call->lock, 1000), &call->lock);
+        run(PAUSE);
+        assert_int_equal(the_world.now + dlock_remaining_ms(&call->lock), ends);
+        judge_holder(call);
+        quorum_end();
+    }
+}
+
+/* A delayed release may still run on server 2, so no long lease can rely on that server. */
+static void an_extend_fails_if_it_cannot_keep_the_validity(void **state)
+{
+    (void)state;
+    struct call *call = quorum_holder("...", ONCE);
+    strike("rr.");
+    several_fault(2, FAULT_DEAF, EXTEND);
+    assert_false(dlock_release_after(&call->lock, LEASE));
+    strike("++k");
+    assert_yes(dlock_extend(&call->lock, 3 * LEASE), &call->lock);
+    dismiss_judge();
+    strike("d.+");
+    run(RECONNECT);
+    assert_no(dlock_extend(&call->lock, 3 * LEASE), &call->lock, DLOCK_UNREACHABLE);
+    assert_in_range(dlock_remaining_ms(&call->lock), LEASE / 2, LEASE);
+    assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+    quorum_end();
+}
+
 static void a_renewal_that_gets_no_reply_is_repeated_in_time(void **state)
 {
     (void)state;
@@ -704,6 +770,7 @@ int main(void)
         cmocka_unit_test(a_failed_release_after_keeps_the_lock_with_the_shorter_validity),
         cmocka_unit_test(a_forgotten_lock_is_neither_renewed_nor_released),
         cmocka_unit_test(a_lock_expires_with_its_validity),
+        cmocka_unit_test(an_expired_lock_is_remembered_while_a_server_still_has_it),
         cmocka_unit_test(a_lock_with_a_margin_is_left_to_expire),
         cmocka_unit_test(a_renewed_lock_lasts_as_long_as_a_majority_has_it),
         cmocka_unit_test(a_lost_lock_says_why_and_is_released_on_the_other_servers),
@@ -712,6 +779,8 @@ int main(void)
         cmocka_unit_test(extends_do_not_rebuild_a_lock_that_was_broken),
         cmocka_unit_test(a_server_that_is_acquired_after_the_validity_has_ended_does_not_count),
         cmocka_unit_test(the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_lock),
+        cmocka_unit_test(a_short_extend_keeps_the_validity_when_another_majority_confirms_it),
+        cmocka_unit_test(an_extend_fails_if_it_cannot_keep_the_validity),
         cmocka_unit_test(a_renewal_that_gets_no_reply_is_repeated_in_time),
         cmocka_unit_test(max_hold_ms_counts_from_the_acquire_on_every_server),
         cmocka_unit_test(a_holder_that_was_paused_beyond_its_validity_does_not_get_the_lock_back),

@@ -27,6 +27,18 @@ static void operator_breaks(void)
     assert_true(dlock_break(the_crowd.factories[1], "k", 0, NULL));
 }
 
+/* Version 0.5 does not store when its break ran: the mark keeps the date of an earlier one. */
+static void old_operator_breaks(void)
+{
+    operator_breaks();
+    for (int i = 0; i < the_world.server_count; i++) {
+        ghost_run(on(i),
+                  "if redis.call('ZSCORE', KEYS[3], 's') then "
+                  "redis.call('ZADD', KEYS[3], 1, 'r', 0, 't') end return 0",
+                  "k", "", "");
+    }
+}
+
 /* --------------------------------------------------------------------------------- a held lock */
 
 static void a_renewed_lock_survives_restarts_with_no_renewal_between_them(void **state)
@@ -292,7 +304,8 @@ static void a_release_does_not_shorten_the_life_of_a_mark(void **state)
     quorum_end();
 }
 
-/* Breaks that reached the same servers are recognized at once. After others, time must pass. */
+/* These breaks run too shortly before the acquire for their date to help. Breaks that reached the
+ * same servers are recognized at once. After others, time must pass. */
 static void a_mark_does_not_hinder_the_next_holder(void **state)
 {
     (void)state;
@@ -309,6 +322,39 @@ static void a_mark_does_not_hinder_the_next_holder(void **state)
         run(RECONNECT);
         set_distances("100", 50);
         assert_true(extends(holder));
+        quorum_end();
+    }
+}
+
+/* The break misses server 0, and server 1 fails before the holder has read the mark there. */
+static void a_break_that_ran_before_the_acquire_does_not_cost_the_lock(void **state)
+{
+    (void)state;
+    begin_abstaining("khh", 0);
+    operator_breaks();
+    run(PAUSE);
+    strike("+.k");
+    struct call *holder = holder_in(0, WITH(.no_fence = true));
+    strike(".k+");
+    run(RECONNECT);
+    assert_true(extends(holder));
+    assert_stored("000");
+    quorum_end();
+}
+
+/* The clock of server 2 runs 1 % fast, or the break leaves no date. */
+static void a_break_just_after_the_acquire_does_not_look_older(void **state)
+{
+    (void)state;
+    for (int is_old = 0; is_old <= 1; is_old++) {
+        begin_abstaining("..k", 0);
+        struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 3 * LEASE});
+        strike("k.+");
+        (is_old ? old_operator_breaks : operator_breaks)();
+        strike("+k.");
+        run(2 * LEASE);
+        server_at(2)->ahead_ms += 2 * LEASE / 100;
+        assert_false(extends(holder));
         quorum_end();
     }
 }
@@ -346,6 +392,8 @@ int main(void)
         cmocka_unit_test(a_broken_lock_does_not_outlast_a_server_that_abstains),
         cmocka_unit_test(a_release_does_not_shorten_the_life_of_a_mark),
         cmocka_unit_test(a_mark_does_not_hinder_the_next_holder),
+        cmocka_unit_test(a_break_that_ran_before_the_acquire_does_not_cost_the_lock),
+        cmocka_unit_test(a_break_just_after_the_acquire_does_not_look_older),
         cmocka_unit_test(an_earlier_break_does_not_hide_a_later_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
