@@ -9,6 +9,7 @@ enum {
     PREPARE_MS = 300,        /* lets a process begin a long hold before the failover           */
     RECONNECT_MS = 10000,    /* dlock needs up to 6 s to reconnect to a restarted sentinel     */
     STOP_LEASES = 3,         /* no process is stopped for longer                               */
+    LONG_HOLD_LEASES = 4,    /* at least, between two long holds                               */
     PAUSE_MS = 2000,         /* dlock waits at most this long for the promotion                */
     TOLD_MS = 500,           /* after the sentinels agree, every process knows the new master  */
     CLUSTER_ABORT_MS = 10000,
@@ -254,15 +255,17 @@ static enum promotion watch_cluster(const struct maintenance *maintenance)
 /* ----------------------------------------------------------------------------------- the stages */
 
 /* Most holds are far shorter than a failover. So in every second failover, one process holds a
- * renewed lock for longer than a lease. */
+ * renewed lock for longer than a lease. Frequent long holds would block every key. */
 static void prepare(struct maintenance *maintenance)
 {
     const struct work *work = maintenance->options->work;
     maintenance->failover =
         (struct fault_note){.fault = FAULT_FAILOVER, .process = -1, .plan = PLAN_KEPT};
     maintenance->leader = FLEET_SERVERS + below(maintenance, FLEET_SENTINELS);
-    if (work != NULL && maintenance->prepared++ % 2 == 0) {
+    if (work != NULL && maintenance->prepared++ % 2 == 0 &&
+        now_us() >= maintenance->next_long_hold) {
         atomic_store(&work->witness->long_hold_at, now_us());
+        maintenance->next_long_hold = now_us() + LONG_HOLD_LEASES * work->expiry_ms * 1000;
     }
     enter(maintenance, STAGE_PREPARING);
 }

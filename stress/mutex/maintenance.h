@@ -34,6 +34,7 @@ struct maintenance {
     int task_count;              /* 0 = not planned yet                                       */
     int done;
     unsigned prepared;           /* failovers, in the whole run                               */
+    int64_t next_long_hold;      /* none is asked for before this time                        */
     struct fault_note whole;     /* the fault that was asked for                              */
     struct fault_note failover;  /* `from` is 0 unless a failover is waiting to be noted      */
     int leader;                  /* the sentinel, or the cluster's replica, that got the order */
