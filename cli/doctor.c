@@ -4,6 +4,35 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static void check_sentinel(struct report *report, const struct sentinel *sentinel)
+{
+    if (!sentinel->has_answered) {
+        say(report, LEVEL_WARNING, "sentinel",
+            "not connected, so a planned failover that it leads can lose locks");
+    } else if (sentinel->denies_master || sentinel->denies_channel) {
+        say(report, LEVEL_WARNING, "sentinel",
+            "a planned failover can lose locks: run ACL SETUSER %s%s%s, "
+            "then SENTINEL FLUSHCONFIG (or ACL SAVE with an aclfile)",
+            sentinel->user, sentinel->denies_master ? " +sentinel|master" : "",
+            sentinel->denies_channel ? " &+try-failover" : "");
+    } else {
+        say(report, LEVEL_OK, "sentinel", "announces its planned failovers to this user");
+    }
+}
+
+/* Locks work in spite of these warnings, and scripts rely on the status that such a set-up has had
+ * in earlier versions. So the status stays. */
+static void check_sentinels(struct report *report)
+{
+    enum level worst = report->worst;
+    struct sentinel sentinel;
+    for (int i = 0; library_sentinel(report->server.factory, i, &sentinel); i++) {
+        report->name = address_text(sentinel.host, sentinel.port);
+        check_sentinel(report, &sentinel);
+    }
+    report->worst = worst;
+}
+
 /* False: nothing was printed, and report->server.error says why. */
 static bool check_all(struct report *report)
 {
@@ -34,6 +63,7 @@ static bool check_all(struct report *report)
     }
     note_works(report, check_locks(report, key));
     check_server(report);
+    check_sentinels(report);
     return true;
 }
 

@@ -73,6 +73,7 @@ enum {
     FIRST_ATTEMPT_MS = 500,   /* even a shorter -w gets a lock that is free      */
     CLOSE_MS = 250,           /* to leave the queue, once -w has passed          */
     LATE_SERVER_MS = 10000,   /* for all attempts, if neither -w nor -n is given */
+    FAILOVER_MS = 10000,      /* for all attempts during a planned failover      */
     LATE_REPLY_MS = 4000      /* for each reply, once the server has been late   */
 };
 
@@ -165,10 +166,14 @@ static bool is_late(const struct holder *holder, const dlock_error *error)
 static int64_t patience_ms(const struct holder *holder, const dlock_error *error)
 {
     const struct settings *settings = holder->settings;
+    bool is_failing_over = library_is_failing_over(holder->factory, error->code, holder->cause);
+    if (settings->wait_ms <= 0 && is_failing_over) {
+        return FAILOVER_MS;
+    }
     if (settings->wait_ms == DLOCK_FOREVER) {
         return is_late(holder, error) ? LATE_SERVER_MS : 0;
     }
-    bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error);
+    bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error) || is_failing_over;
     return (settings->keep_ms > 0 || may_reenter(holder)) && is_away ? settings->wait_ms : 0;
 }
 
@@ -408,6 +413,23 @@ static bool keep(struct holder *holder, int64_t until)
     }
 }
 
+/* A planned failover can last longer than one call. dlock_close() would send the release again, but
+ * would not tell whether it has worked. */
+static bool release(struct holder *holder)
+{
+    const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
+    int64_t gives_up_at = clock_ms() + FAILOVER_MS;
+    while (!dlock_release(&holder->lock)) {
+        struct progress progress = library_progress(&holder->lock);
+        if (!library_is_failing_over(holder->factory, progress.why.code, progress.cause) ||
+            clock_ms() >= gives_up_at) {
+            return false;
+        }
+        system_wait(no_fds, clock_ms() + RETRY_MS);
+    }
+    return true;
+}
+
 void holder_await_call(struct holder *holder)
 {
     const int fds[] = {dlock_fd(holder->factory), -1, -1};
@@ -421,9 +443,10 @@ bool holder_close(struct holder *holder, bool is_success)
 {
     const struct settings *settings = holder->settings;
     holder_await_call(holder);
+    waiting_note_pause(&holder->waiting);
     int64_t until = holder->asked_at + settings->keep_ms;
     bool keeps = is_success && clock_ms() < until;
-    bool released = keeps ? keep(holder, until) : dlock_release(&holder->lock);
+    bool released = keeps ? keep(holder, until) : release(holder);
     int64_t left_ms = keeps ? until - clock_ms() : 0;
     dlock_error why = *dlock_why(&holder->lock);
     if (!released && why.code == DLOCK_LOST) {

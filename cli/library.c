@@ -63,6 +63,26 @@ struct ignored library_ignored(const dlock_factory *factory)
     return all;
 }
 
+bool library_sentinel(const dlock_factory *factory, int i, struct sentinel *sentinel)
+{
+    const dlocki_sentinels *sentinels = factory->node.sentinels;
+    if (sentinels == NULL || i >= sentinels->count) {
+        return false;
+    }
+    const dlocki_sentinel *one = &sentinels->all[i];
+    const dlocki_link *link = &one->link;
+    bool is_asked =
+        link->flight_count > 0 && link->flights[link->flight_first].kind != DLOCKI_COMMAND_PING;
+    *sentinel =
+        (struct sentinel){.host = link->place->host,
+                          .port = (int)link->place->port,
+                          .user = sentinels->username[0] != '\0' ? sentinels->username : "default",
+                          .has_answered = link->state == DLOCKI_LINK_UP && !is_asked,
+                          .denies_master = one->epoch < 0,
+                          .denies_channel = one->cannot_warn};
+    return true;
+}
+
 const char *library_next_stranger(const dlock_factory *factory, int *i)
 {
     while (*i < factory->node_count) {
@@ -121,6 +141,41 @@ bool library_lacks_time(struct cause cause)
 bool library_lacks_expiry(struct cause cause)
 {
     return cause.number == DLOCKI_CAUSE_DATA;
+}
+
+/* Until a sentinel that has warned votes again, its failover may be one after a crash. */
+bool library_is_paused(const dlock_factory *factory)
+{
+    const dlocki_sentinels *sentinels = factory->node.sentinels;
+    for (int i = 0; sentinels != NULL && i < sentinels->count; i++) {
+        const dlocki_sentinel *one = &sentinels->all[i];
+        if (one->state == DLOCKI_SENTINEL_VOTED && factory->now < one->warns_until) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool owes_release(const dlock_factory *factory)
+{
+    const dlocki_debt *debt;
+    DLOCKI_EACH_DEBT (debt, factory->node.debts.owed.first) {
+        if (debt->owner[0] != '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* After the pause, the new master may reject writes until a replica has joined it. A grant that
+ * could not be confirmed can then not be released either, and makes the next attempt BUSY. */
+bool library_is_failing_over(const dlock_factory *factory, int code, struct cause cause)
+{
+    bool lacks_replicas = cause.number == DLOCKI_CAUSE_FEW_REPLICAS ||
+                          cause.number == DLOCKI_CAUSE_UNACKED ||
+                          (code == DLOCK_BUSY && owes_release(factory));
+    return cause.number == DLOCKI_CAUSE_PLANNED ||
+           (lacks_replicas && factory->node.paused_until != 0);
 }
 
 bool library_take_delay(dlock_factory *factory)

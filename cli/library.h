@@ -28,6 +28,19 @@ struct quorum_server {
 struct setup library_setup(const dlock_factory *factory);
 struct quorum_server library_quorum_server(const dlock_factory *factory, const char *url, int i);
 
+/* What a sentinel of the URL has answered. The strings point into the factory. */
+struct sentinel {
+    const char *host;
+    int port;
+    const char *user;
+    bool has_answered;     /* all that the factory has asked  */
+    bool denies_master;    /* the command SENTINEL MASTER     */
+    bool denies_channel;   /* +try-failover                   */
+};
+
+/* False: the URL has no sentinel with this number. */
+bool library_sentinel(const dlock_factory *factory, int i, struct sentinel *sentinel);
+
 /* Why the factory has rejected its next server, from number *i on. NULL: there is no more. */
 const char *library_next_stranger(const dlock_factory *factory, int *i);
 
@@ -80,6 +93,12 @@ bool library_lacks_time(struct cause cause);
 
 /* Was the lock busy because of another program's value that has no expiry? */
 bool library_lacks_expiry(struct cause cause);
+
+/* Does a planned failover hold commands back at the moment? */
+bool library_is_paused(const dlock_factory *factory);
+
+/* Did the call fail because of a failover that is about to end? */
+bool library_is_failing_over(const dlock_factory *factory, int code, struct cause cause);
 
 /* Since the last call, has a server accepted a connection, but been slow or not ready? */
 bool library_take_delay(dlock_factory *factory);

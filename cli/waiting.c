@@ -118,7 +118,9 @@ static void draw(const struct waiting *waiting)
     char fitted[LINE_BYTES + 1] = "";
     size_t columns = line_columns();
     FILE *out = allocated(fmemopen(whole, sizeof whole - 1, "w"));
-    if (is_held(&waiting->why)) {
+    if (waiting->is_paused) {
+        fputs("dlock: waiting for a planned failover to end", out);
+    } else if (is_held(&waiting->why)) {
         print_lock_line(out, waiting, columns);
     } else {
         fprintf(out, "dlock: waiting %s for the server%s%s",
@@ -150,6 +152,15 @@ void waiting_note_failure(struct waiting *waiting, const dlock_error *why, struc
     if (is_held(why) && library_lacks_expiry(cause)) {
         tell_no_expiry(waiting);
     }
+}
+
+void waiting_note_pause(struct waiting *waiting)
+{
+    bool is_paused = library_is_paused(waiting->look.factory);
+    if (is_paused && !waiting->is_paused && waiting->look.settings->verbose) {
+        complain("waiting for a planned failover to end");
+    }
+    waiting->is_paused = is_paused;
 }
 
 /* As signals_end(), but Ctrl-Z first clears the line. */
@@ -220,6 +231,7 @@ bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t unti
         if (progress.why.code != DLOCK_OK) {
             waiting_note_failure(waiting, &progress.why, progress.cause);
         }
+        waiting_note_pause(waiting);
         if (clock_ms() >= until) {
             dlock_cancel(lock);
             until = NEVER;

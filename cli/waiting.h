@@ -13,6 +13,7 @@ struct waiting {
     bool is_at_terminal;
     bool has_told_expiry;
     bool has_told_outer;
+    bool is_paused;   /* by a planned failover */
     int64_t began;
     int64_t draws_at;
     int64_t looks_at;
@@ -38,6 +39,9 @@ bool waiting_find_outer(struct waiting *waiting, int64_t until, struct signal *s
 
 /* Call if dlock gives up because the lock is held. With -v, it also finds the holder. */
 bool waiting_explain_skip(struct waiting *waiting, struct signal *signal);
+
+/* If a planned failover holds commands back, the line and -v name it. */
+void waiting_note_pause(struct waiting *waiting);
 
 /* Call after each acquire that has failed. */
 void waiting_note_failure(struct waiting *waiting, const dlock_error *why, struct cause cause);

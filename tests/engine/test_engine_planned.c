@@ -191,6 +191,7 @@ static void only_a_planned_failover_of_our_master_is_waited_for(void **state)
         }
         crowd_run(crowd, SETTLE);
         assert_true(acquire_ms(crowd) < SETTLE);
+        assert_int_equal(crowd->factories[0]->node.sentinels->all->cannot_warn, way == NO_CHANNEL);
         assert_int_equal(crowd->world->connects, connects);
         assert_int_equal(world_seen(crowd->world, DLOCKI_COMMAND_SEEK) - questions,
                          way != OTHER_MASTER && way != NO_CHANNEL);
