@@ -57,6 +57,9 @@ check_prefix() {
     kill -s KILL "$(pid_of prefixed)"
     run 60 "$dlock" -u "$1" "$key" true
     check 'a prefix: the guard releases the lock of a killed dlock' is "$status" 0
+    run 60 "$dlock" "app:$key" "$dlock" -u "$1" --reenter "$key" printenv DLOCK_KEY DLOCK_REDIS_KEY
+    check 'a prefix: --reenter finds the lock by its stored key' \
+        is "$(xargs <"$out")" "$key app:$key"
     run 120 "$dlock" -u "$1" doctor
     for node in 0 1 2; do
         check "a prefix: doctor examines node $node, and leaves no key there" \
