@@ -16,6 +16,10 @@ start_nodes --cluster 3 --replicas 1
 key=orders
 check_actions
 check_prefix "$DLOCK_URL?prefix=app:"
+for prefix in a b a; do
+    "$dlock" -u "$DLOCK_URL?prefix=$prefix:" --once 1 migrate printenv DLOCK_REDIS_KEY
+done >"$out" 2>&1 </dev/null
+check '--once: runs once for each prefix' is "$(xargs <"$out")" 'a:migrate b:migrate'
 
 key=gpus
 client job0 --holders 2 --lease 600
