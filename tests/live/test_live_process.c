@@ -389,6 +389,7 @@ static void heir_holds_nothing(dlock_lock *held)
         child_check(!dlock_extend(held, 60000) && dlock_why(held)->code == DLOCK_ARGUMENT);
         child_check(!dlock_release(held) && dlock_why(held)->code == DLOCK_ARGUMENT);
         child_check(!dlock_extend_start(held, 0, never_told, NULL));
+        child_check(dlock_once_begin(held, "v1", 0) == -1 && !dlock_once_finish(held, "v1", 1));
         child_check(dlock_why(held)->code == DLOCK_ARGUMENT);
         child_check(!dlock_release_start(held, never_told, NULL));
         child_check(!dlock_release_start(held, NULL, NULL));

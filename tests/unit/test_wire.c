@@ -57,6 +57,7 @@ int main(void)
         cmocka_unit_test(a_ticket_is_written_byte_for_byte),
         cmocka_unit_test(an_ask_means_to_the_script_what_was_meant),
         cmocka_unit_test(a_script_has_the_sha1_by_which_it_is_called),
+        cmocka_unit_test(a_look_at_a_job_has_five_keys_and_no_argument),
         cmocka_unit_test(the_whole_script_stands_where_its_sha1_stood),
         cmocka_unit_test(the_longest_command_fits_its_limit),
         cmocka_unit_test(without_room_nothing_is_written),

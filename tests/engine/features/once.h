@@ -89,8 +89,9 @@ static void a_holder_that_has_lost_its_lock_changes_no_record(void **state)
     for (int finishes = 0; finishes < 2; finishes++) {
         dlock_lock *late = job_holder(NULL, ONCE);
         assert_int_equal(dlock_once_begin(late, "v1", REMEMBER), 2 * finishes + 1);
-        run(LEASE);
-        dlock_lock *next = job_holder(NULL, ONCE);
+        dlock_lock *next = new_handle();
+        world_sleep(&the_world, LEASE);   /* it is stopped, so only the server can refuse it */
+        assert_yes(dlock_acquire(first_factory(), next, "k", ONCE), next);
         assert_no(finishes ? dlock_once_finish(late, "v1", REMEMBER)
                            : dlock_once_begin(late, "v1", REMEMBER) != -1,
                   late, DLOCK_LOST);
@@ -125,6 +126,24 @@ static void a_job_and_a_renewal_do_not_get_each_others_command_or_reply(void **s
     run(2 * LEASE);
     assert_yes(dlock_extend(lock, 0), lock);
     assert_null(world_find(&the_world, JOB_RECORD));
+}
+
+static void run_job_in_done(dlock_lock *lock, bool answer, void *user)
+{
+    *(bool *)user = answer && dlock_once_begin(lock, "v1", REMEMBER) == 1 &&
+                    dlock_once_finish(lock, "v1", REMEMBER);
+}
+
+static void a_job_may_run_in_a_callback_but_not_during_another_call(void **state)
+{
+    (void)state;
+    dlock_lock *lock = job_holder(NULL, ONCE);
+    bool is_done = false;
+    assert_true(dlock_extend_start(lock, 0, run_job_in_done, &is_done));
+    assert_int_equal(dlock_once_begin(lock, "v2", REMEMBER), -1);
+    run(SETTLE);
+    assert_true(is_done);
+    assert_null(world_find(&the_world, "{k}:once:v2"));
 }
 
 static void a_reply_without_a_valid_attempt_does_not_mean_done(void **state)
@@ -239,6 +258,7 @@ static int once_tests(void)
         JOB_SCENE(a_holder_that_has_lost_its_lock_changes_no_record),
         JOB_SCENE(a_lost_reply_counts_no_attempt_twice),
         JOB_SCENE(a_job_and_a_renewal_do_not_get_each_others_command_or_reply),
+        JOB_SCENE(a_job_may_run_in_a_callback_but_not_during_another_call),
         JOB_SCENE(a_reply_without_a_valid_attempt_does_not_mean_done),
         JOB_SCENE(replicas_must_confirm_an_attempt_and_a_success),
         JOB_SCENE(a_full_server_records_a_job_and_a_replica_does_not_say_done),

@@ -264,6 +264,21 @@ static void a_script_has_the_sha1_by_which_it_is_called(void **state)
     }
 }
 
+/* Without arguments, once.lua only reads. */
+static void a_look_at_a_job_has_five_keys_and_no_argument(void **state)
+{
+    static const char keys[] = "$1\r\n5\r\n$1\r\nk\r\n$9\r\n{k}:queue\r\n$9\r\n{k}:fence\r\n"
+                               "$8\r\n{k}:once\r\n$11\r\n{k}:once:v1\r\n";
+    dlocki_query query = {.script = DLOCKI_SCRIPT_ONCE, .argument = "v1"};
+    dlocki_command command = command_of(DLOCKI_COMMAND_LIST, "k", 1);
+    (void)state;
+    command.query = &query;
+    empty();
+    assert_true(dlocki_put_command(&out, &command));
+    assert_memory_equal(out.bytes, "*8\r\n", 4);
+    assert_memory_equal(out.bytes + out.to - strlen(keys), keys, strlen(keys));
+}
+
 /* After NOSCRIPT the body stands where the SHA-1 stood, and nothing else is different. */
 static void the_whole_script_stands_where_its_sha1_stood(void **state)
 {
