@@ -189,7 +189,7 @@ static void only_a_planned_failover_of_our_master_is_waited_for(void **state)
         } else {
             warn_with(way == CRASH ? "s_down,o_down," PLANNED : way == OVER ? "master" : PLANNED);
         }
-        crowd_run(crowd, SETTLE);
+        crowd_run(crowd, 500);
         assert_true(acquire_ms(crowd) < SETTLE);
         assert_int_equal(crowd->factories[0]->node.sentinels->all->cannot_warn, way == NO_CHANNEL);
         assert_int_equal(crowd->world->connects, connects);
@@ -382,12 +382,13 @@ static void leaving_the_old_master_fails_no_call(void **state)
     crowd_close(crowd);
 }
 
-/* One poll reports both the announcement and that the old master has accepted the connection. */
+/* One poll reports both the announcement and that the old master has refused the connection. */
 static void a_connection_that_an_announcement_has_closed_is_not_read(void **state)
 {
     struct crowd *crowd = begin();
     (void)state;
     crowd->world->addresses[0].delay_ms = 100;
+    crowd->world->addresses[0].later_errno = ECONNREFUSED;
     struct call *call = crowd_acquire(crowd, 0, "k", &try_once);
     crowd_run(crowd, SETTLE);
     promote();
