@@ -322,7 +322,7 @@ DLOCK_DEF void dlock_close(dlock_factory *factory);
  * at a time: a second, concurrent call returns false and does not change dlock_why(). */
 
 /* Tries to acquire the lock `key`, and returns true on success.
- * `key` is NUL-terminated, or `options->key_length` bytes long: 1 to DLOCK_KEY_MAX, minus the prefix.
+ * `key` is NUL-terminated, or `options->key_length` bytes long: 1 to DLOCK_KEY_MAX less any prefix.
  * `key` and `options` are copied. NULL options select all defaults.
  * Errors: BUSY TIMEOUT CANCELLED UNREACHABLE REFUSED PROTOCOL MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,

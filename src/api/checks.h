@@ -247,7 +247,7 @@ static const char *dlocki_job_fault(const dlocki_record *lock, const dlocki_job 
     if (lock->_options.holders != 0) {
         return "A job needs an exclusive lock: readers and seats could run it at the same time.";
     }
-    if (lock->_factory->quorums != NULL) {
+    if (dlocki_home_has(lock, DLOCKI_TRAIT_NO_JOBS)) {
         return "A quorum cannot record a job: its servers could disagree on whether it is done.";
     }
     if (lock->_phase == DLOCKI_PHASE_DEGRADED) {

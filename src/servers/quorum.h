@@ -306,7 +306,8 @@ static bool dlocki_quorums_start(dlock_factory *factory)
                                              NULL,
                                              NULL};
     /* The first servers may grant a lock long before the last, and only a minority may reply. */
-    static const dlocki_topology hub = {DLOCKI_TRAIT_BACKDATES | DLOCKI_TRAIT_HALF_REPLIES,
+    static const dlocki_topology hub = {DLOCKI_TRAIT_BACKDATES | DLOCKI_TRAIT_HALF_REPLIES |
+                                            DLOCKI_TRAIT_NO_JOBS,
                                         NULL,
                                         NULL,
                                         NULL,
