@@ -78,6 +78,10 @@ static dlock_options draw_options(struct hand *hand)
     }
     options.no_fence = one_in(world, 8);
     options.auto_renew = !client->blocks && one_in(world, 3);   /* else it starts a thread */
+    if (options.auto_renew && world->maintenance.is_alone && client->expiry_scale_ms >= SLOW_MS &&
+        one_in(world, 4)) {
+        options.expiry_ms = SURVIVES_MS;
+    }
     if (options.auto_renew && one_in(world, 4)) {
         options.max_hold_ms = 3 * options.expiry_ms;
     }
@@ -529,7 +533,9 @@ void client_begin(struct world *world, int number)
                          : world->permits != 0 ? world->lock_count
                                                : 1;
     client->waits_until = world->now;
-    client->no_epoch = world->fleet.stands && one_in(world, 3);
+    client->no_epoch = world->fleet.stands && one_in(world, world->maintenance.is_alone ? 16 : 3);
+    client->no_warnings =
+        world->fleet.stands && one_in(world, world->maintenance.is_alone ? 16 : 6);
     client->replicas =
         world->fleet.stands && one_in(world, 2) ? (int)between(world, 1, HOSTS - 1) : 0;
     for (int i = 0; i < client->hand_count; i++) {
@@ -546,9 +552,10 @@ void client_begin(struct world *world, int number)
     context->uc_stack.ss_size = STACK_SIZE;
     context->uc_link = NULL;
     makecontext(context, client_enter_stack, 0);
-    tell(world, "client %d begins, with %d locks at a time, and %s%s", number, client->hand_count,
+    tell(world, "client %d begins, with %d locks at a time, and %s%s%s", number, client->hand_count,
          client->blocks ? "blocks" : "has a loop",
-         client->no_epoch ? "; it may not read epochs" : "");
+         client->no_epoch ? "; it may not read epochs" : "",
+         client->no_warnings ? "; it may not subscribe to +try-failover" : "");
 }
 
 void client_kill(struct client *client)

@@ -15,7 +15,7 @@ static int64_t draw_span(struct world *world)
 /* ---------------------------------------------------------------------------------------- nodes */
 
 /* Node n belongs to shard n % SHARDS. */
-static int partner_of(int node)
+int cluster_partner(int node)
 {
     return (node + SHARDS) % NODES;
 }
@@ -39,8 +39,13 @@ int cluster_connect(struct client *client, int address)
         struct socket *socket = &world->sockets[number];
         socket->host = host;
         socket->model.machine = leads ? MODEL_SERVER : MODEL_REPLICA;
-        if (gone) {
+        socket->is_retired = gone && node->address == address && world->now < node->restarts_until;
+        if (socket->is_retired) {
+            pause_until(client, world->now + 3 * SECOND);
+        } else if (gone) {
             hinder(world, client->number, ALL, world->now + 3 * SECOND);
+        }
+        if (gone) {
             socket->served = false;
             socket->connect_errno = ECONNREFUSED;
             socket->connects_at += node->silent ? 60 * SECOND : 0;
@@ -164,10 +169,10 @@ bool cluster_has_moved(const struct world *world, int lock, int64_t since)
 /* ------------------------------------------------------------------------------------- failover */
 
 /* Connections stay open, and lead to a node with the other role. */
-static void swap_roles(struct world *world, int shard)
+void cluster_swap_roles(struct world *world, int shard)
 {
     struct cluster *cluster = &world->cluster;
-    int master = cluster->masters[shard] = partner_of(cluster->masters[shard]);
+    int master = cluster->masters[shard] = cluster_partner(cluster->masters[shard]);
     tell(world, "%s is the master of server %d", cluster->nodes[master].host, shard);
     for (int i = 0; i < world->socket_count; i++) {
         struct socket *socket = &world->sockets[i];
@@ -210,22 +215,42 @@ static void take_over(struct world *world)
     struct cluster *cluster = &world->cluster;
     struct node *dead = &cluster->nodes[cluster->masters[cluster->failing]];
     cluster->takes_over_at = NEVER;
-    swap_roles(world, cluster->failing);
+    cluster_swap_roles(world, cluster->failing);
     if (dead->address != 0 && one_in(world, 2)) {
         node_name(dead, dead->address + NODES);
     }
 }
 
+bool cluster_has_replica(const struct world *world, int shard)
+{
+    const struct cluster *cluster = &world->cluster;
+    return cluster->takes_over_at == NEVER &&
+           world->now >= cluster->nodes[cluster_partner(cluster->masters[shard])].dead_until;
+}
+
+bool cluster_restart(struct world *world, int host, int64_t until)
+{
+    struct node *node = &world->cluster.nodes[host];
+    if (world->cluster.masters[host % SHARDS] == host ||
+        !cluster_has_replica(world, host % SHARDS)) {
+        return false;
+    }
+    tell(world, "%s restarts", node->host);
+    node->dead_until = until;
+    node->restarts_until = until;
+    node->silent = false;
+    net_retire(world, host);
+    return true;
+}
+
 void cluster_strike(struct world *world, int fault)
 {
-    struct cluster *cluster = &world->cluster;
-    int shard = cluster->slots[pick(world, LOCKS)].home;
-    bool has_replica = cluster->takes_over_at == NEVER &&
-                       world->now >= cluster->nodes[partner_of(cluster->masters[shard])].dead_until;
+    int shard = world->cluster.slots[pick(world, LOCKS)].home;
+    bool has_replica = cluster_has_replica(world, shard);
     if (fault == FAULT_RESHARD) {
         slot_open(world);
     } else if (has_replica && fault == FAULT_PROMOTE) {
-        swap_roles(world, shard);
+        cluster_swap_roles(world, shard);
     } else if (has_replica) {
         master_kill(world, shard);
     }

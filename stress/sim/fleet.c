@@ -3,9 +3,8 @@
  * with what it has, the old one goes on as server OLD_MASTER, for as long as nobody tells it. */
 #include "stress/sim/world.h"
 
+#include <errno.h>
 #include <string.h>
-
-#define NAME "led"   /* of the master, among sentinels */
 
 enum { PORT = 6379 };
 
@@ -28,8 +27,9 @@ static void copy_take(struct world *world, struct copy *copy)
 /* It gets all that there is first. */
 static void copy_join(struct copy *copy, int64_t at)
 {
-    copy->joins_at = at;
-    copy->due_at = at;
+    copy->joins_at = most(at, copy->down_until);
+    copy->due_at = copy->joins_at;
+    copy->lacks_since = 0;
 }
 
 /* Until then it is no wonder if too few replicas know of a lock. */
@@ -42,12 +42,21 @@ static void hinder_vouched(struct world *world, int64_t until)
     }
 }
 
+void fleet_lag(struct world *world, int host, int64_t until)
+{
+    struct copy *copy = &world->fleet.copies[host];
+    copy->lags_until = until;
+    hinder_vouched(world, until);
+    copy->due_at = copy->due_at < NEVER ? most(copy->due_at, until) : NEVER;
+}
+
 void fleet_written(struct world *world)
 {
     for (int i = 0; i < HOSTS && world->fleet.stands; i++) {
         struct copy *copy = &world->fleet.copies[i];
         int64_t latency_us = world->servers[0].latency_us;
         if (i != world->fleet.master && copy->due_at == NEVER && copy->joins_at < NEVER) {
+            copy->lacks_since = world->now;
             copy->due_at =
                 most(copy->lags_until, world->now + latency_us + pick(world, latency_us));
         }
@@ -109,7 +118,7 @@ static void sentinel_name(const struct fleet *fleet, struct sentinel *sentinel, 
 {
     sentinel->master.epoch = host >= 0 ? fleet->epochs[host] : 0;
     sentinel->names = host;
-    sentinel->master.name = host >= 0 ? NAME : NULL;
+    sentinel->master.name = host >= 0 ? MASTER_NAME : NULL;
     sentinel->master.host = host >= 0 ? hosts[host] : NULL;
     sentinel->master.port = PORT;
 }
@@ -118,6 +127,9 @@ void fleet_replied(struct world *world, struct socket *socket, const struct requ
                    const char *reply)
 {
     const struct sentinel *sentinel = &world->fleet.sentinels[socket->server - SENTINEL];
+    if (word_is(request, 0, "SENTINEL") && leader_warns(world, socket->server - SENTINEL)) {
+        warning_send(world, socket);
+    }
     if (word_is(request, 1, "MASTER")) {
         socket->epoch = sentinel->master.epoch;
     } else if (word_is(request, 1, "GET-MASTER-ADDR-BY-NAME")) {
@@ -129,8 +141,8 @@ void fleet_replied(struct world *world, struct socket *socket, const struct requ
     }
 }
 
-static void publish(struct world *world, int number, struct news news, const char *channel,
-                    const char *text)
+void fleet_publish(struct world *world, int number, struct news news, const char *channel,
+                   const char *text)
 {
     world->fleet.says = news;
     tell(world, "sentinel %d: %s %s", number, channel, text);
@@ -145,10 +157,11 @@ static void gossip(struct world *world)
         {"+switch-master", "led2 host0 6379 host9 6379"},
         {"+switch-master", "mis-led host1 6379 host2 6379"},
         {"+promoted-slave", "slave host9:6379 host9 6379 @ led2 host0 6379"},
+        {"+try-failover", "master led2 host0 6379"},
     };
-    int which = (int)pick(world, 4);
+    int which = (int)pick(world, sizeof news / sizeof *news);
     for (int i = 0; i < SENTINELS; i++) {
-        publish(world, i, (struct news){.host = -1}, news[which][0], news[which][1]);
+        fleet_publish(world, i, (struct news){.host = -1}, news[which][0], news[which][1]);
     }
 }
 
@@ -161,13 +174,13 @@ static void announce(struct world *world, int number, bool promoted)
     char text[100];
     if (promoted) {
         (void)snprintf(text, sizeof text, "slave %s:%d %s %d @ %s %s %d", hosts[host], PORT,
-                       hosts[host], PORT, NAME, hosts[was], PORT);
+                       hosts[host], PORT, MASTER_NAME, hosts[was], PORT);
     } else {
-        (void)snprintf(text, sizeof text, "%s %s %d %s %d", NAME, hosts[was], PORT, hosts[host],
-                       PORT);
+        (void)snprintf(text, sizeof text, "%s %s %d %s %d", MASTER_NAME, hosts[was], PORT,
+                       hosts[host], PORT);
     }
-    publish(world, number, (struct news){host, was, .epoch = world->fleet.epoch},
-            promoted ? "+promoted-slave" : "+switch-master", text);
+    fleet_publish(world, number, (struct news){host, was, .epoch = world->fleet.epoch},
+                  promoted ? "+promoted-slave" : "+switch-master", text);
 }
 
 static void sentinel_learn(struct world *world, int number)
@@ -181,6 +194,7 @@ static void sentinel_learn(struct world *world, int number)
         return;
     }
     sentinel->learns_at = NEVER;
+    leader_learn(world, number);
     model_switches(server->model)->master = &sentinel->master;
     sentinel_name(&world->fleet, sentinel, world->fleet.master);
     if (was >= 0 && was != sentinel->names) {
@@ -216,14 +230,19 @@ static void change_master(struct world *world)
 {
     struct fleet *fleet = &world->fleet;
     int heir = fleet->old < 0 ? find_heir(world) : -1;
-    int leader = (int)pick(world, SENTINELS);
-    int64_t known_at = world->now + pick(world, SECOND);
+    int64_t known_at;
+    int leader;
     struct model *memory;
     fleet->switches_at = NEVER;
     if (heir < 0) {   /* a master that stands still is not replaced after all */
         hinder(world, ALL, 0, world->servers[0].stopped_until);
+        leader_abort(world);
         return;
     }
+    known_at = leader_promote(world);
+    leader = world->maintenance.attempt.leader;
+    promise_promote(world,
+                    fleet->copies[heir].due_at < NEVER ? fleet->copies[heir].lacks_since : NEVER);
     tell(world, "%s takes over from %s", hosts[heir], hosts[fleet->master]);
     fleet->old = fleet->master;
     fleet->master = heir;
@@ -241,6 +260,7 @@ static void change_master(struct world *world)
     for (int i = 0; i < SENTINELS; i++) {
         struct sentinel *sentinel = &fleet->sentinels[i];
         sentinel->leads = i == leader;
+        sentinel->was_asked = world->maintenance.attempt.is_planned;
         sentinel->learns_at = known_at + (i == leader ? 0 : pick(world, 200 * MS));
         sentinel->learned_at = 0;
         sentinel->tells_at = NEVER;
@@ -251,7 +271,7 @@ static void change_master(struct world *world)
         fleet->sentinels[outvoted].learns_at = between(world, known_at + SECOND, fleet->old_until);
         fleet->outvotes = false;
     }
-    hinder(world, ALL, 0, known_at + SECOND);
+    promise_hinder(world, known_at + SECOND);
 }
 
 /* The old master hears that it is none. */
@@ -269,9 +289,28 @@ static void demote(struct world *world)
     server_end(old);
     old->model = NULL;
     copy_join(&fleet->copies[fleet->old], world->now + pick(world, SECOND));
-    hinder(world, ALL, 0, world->now);
+    promise_hinder(world, world->now);
+    promise_end(world);
     hinder_vouched(world, fleet->copies[fleet->old].joins_at);
     fleet->old = -1;
+}
+
+/* The old master comes back as a replica. */
+bool fleet_restart(struct world *world, int host, int64_t until)
+{
+    struct fleet *fleet = &world->fleet;
+    if (host == fleet->master || world->maintenance.attempt.stage != STAGE_NONE) {
+        return false;
+    }
+    tell(world, "%s restarts", hosts[host]);
+    if (host == fleet->old) {
+        demote(world);
+    }
+    net_retire(world, host);
+    fleet->copies[host].down_until = until;
+    copy_join(&fleet->copies[host], most(until, fleet->copies[host].joins_at));
+    hinder_vouched(world, fleet->copies[host].joins_at);
+    return true;
 }
 
 /* --------------------------------------------------------------------------------------- faults */
@@ -286,6 +325,7 @@ static void strike_sentinel(struct world *world, int fault, int64_t until)
     hinder(world, ALL, server->number, until);
     if (fault == FAULT_LIE) {
         sentinel->tells_at = NEVER;
+        sentinel->lies_until = until;
         hinder(world, ALL, 0, until);
         sentinel_name(&world->fleet, sentinel, (int)pick(world, HOSTS + 1) - 1);
         sentinel->learns_at = until;
@@ -300,31 +340,34 @@ static void strike_sentinel(struct world *world, int fault, int64_t until)
     }
 }
 
-void fleet_strike(struct world *world, int fault)
+static void strike_master(struct world *world, int fault)
 {
     struct fleet *fleet = &world->fleet;
-    int64_t until = world->now + pick(world, one_in(world, 4) ? 10 * SECOND : SECOND);
-    struct copy *copy = &fleet->copies[pick(world, HOSTS)];
-    if (fault == FAULT_LAG) {
-        tell(world, "fault: lag of %s until %lld ms", hosts[copy - fleet->copies],
-             (long long)(until / MS));
-        copy->lags_until = until;
-        hinder_vouched(world, until);
-        copy->due_at = copy->due_at < NEVER ? most(copy->due_at, until) : NEVER;
-    } else if (fault == FAULT_GOSSIP) {
-        gossip(world);
-    } else if (fault == FAULT_OUTVOTE) {
-        fleet->outvotes = true;
-        fleet->switches_at = world->now;
-    } else if (fault != FAULT_SWITCH) {
-        strike_sentinel(world, fault, until);
-    } else if (one_in(world, 2)) {   /* planned */
-        fleet->switches_at = world->now;
+    fleet->outvotes = fleet->outvotes || fault == FAULT_OUTVOTE;
+    if (fault == FAULT_OUTVOTE || one_in(world, 2)) {   /* only the sentinels cannot reach it */
+        fleet->switches_at = world->now + between(world, 100 * MS, 300 * MS);
     } else {   /* it stands still, and may wake up later as if nothing had happened */
         fleet->switches_at = world->now + between(world, SECOND / 2, 2 * SECOND);
         world->servers[0].stopped_until =
             fleet->switches_at + pick(world, one_in(world, 2) ? 10 * SECOND : 10 * MS);
         hinder(world, ALL, 0, fleet->switches_at);
+    }
+    leader_suspect(world, fleet->switches_at);
+}
+
+void fleet_strike(struct world *world, int fault)
+{
+    int64_t until = world->now + pick(world, one_in(world, 4) ? 10 * SECOND : SECOND);
+    int host = (int)pick(world, HOSTS);
+    if (fault == FAULT_LAG) {
+        tell(world, "fault: lag of %s until %lld ms", hosts[host], (long long)(until / MS));
+        fleet_lag(world, host, until);
+    } else if (fault == FAULT_GOSSIP) {
+        gossip(world);
+    } else if (fault != FAULT_SWITCH && fault != FAULT_OUTVOTE) {
+        strike_sentinel(world, fault, until);
+    } else if (!leader_is_busy(world)) {
+        strike_master(world, fault);
     }
 }
 
@@ -340,6 +383,7 @@ void fleet_heal(struct world *world)
     for (int i = 0; i < HOSTS; i++) {
         struct copy *copy = &fleet->copies[i];
         copy->lags_until = 0;
+        copy->down_until = 0;
         copy->due_at = copy->due_at < NEVER ? least(copy->due_at, soon) : NEVER;
         copy->joins_at = copy->joins_at < NEVER ? least(copy->joins_at, soon) : NEVER;
     }
@@ -374,6 +418,10 @@ int fleet_connect(struct client *client, int host)
         socket->host = host;
         client->dialled_epoch = host == fleet->master ? fleet->epoch : client->dialled_epoch;
         socket->model.machine = follows ? MODEL_REPLICA : MODEL_SERVER;
+        if (follows && world->now < fleet->copies[host].down_until) {
+            socket->served = false;
+            socket->connect_errno = ECONNREFUSED;
+        }
     }
     return number;
 }

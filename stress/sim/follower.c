@@ -7,7 +7,6 @@
 #include <string.h>
 
 enum {
-    UNREAD_US = 15000,     /* a client that sends has read what arrived this long ago      */
     TOLD_US = 100000,      /* an announcement reaches a subscriber within this time        */
     COUNTED_US = 150000,   /* a client may wait this long for more votes                   */
     BELIEVED_US = 4400000, /* one announcement outweighs the other sentinels for this time */
@@ -29,6 +28,7 @@ void news_send(struct socket *socket, struct news news)
 void news_read(struct world *world, struct socket *socket, size_t count)
 {
     socket->heard += count;
+    warning_read(world, socket);
     while (socket->news_count > 0 && socket->news[0].ends <= socket->heard) {
         struct news news = socket->news[0];
         news.read_at = world->now;

@@ -9,8 +9,7 @@ static bool is_outside(int fault)
     return fault == FAULT_CLOCK_AHEAD || fault == FAULT_LOSE || fault == FAULT_FAILOVER;
 }
 
-/* Nothing that a client could suffer from. */
-static bool is_gentle(int fault)
+bool is_gentle(int fault)
 {
     return fault == FAULT_DRIFT || fault == FAULT_SCRIPT_FLUSH || fault == FAULT_MONITOR ||
            fault == FAULT_FOREIGN || fault == FAULT_GOSSIP;
@@ -28,10 +27,13 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_LOOKUP) {
         return true;
     }
-    if (fault == FAULT_STRANGER) {
+    if (fault == FAULT_STRANGER || fault == FAULT_PLANNED) {
         return world->cluster.stands || world->fleet.stands;
     }
-    if (fault == FAULT_ROLLING || fault == FAULT_PARTIAL_BREAK) {
+    if (fault == FAULT_ROLLING) {
+        return world->cluster.stands || world->fleet.stands || world->quorum.need > 0;
+    }
+    if (fault == FAULT_PARTIAL_BREAK) {
         return world->quorum.need > 0;
     }
     if (fault >= FAULT_SWITCH) {
@@ -471,8 +473,10 @@ static void strike(struct world *world, int fault)
         resolver_strike(world);
     } else if (fault == FAULT_STRANGER) {
         stranger_strike(world);
-    } else if (fault == FAULT_ROLLING) {
+    } else if (fault == FAULT_ROLLING && world->quorum.need > 0) {
         rolling_strike(world);
+    } else if (fault == FAULT_ROLLING || fault == FAULT_PLANNED) {
+        maintenance_strike(world, fault);
     } else if (fault == FAULT_PARTIAL_BREAK) {
         partial_break_strike(world);
     } else if (fault >= FAULT_RESHARD) {
@@ -512,6 +516,7 @@ static void heal(struct world *world)
 {
     tell(world, "the calm begins");
     world->calm = true;
+    maintenance_heal(world);
     for (int i = 0; i < FAULT_COUNT; i++) {
         world->strikes_at[i] = NEVER;
     }

@@ -158,7 +158,9 @@ void net_close(struct world *world, struct socket *socket)
 {
     int64_t due = most(stream_last(&socket->up.stream), world->now + travel_us(world, socket));
     socket->open = false;
-    if (net_carries_requests(socket) && !net_is_sound(socket)) {
+    if (socket->is_retired) {
+        pause_until(&world->clients[socket->client], world->now);
+    } else if (net_carries_requests(socket) && !net_is_sound(socket)) {
         hinder(world, socket->client, socket->server, world->now);
     }
     if (!socket->up.dead) {
@@ -212,4 +214,15 @@ void net_hang_up(struct world *world, struct socket *socket, bool reset)
     }
     pipe_clear(&socket->up);
     socket->up.dead = true;
+}
+
+void net_retire(struct world *world, int host)
+{
+    for (int i = 0; i < world->socket_count; i++) {
+        struct socket *socket = &world->sockets[i];
+        if (socket->host == host && socket->served) {
+            socket->is_retired = net_is_sound(socket);
+            net_hang_up(world, socket, one_in(world, 2));
+        }
+    }
 }

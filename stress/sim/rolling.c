@@ -2,8 +2,6 @@
  * last one abstains no more. A renewed lock must survive that. */
 #include "stress/sim/world.h"
 
-enum { SURVIVES_MS = 4000 };   /* a shorter lease may end before a waiter has given way */
-
 /* Half of the lives with this fault have no other, because only then is every loss an error. */
 void rolling_begin(struct world *world)
 {
@@ -18,7 +16,7 @@ void rolling_begin(struct world *world)
     }
 }
 
-static bool must_survive(const struct hand *hand)
+bool must_survive(const struct hand *hand)
 {
     return hand->doing == HOLDING && hand->renews && hand->options.max_hold_ms == 0 &&
            hand->options.expiry_ms - hand->options.margin_ms >= SURVIVES_MS &&

@@ -144,6 +144,9 @@ static void deliver(void *user, struct model_client *to, const char *bytes, size
     if (socket->server >= SENTINEL) {
         news_send(socket, world->fleet.says);
     }
+    if (socket->server >= SENTINEL && world->fleet.says.warns) {
+        warning_send(world, socket);
+    }
 }
 
 static void tell_command(struct world *world, const struct socket *socket,
@@ -191,6 +194,8 @@ static void switch_for(struct world *world, struct server *server, const struct 
     }
     if (world->cluster.stands) {
         cluster_show(world, socket);
+    } else if (server->number >= SENTINEL) {
+        leader_show(world, socket);
     } else if (world->quorum.need > 0) {
         model_switches(server->model)->run_id = server->run_id;
         model_switches(server->model)->started_us = server_clock(server, server->started_at);

@@ -306,6 +306,19 @@ static void print_counts(const char *title, const char *const *names, size_t str
     printf("\n");
 }
 
+static void print_maintenance(const struct maintenance_counts *counts)
+{
+    printf("planned    %" PRIu64 " failovers: %" PRIu64 " stuck, %" PRIu64 " aborted, %" PRIu64
+           " completed\n",
+           counts->begun, counts->stuck, counts->aborted, counts->completed);
+    printf("           %" PRIu64 " within the conditions, %" PRIu64
+           " more for some clients; %" PRIu64 " locks in use then\n",
+           counts->within, counts->partly, counts->guarded);
+    printf("rolling    %" PRIu64 " restarts with failovers completed, %" PRIu64
+           " within the conditions\n",
+           counts->rolled, counts->rolled_within);
+}
+
 static void print_table(void)
 {
 #define CODE(name, number, text) #name,
@@ -342,6 +355,9 @@ static void print_table(void)
     print_counts("acquires", codes, sizeof *codes, counts->codes,
                  (int)(sizeof codes / sizeof codes[0]));
     print_counts("faults", &faults[0].name, sizeof faults[0], counts->faults, FAULT_COUNT);
+    if (counts->maintenance.begun > 0) {
+        print_maintenance(&counts->maintenance);
+    }
     print_counts("machine", states, sizeof *states, counts->states, STATE_COUNT);
     printf("           %d of %d states, %d ways from one to another\n", seen, STATE_COUNT, steps);
     printf("excused    %" PRIu64 " locks, lost by faults outside the promise; %" PRIu64

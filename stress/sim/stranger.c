@@ -7,11 +7,16 @@
 
 /* Only strangers that a client can recognize. Nodes 2 to 4 are in no URL. Sentinels have no run id
  * for a server that they do not call the master. */
+bool stranger_can_strike(const struct world *world)
+{
+    const int64_t *pace = world->pace_us;
+    return !world->fleet.stands || pace[FAULT_SWITCH] + pace[FAULT_OUTVOTE] + pace[FAULT_LIE] == 0;
+}
+
 void stranger_strike(struct world *world)
 {
     struct client *client = &world->clients[pick(world, world->client_count)];
-    const int64_t *pace = world->pace_us;
-    if (world->fleet.stands && pace[FAULT_SWITCH] + pace[FAULT_OUTVOTE] + pace[FAULT_LIE] > 0) {
+    if (!stranger_can_strike(world)) {
         return;
     }
     client->stranger_at = world->fleet.stands ? world->fleet.master : (int)between(world, 2, 4);

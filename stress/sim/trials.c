@@ -190,6 +190,76 @@ static bool misses_a_loss(struct world *world, bool excuse)
     return hand->forgotten;
 }
 
+/* Client 0 has asked all sentinels, and holds a lock. */
+static void plan_a_failover(struct world *world)
+{
+    for (int i = 0; i < SENTINELS; i++) {
+        converse(world, dial(world, HOSTS + i), question);
+    }
+    world->clients[0].hands[0].doing = HOLDING;
+    (void)leader_plan(world);
+    world->now = world->maintenance.attempt.steps_at;
+    leader_step(world);
+    world->maintenance.attempt.stuck_until = 0;
+    world->maintenance.attempt.aborts = false;
+}
+
+/* Takes the leader's steps up to the promotion, and lets this time pass. */
+static bool must_keep_its_lock(struct world *world, int64_t span_us)
+{
+    while (world->maintenance.attempt.steps_at < NEVER) {
+        world->now = world->maintenance.attempt.steps_at;
+        leader_step(world);
+    }
+    fleet_run(world);
+    world->now += span_us;
+    return is_promised(&world->clients[0].hands[0]);
+}
+
+static bool lacks_the_channel(struct world *world, bool excuse)
+{
+    world->clients[0].no_warnings = excuse;
+    plan_a_failover(world);
+    return must_keep_its_lock(world, 0);
+}
+
+static bool is_cut_off_from_a_sentinel(struct world *world, bool excuse)
+{
+    plan_a_failover(world);
+    clog_up(world, &world->clients[0],
+            SENTINEL + (world->maintenance.attempt.leader + !excuse) % SENTINELS,
+            world->now + SECOND);
+    return must_keep_its_lock(world, 0);
+}
+
+static bool has_a_lagging_replica(struct world *world, bool excuse)
+{
+    plan_a_failover(world);
+    world->now += excuse ? 0 : 50 * MS;
+    for (int i = 0; i < HOSTS; i++) {
+        fleet_lag(world, i, world->now + SECOND);
+    }
+    fleet_written(world);
+    return must_keep_its_lock(world, 0);
+}
+
+static bool waits_for_the_announcement(struct world *world, bool excuse)
+{
+    plan_a_failover(world);
+    return must_keep_its_lock(world, excuse ? 2 * SECOND : SECOND);
+}
+
+static bool loses_a_lock_in_a_pause(struct world *world, bool excuse)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    hand->doing = HOLDING;
+    hand->renews = true;
+    hand->options.expiry_ms = excuse ? 3000 : 4000;
+    pause_until(hand->client, world->now);
+    judge_paused_loss(world, hand);
+    return world->broken || could_renew(world, world->now);
+}
+
 static bool waits_for_a_second_key(struct world *world, bool excuse)
 {
     struct client *client = &world->clients[0];
@@ -244,6 +314,11 @@ static const struct trial fleet_trials[] = {
     {believes_an_outvoted_sentinel, "it can reach only the outvoted sentinel"},
     {opens_a_second_connection, "it has used the old master since before the failover"},
     {misses_a_loss, "another fault than the failover may have ended its lock"},
+    {lacks_the_channel, "it may not subscribe to the warning of a planned failover"},
+    {is_cut_off_from_a_sentinel, "the sentinel that it cannot reach leads the planned failover"},
+    {has_a_lagging_replica, "the promoted replica lacks a write from before the warning"},
+    {waits_for_the_announcement, "a planned failover is not announced within 2 s"},
+    {loses_a_lock_in_a_pause, "the lease that it loses in a pause is shorter than 4 s"},
     {waits_for_a_second_key, "the key that it holds while it waits is an earlier one"},
     {fails_to_adopt, "the lock that it cannot adopt has expired"},
     {adopts, "the lock that it adopts keeps its fence"},
@@ -272,6 +347,7 @@ static bool trials_try(struct world *world, enum kind kind, const struct trial *
             world->now = 10 * SECOND;
             world->clients[0].replicas = 0;
             world->clients[0].no_epoch = false;
+            world->clients[0].no_warnings = false;
             right = trials[i].is_blamed(world, excuse) != excuse && right;
             life_end(world);
         }

@@ -233,6 +233,7 @@ static void note_grants(struct world *world, struct server *server, const struct
 static void judge_forgetting(struct hand *hand)
 {
     if (hand != NULL && hand->client->replicas < HOSTS - 1) {
+        hand->promised = (hand->promised || !hand->struck) && hand->client->warned_at > 0;
         hand->forgotten = hand->forgotten || !hand->struck;
         hand->struck = true;
     }

@@ -135,6 +135,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->ends_at = world->strict_at + least(5 * SECOND, longest_us);
     world->patience_us = (CLIENTS * HANDS * HOLDS_MAX + 4) * longest_us + 5000 * SECOND;
     nemesis_begin(world);
+    maintenance_begin(world);
     for (int i = 0; i < world->server_count; i++) {
         server_begin(world, i);
         world->servers[i].drift_ppm = draw_drift_ppm(world);
@@ -205,6 +206,7 @@ static struct turn next_turn(struct world *world)
 {
     struct turn turn = {least(nemesis_next(world), least(fleet_next(world), cluster_next(world))),
                         NULL, NULL, NULL};
+    turn_offer(&turn, maintenance_next(world), NULL, NULL, NULL);
     for (int i = 0; i < world->machine_count; i++) {
         struct server *server = &world->servers[i];
         turn_offer(&turn, server_next(world, server), server, NULL, NULL);
@@ -246,6 +248,8 @@ static void take_turn(struct world *world, const struct turn *turn)
         server_run(world, turn->server);
     } else if (nemesis_next(world) <= world->now) {
         nemesis_strike(world);
+    } else if (maintenance_next(world) <= world->now) {
+        maintenance_run(world);
     } else if (world->cluster.stands) {
         cluster_run(world);
     } else {
@@ -266,6 +270,7 @@ bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
             break;
         }
         take_turn(world, &turn);
+        promise_watch(world);
         judge_patience(world);
     }
     if (!world->broken) {

@@ -83,6 +83,8 @@ check '--sentinels: status 0' is "$status" 0
 check '--sentinels: as many lives' says '^100 lives, seeds 1 to 100, '
 check '--sentinels: replicas take over' says ' switch [1-9]'
 check '--sentinels: and forget locks' says ' [1-9][0-9]* locks, forgotten in a failover'
+check '--sentinels: planned failovers are judged' says ' [1-9][0-9]* within the conditions, '
+check '--sentinels: and rolling restarts' says '^rolling .* [1-9][0-9]* within the conditions'
 run 300 "$sim" --seed 7 --sentinels
 check '--sentinels: a seed has another life with them' \
     test "$(digest "$out")" != "$(digest "$work/first")"
@@ -95,6 +97,9 @@ run 300 "$sim" --seeds 30 --cluster --faults reshard,promote,takeover
 check '--cluster: status 0' is "$status" 0
 check '--cluster: slots move, and masters change' says 'reshard [0-9]+, promote [0-9]+, takeover'
 check '--cluster: no lock is lost by that' says '^excused  *0 locks'
+run 300 "$sim" --seeds 20 --cluster --faults planned-failover,rolling-restart
+check '--cluster: maintenance breaks no rule' is "$status" 0
+check '--cluster: maintenance is judged' says '^rolling .* [1-9][0-9]* within the conditions'
 
 for servers in 3 5; do
     run 300 "$sim" --seeds 8 --quorum $servers
@@ -167,6 +172,8 @@ finds first-vote '/^static void dlocki_votes_count/,/^}/{
     s/dlocki_votes_close_at(node, &best)/best.votes > 0 \&\& best.witness == 0 ? 0 : &/
     }' --sentinels
 check 'first-vote: an old master is asked' says 'asks the old master'
+finds unwarned 's/out, "+try-failover")/out, "+try-nothing")/' --sentinels
+check 'unwarned: a planned failover loses a lock' says 'which a planned failover has lost'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -15,8 +15,8 @@ model=
 # The suites that there are, from the cheapest to the dearest.
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
-        sentinels sim_shared sim_cluster sim_quorum sim_healing "$here"/tests/live/*.c \
-        cxx lua54 unload kqueue replay mutex compile standards guest; do
+        sentinels sim_shared sim_cluster sim_quorum sim_healing sim_planned \
+        "$here"/tests/live/*.c cxx lua54 unload kqueue replay mutex compile standards guest; do
         suite=$(basename "$file" .c)
         echo "${suite#test_}"
     done
@@ -113,6 +113,7 @@ build_simulator() {
     link out/simulator stress/sim/*.c stress/shared/program/program.c &&
         script sim "$start 1000" &&
         script sentinels "$start 1000 --sentinels" &&
+        script sim_planned "$start 500 --sentinels --faults planned-failover,rolling-restart" &&
         script sim_shared "$start 200 --shared" &&
         script sim_cluster "$start 200 --cluster" &&
         script sim_quorum "$start 200 --quorum 5" &&
