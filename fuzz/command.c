@@ -484,7 +484,8 @@ static void job_try(const char *text)
     struct running_job job;
     dlock_error error;
     char end[sizeof job.id + 16];
-    FUZZ_CHECK(once_read_running(&world_master, "k", "dl1-0", &job, &error) && job.attempt >= 0);
+    bool is_read = once_read_running(&world_master, "k", "dl1-0", &job, &error);
+    FUZZ_CHECK(is_read ? job.attempt >= 0 : job.attempt == 0 && error.code != DLOCK_OK);
     snprintf(end, sizeof end, "%d %s", job.attempt, job.id);
     FUZZ_CHECK(job.attempt == 0 || (strstr(text, "\ndl1-0 ") != NULL && strstr(text, end) != NULL));
     if (once_is_done(&settings, &world_master)) {

@@ -139,17 +139,19 @@ struct setup library_setup(const dlock_factory *factory)
     return (struct setup){.quorum = 0};
 }
 
-/* The reply is the input after its first line. */
+/* The reply is the input after its first line. Without such a line, the server is away. */
 bool library_read_job(dlock_factory *factory, const char *key, const char *id, struct buffer reply,
                       dlock_error *error)
 {
     (void)factory;
     (void)key;
     (void)id;
-    (void)error;
     const char *text = strchr(world.input, '\n');
+    if (text == NULL && error != NULL) {
+        *error = (dlock_error){.code = DLOCK_UNREACHABLE};
+    }
     snprintf(reply.bytes, reply.size, "%s", text != NULL ? text + 1 : "");
-    return true;
+    return text != NULL;
 }
 
 bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
