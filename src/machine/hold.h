@@ -102,7 +102,8 @@ static unsigned dlocki_extend_replied(dlocki_record *lock, const dlocki_event *i
         return dlocki_lose(lock, in);
     }
     if (lock->_phase == DLOCKI_PHASE_EXTEND && lock->_subject.job != NULL) {
-        if (!in->verdict->has_attempt) {
+        if (!in->verdict->has_attempt ||
+            (lock->_subject.job->finishes && in->verdict->attempt != 0)) {
             return dlocki_command_fail(lock, in, DLOCK_PROTOCOL);
         }
         lock->_subject.job->attempt = in->verdict->attempt;

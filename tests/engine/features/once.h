@@ -156,6 +156,8 @@ static void a_reply_without_a_valid_attempt_does_not_mean_done(void **state)
         world_answer(&the_world, EXTEND, replies[i]);
         assert_no(dlock_once_begin(lock, "v1", REMEMBER) != -1, lock, DLOCK_PROTOCOL);
     }
+    world_answer(&the_world, EXTEND, "*2\r\n:5\r\n:2\r\n");   /* only a begin has an attempt */
+    assert_no(dlock_once_finish(lock, "v1", REMEMBER), lock, DLOCK_PROTOCOL);
 }
 
 static void replicas_must_confirm_an_attempt_and_a_success(void **state)
