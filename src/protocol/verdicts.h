@@ -37,7 +37,8 @@ typedef struct dlocki_verdict {
     int32_t seat;        /* GRANTED, SEEN: -1 = none                                       */
     int64_t holders;     /* SEEN                                                           */
     int64_t waiters;     /* SEEN                                                           */
-    int64_t flags;
+    int32_t flags;
+    int32_t mark_age_ms; /* FLAGS: no break has run for this long; 0 = unknown             */
     int64_t replicas;    /* WAIT: the number that confirmed                                */
     const char *owner;   /* SEEN; lives as long as the reply                               */
     size_t owner_length;
@@ -45,7 +46,6 @@ typedef struct dlocki_verdict {
     size_t label_length;
     int cause;           /* enum dlocki_cause                                              */
     int attempt;         /* at that job; 0 = it is done                                    */
-    int32_t mark_age_ms; /* FLAGS: no break has run for this long; 0 = unknown             */
 } dlocki_verdict;
 
 typedef struct dlocki_error_class {
@@ -489,7 +489,7 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
         } else if (reply->type == REDIS_REPLY_INTEGER &&
                    dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
             verdict.kind = DLOCKI_VERDICT_FLAGS;
-            verdict.flags = reply->values[0];
+            verdict.flags = (int32_t)reply->values[0];
         } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
             dlocki_judge_extended(reply, &verdict);
         }
