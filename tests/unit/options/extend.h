@@ -19,7 +19,7 @@ static void a_bad_expiry_of_extend_is_an_argument_and_the_lock_stays(void **stat
     }
     assert_int_equal(earth.network, before);
     assert_yes(dlock_extend(&lock, 3), &lock);
-    assert_int_equal(earth.px, 3);
+    assert_int_equal(earth.px, 29999);   /* it covers the validity that is left */
     assert_int_equal(dlock_remaining_ms(&lock), 29698);   /* never shorter */
     assert_yes(dlock_extend(&lock, DLOCK_EXPIRY_MAX_MS), &lock);
     assert_int_equal(dlock_remaining_ms(&lock), 2566079998);
