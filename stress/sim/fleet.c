@@ -210,7 +210,7 @@ static void sentinel_learn(struct world *world, int number)
 
 /* ------------------------------------------------------------------------------------- failover */
 
-/* As a rule the one that has most; -1: nobody can take over now. */
+/* As a rule the one that has most, and never one before its first copy; -1: none can take over. */
 static int find_heir(struct world *world)
 {
     const struct fleet *fleet = &world->fleet;
@@ -218,7 +218,7 @@ static int find_heir(struct world *world)
     int heir = -1;
     for (int i = 0; i < HOSTS; i++) {
         const struct copy *copy = &fleet->copies[i];
-        if (i != fleet->master && copy->joins_at < world->now &&
+        if (i != fleet->master && copy->joins_at < world->now && copy->taken_at >= copy->joins_at &&
             (heir < 0 || (any ? one_in(world, 2) : copy->due_at > fleet->copies[heir].due_at))) {
             heir = i;
         }
