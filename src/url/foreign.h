@@ -117,7 +117,7 @@ static bool dlocki_dotnet_option(dlocki_url *url, dlocki_part name, dlocki_part 
     }
     known = dlocki_dotnet_name(name, value);
     return known.from != NULL ? dlocki_url_option(url, known, value, error)
-                              : dlocki_url_ignore(url, name);
+                              : dlocki_value_check(value, error) && dlocki_url_ignore(url, name);
 }
 
 /* The value of an option; `from` is NULL if it is not given. */

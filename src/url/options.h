@@ -187,11 +187,20 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
     }
 }
 
+/* A prefix that was appended with a wrong separator would be dropped, and its locks be shared. */
+static bool dlocki_value_check(dlocki_part value, dlock_error *error)
+{
+    return dlocki_seek(value, "prefix=") == value.to ||
+           dlocki_say_argument(error, "The URL has prefix= inside the value of an option. Put & "
+                                      "before it, or a comma in a connection string.");
+}
+
 static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part value,
                               dlock_error *error)
 {
     const struct dlocki_option *option = dlocki_option_find(url, name);
-    bool is_valid = dlocki_option_apply(url, option, name, value, error);
+    bool is_valid =
+        dlocki_value_check(value, error) && dlocki_option_apply(url, option, name, value, error);
     if (option->meaning != DLOCKI_OPTION_IGNORED && name.from != name.to) {
         url->follows_password = option->meaning == DLOCKI_OPTION_PASSWORD ||
                                 option->meaning == DLOCKI_OPTION_SENTINEL_PASSWORD;
