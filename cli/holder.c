@@ -294,7 +294,8 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
         tell_gave_up(holder);
     }
     if ((library_lacks_scripts(error, holder->cause) || library_lacks_time(holder->cause)) &&
-        !settings->no_scripts && !wants_sharing(settings)) {
+        !settings->no_scripts && !wants_sharing(settings) && settings->once == NULL &&
+        !settings->reenter) {
         complain("if you need neither a fence nor a queue, try --no-scripts");
     }
 }

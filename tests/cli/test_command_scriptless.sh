@@ -53,6 +53,11 @@ redis acl setuser default -@scripting >/dev/null
 run 20 "$dlock" "$key" echo it ran
 check 'without --no-scripts: refused, with advice' \
     eval 'is "$status" 77 && says "try --no-scripts" && ! says "it ran"'
+for option in --once=v1 --reenter; do
+    run 20 "$dlock" "$option" "$key" true
+    check "$option: no advice for an option that it excludes" \
+        eval 'is "$status" 77 && ! says "try --no-scripts"'
+done
 for action in status break; do
     run 20 "$dlock" $action "$key"
     check "$action: status 77" is "$status" 77
