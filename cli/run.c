@@ -146,7 +146,7 @@ static bool start(struct run *run)
 /* The signal that has caused the command's exit; 0 if it has exited by itself. TERM and INT to
  * dlock always mean "end". Other signals may mean "reload", so they count only if the exit status
  * names them. A command that has the terminal may be interactive, so there Ctrl-C counts only if
- * the command fails. */
+ * the command fails, or if --once would otherwise record it as done. */
 static int interrupting_signal(const struct run *run)
 {
     if (WIFSIGNALED(run->wait_status)) {
@@ -163,7 +163,8 @@ static int interrupting_signal(const struct run *run)
         ((named == SIGINT || named == SIGQUIT) && terminal_is_of(run->terminal, run->command))) {
         return named;
     }
-    return run->wait_status != 0 && signal_ends(run->typed) ? run->typed : 0;
+    bool counts = run->wait_status != 0 || run->holder.settings->once != NULL;
+    return counts && signal_ends(run->typed) ? run->typed : 0;
 }
 
 static void read_signals(struct run *run);

@@ -54,6 +54,13 @@ check 'the command has the terminal' shows '^group \([0-9]*\) \1$'
 keys '\003'
 keys 'echo status=$?\n'
 check 'Ctrl-C ends the command' shows '^status=130$'
+keys '$dlock --once v1 $key sh -c '"'"'trap "exit 0" INT; echo a""b; read -r line'"'"'\n'
+shows '^ab$'
+keys '\003'
+until_true 20 not held
+keys 'echo status=$?\n'
+check 'Ctrl-C: an exit with 0 is no success for --once' \
+    eval 'shows "^status=130$" && not is "$(redis get "{$key}:once:v1")" "done"'
 keys 'for i in 1 2; do echo "turn $i"; $dlock $key sleep 60; done\n'
 shows '^turn 1$'
 until_true 20 held
