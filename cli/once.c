@@ -40,7 +40,18 @@ static int close_with(struct holder *holder, int status)
 }
 
 /* The server remembers an unfinished attempt for as long as it can, whatever --remember says: the
- * job may run for longer than that, and the next holder must still learn that it has failed. */
+ * job may run for longer than that, and the next holder must still learn that it has failed.
+ * With --remember 0 no success counts, not even one that a run with another time has recorded. */
+static int count_attempt(const struct settings *settings, dlock_lock *lock)
+{
+    int attempt = dlock_once_begin(lock, settings->once, 0);
+    if (attempt != 0 || settings->remember_ms > 0) {
+        return attempt;
+    }
+    return dlock_once_finish(lock, settings->once, 0) ? dlock_once_begin(lock, settings->once, 0)
+                                                      : -1;
+}
+
 int once_begin(struct holder *holder, int *status)
 {
     const struct settings *settings = holder->settings;
@@ -51,7 +62,7 @@ int once_begin(struct holder *holder, int *status)
         until = earlier(until, holder->waiting.began + settings->wait_ms);
     }
     do {
-        attempt = dlock_once_begin(&holder->lock, settings->once, 0);
+        attempt = count_attempt(settings, &holder->lock);
     } while (attempt < 0 && tries_again(holder, until, &why));
     if (attempt > 0) {
         if (settings->verbose) {

@@ -54,7 +54,7 @@ bool once_read_running(dlock_factory *factory, const char *key, const char *owne
 bool once_is_done(const struct settings *settings, dlock_factory *factory)
 {
     char reply[RECORD_REPLY_MAX];
-    return settings->once != NULL &&
+    return settings->once != NULL && settings->remember_ms > 0 &&
            library_read_job(factory, settings->key, settings->once,
                             (struct buffer){reply, sizeof reply}, NULL) &&
            strncmp(reply, "1\n", 2) == 0;

@@ -16,7 +16,8 @@ struct running_job {
 bool once_read_running(dlock_factory *factory, const char *key, const char *owner,
                        struct running_job *job, dlock_error *error);
 
-/* Is the job of --once done? False also without that option, and if the server does not tell. */
+/* Is the job of --once done? False also without that option, with --remember 0, and if the server
+ * does not tell. */
 bool once_is_done(const struct settings *settings, dlock_factory *factory);
 
 /* Says that the job is skipped: with -v, or at a terminal. */

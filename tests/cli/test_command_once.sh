@@ -92,6 +92,13 @@ once : --remember 0
 once : --remember 0.5m
 check 'attempts count until a success, which --remember 0 forgets' has_run '1 2 3 1'
 check '--remember: sets the time' [ "$(redis pttl "{$key}:once:v1")" -le 30000 ]
+client busy
+holds busy
+once : --remember 0 -n
+check '--remember 0: an earlier success does not count while the lock is held' is "$status" 1
+leaves busy
+once : --remember 0
+check '--remember 0: runs a job that an earlier run has recorded' has_run '1 2 3 1 1'
 
 # Both processes die, as they would with their host. So the lock is not released.
 first_host killed : --lease 3 --grace 0
