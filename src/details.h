@@ -41,7 +41,7 @@ SET-UPS
       - every program reaches the leading sentinel, with +sentinel|master and &+try-failover;
       - that sentinel's warning and the replica together lag by less than about 100 ms;
       - the new master is announced within 2 s; and renewed leases are at least 4 s.
-    A factory reconnects to a restarted sentinel within 5 s, or at its next call if it is idle.
+    A factory reconnects to a restarted sentinel within 5 s, or before its next write if idle.
 
     In a cluster, dlock follows redirections, and asks other nodes when a master fails. A redis://
     URL works too, but dlock then learns of other nodes only at the first redirection. While a slot

@@ -151,6 +151,13 @@ static void dlocki_reply_to_lock(dlocki_node *node, const dlocki_flight *flight,
     in.verdict = verdict;
     in.sent_under = flight->subscription;
     if (verdict->cause != DLOCKI_CAUSE_NONE) {
+        if (verdict->cause == DLOCKI_CAUSE_FEW_REPLICAS && factory->now < node->planned_until) {
+            /* The pause goes on, because the replicas are about to join the new master. */
+            int64_t retry_at = dlocki_least(node->planned_until, factory->now + DLOCKI_JOIN_MS);
+            node->paused_until = dlocki_most(node->paused_until, retry_at);
+            dlocki_feed_kind(factory, lock, DLOCKI_EVENT_BOUNCED, NULL);
+            return;
+        }
         dlocki_say_verdict(node, flight, verdict, &why);
         in.why = &why;
         in.origin.cause = verdict->cause;

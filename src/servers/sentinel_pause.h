@@ -10,7 +10,7 @@
 #include "servers/peer.h"
 #include "servers/sentinel_votes.h"
 
-/* The pause lasts while any sentinel warns. `until` is 0 if this one no longer does. */
+/* The pause lasts while any sentinel warns or is awaited. `until` = 0: this one does not warn. */
 static void dlocki_sentinel_warns(dlocki_sentinel *sentinel, int64_t until)
 {
     dlocki_node *node = sentinel->link.node;
@@ -19,6 +19,7 @@ static void dlocki_sentinel_warns(dlocki_sentinel *sentinel, int64_t until)
     sentinel->warns_until = until;
     for (i = 0; i < node->sentinels->count; i++) {
         latest = dlocki_most(latest, node->sentinels->all[i].warns_until);
+        latest = dlocki_most(latest, node->sentinels->all[i].awaited_until);
     }
     if (dlocki_is_paused(node)) {
         node->paused_until = latest;
@@ -26,6 +27,16 @@ static void dlocki_sentinel_warns(dlocki_sentinel *sentinel, int64_t until)
         node->paused_at = node->factory->now;
         node->paused_until = latest;
     }
+}
+
+/* An idle program reconnects late, and may have missed a whole failover. So writes wait for the
+ * sentinel's reply, but only briefly if its last connection has failed too. */
+static void dlocki_sentinel_await(dlocki_sentinel *sentinel)
+{
+    int64_t wait_ms =
+        sentinel->state == DLOCKI_SENTINEL_VOTED ? DLOCKI_MINORITY_MS : DLOCKI_MAJORITY_MS;
+    sentinel->awaited_until = dlocki_plus(sentinel->link.node->factory->now, wait_ms);
+    dlocki_sentinel_warns(sentinel, sentinel->warns_until);
 }
 
 /* Only the sentinel's next reply can tell a planned failover from one after a crash. */
@@ -50,5 +61,6 @@ static void dlocki_failover_follow(dlocki_sentinel *sentinel)
     } else if (until == 0) {
         until = dlocki_plus(sentinel->link.node->factory->now, DLOCKI_PLANNED_MS);
     }
+    sentinel->link.node->planned_until = dlocki_most(sentinel->link.node->planned_until, until);
     dlocki_sentinel_warns(sentinel, until);
 }

@@ -417,6 +417,84 @@ static void a_sentinel_that_was_down_is_listened_to_again(void **state)
     crowd_close(crowd);
 }
 
+/* The sentinels were restarted, or the leader was down, when the program made its last call. */
+static void an_idle_program_asks_the_sentinels_that_it_has_not_heard(void **state)
+{
+    enum { IN_PAUSE, AFTER_PAUSE, LEADER_WAS_DOWN, WAYS };
+    (void)state;
+    for (int way = 0; way < WAYS; way++) {
+        struct crowd *crowd = begin();
+        struct world *world = crowd->world;
+        sentinel(0)->now_errno = way == LEADER_WAS_DOWN ? ECONNREFUSED : 0;
+        world_load_scripts(world);
+        works_again(crowd->factories[0], "j");
+        crowd_run(crowd, SETTLE);
+        sentinel(0)->now_errno = 0;
+        if (way != LEADER_WAS_DOWN) {
+            world_cut(world, ON_SENTINEL, NULL);
+        }
+        world_sleep(world, 10000);
+        warn_with(PLANNED);
+        if (way == AFTER_PAUSE) {
+            promote();
+        }
+        int before = writes(world);
+        struct call *call = crowd_acquire(crowd, 0, "k", &try_once);
+        if (way != AFTER_PAUSE) {
+            crowd_run(crowd, ANNOUNCED_AFTER);
+            assert_int_equal(call->told, 0);
+            assert_true(way == LEADER_WAS_DOWN || writes(world) == before);
+            promote();
+        }
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        assert_string_equal(crowd->factories[0]->node.place.host, "host1");
+        crowd_close(crowd);
+    }
+}
+
+static void a_sentinel_that_stays_away_delays_only_one_call(void **state)
+{
+    (void)state;
+    for (int silent = 0; silent < 2; silent++) {
+        struct crowd *crowd = begin_in_use();
+        sentinel(0)->now_errno = silent ? 0 : ECONNREFUSED;
+        sentinel(0)->delay_ms = silent ? DLOCKI_NEVER : 0;
+        world_cut(crowd->world, ON_SENTINEL, NULL);
+        for (int i = 0; i < 3; i++) {
+            world_sleep(crowd->world, 10000);
+            assert_true(acquire_ms(crowd) < (silent && i == 0 ? DLOCKI_MINORITY_MS : 0) + SETTLE);
+            crowd_run(crowd, 2000);
+        }
+        crowd_close(crowd);
+    }
+}
+
+/* With min-replicas-to-write, the new master rejects writes until a replica has joined it. */
+static void the_pause_goes_on_while_the_new_master_has_no_replica(void **state)
+{
+    enum { JOINS, NEVER_JOINS, CRASH, WAYS };
+    static const dlock_options open = {.expiry_ms = 10000, .fail_open = true};
+    (void)state;
+    for (int way = 0; way < WAYS; way++) {
+        struct crowd *crowd = begin_in_use();
+        struct world *world = crowd->world;
+        int64_t began = world->now;
+        warn_with(way == CRASH ? "s_down,o_down," PLANNED : PLANNED);
+        crowd_run(crowd, ANNOUNCED_AFTER);
+        promote();
+        crowd_run(crowd, SETTLE);
+        struct fault *fault = world_fault(world, FAULT_ANSWER, DLOCKI_COMMAND_ASK);
+        fault->text = "-NOREPLICAS Not enough good replicas to write.\r\n";
+        fault->times = way == JOINS ? 5 : 100;
+        struct call *call = crowd_take(crowd, 0, "k", &open);
+        assert_int_equal(dlock_is_degraded(&call->lock), way != JOINS);
+        assert_int_equal(call->told_at - began >= DLOCKI_PLANNED_MS, way == NEVER_JOINS);
+        assert_true(call->told_at - began < DLOCKI_PLANNED_MS + SETTLE);
+        crowd_close(crowd);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +516,9 @@ int main(void)
         cmocka_unit_test(leaving_the_old_master_fails_no_call),
         cmocka_unit_test(a_connection_that_an_announcement_has_closed_is_not_read),
         cmocka_unit_test(a_sentinel_that_was_down_is_listened_to_again),
+        cmocka_unit_test(an_idle_program_asks_the_sentinels_that_it_has_not_heard),
+        cmocka_unit_test(a_sentinel_that_stays_away_delays_only_one_call),
+        cmocka_unit_test(the_pause_goes_on_while_the_new_master_has_no_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
