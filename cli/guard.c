@@ -160,6 +160,13 @@ static int64_t kill_due(const struct watch *watch)
     return guard->orders.valid_until - settings->lease_ms / MARGIN_PART;
 }
 
+int64_t guard_ends_command_at(const struct guard *guard)
+{
+    const struct settings *settings = guard->settings;
+    int64_t grace_ms = settings->on_lost == ON_LOST_TERM ? settings->grace_ms : 0;
+    return guard->orders.valid_until - settings->lease_ms / MARGIN_PART - grace_ms;
+}
+
 /* When the guard must begin to end the command, unless the lock is renewed first. */
 static int64_t end_due(const struct watch *watch)
 {
@@ -170,8 +177,7 @@ static int64_t end_due(const struct watch *watch)
     if (watch->guard.orders.lost || watch->alone) {
         return 0;
     }
-    int64_t grace_ms = settings->on_lost == ON_LOST_TERM ? settings->grace_ms : 0;
-    return earlier(kill_due(watch) - grace_ms, watch->guard.overdue_at);
+    return earlier(guard_ends_command_at(&watch->guard), watch->guard.overdue_at);
 }
 
 /* With --on-lost ignore, the command outlives dlock. Has it exited since? */

@@ -67,6 +67,9 @@ bool guard_replace(struct guard *guard);
 
 void guard_send_orders(const struct guard *guard);
 
+/* When the guard begins to end the command, unless the lock is renewed first. */
+int64_t guard_ends_command_at(const struct guard *guard);
+
 /* False: there is no news now. After NEWS_DONE or NEWS_KILLED the guard is gone. */
 bool guard_next_news(struct guard *guard, struct news *news);
 

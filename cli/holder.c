@@ -194,6 +194,9 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
             return false;
         }
         if (why->code == DLOCK_CANCELLED) {   /* the time is up, and the last error stays */
+            if (holder->waiting.is_paused) {
+                strcpy(error->text, "The server is in a planned failover: -w has passed.");
+            }
             return true;
         }
         *error = *why;

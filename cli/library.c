@@ -156,6 +156,25 @@ bool library_is_paused(const dlock_factory *factory)
     return false;
 }
 
+int64_t library_longest_pause_ms(const dlock_factory *factory)
+{
+    return factory->node.sentinels != NULL ? DLOCKI_PLANNED_MS + DLOCKI_SILENCE_MS : 0;
+}
+
+void library_renew(dlock_lock *lock)
+{
+    int names;
+    dlocki_record *record = dlocki_record_lock(lock, &names);
+    if (record != NULL) {
+        dlock_factory *factory = record->_factory;
+        factory->now = factory->kernel->now(factory->context);
+        if (record->_phase == DLOCKI_PHASE_HELD) {
+            dlocki_feed_kind(factory, record, DLOCKI_EVENT_FAILED_OVER, NULL);
+        }
+        dlocki_factory_unlock(factory);
+    }
+}
+
 static bool owes_release(const dlock_factory *factory)
 {
     const dlocki_debt *debt;

@@ -97,6 +97,12 @@ bool library_lacks_expiry(struct cause cause);
 /* Does a planned failover hold commands back at the moment? */
 bool library_is_paused(const dlock_factory *factory);
 
+/* For how long a planned failover can hold back a renewal; 0 without Sentinel. */
+int64_t library_longest_pause_ms(const dlock_factory *factory);
+
+/* Makes the next dlock_process() renew a held lock, unless a command for it is under way. */
+void library_renew(dlock_lock *lock);
+
 /* Did the call fail because of a failover that is about to end? */
 bool library_is_failing_over(const dlock_factory *factory, int code, struct cause cause);
 

@@ -475,11 +475,30 @@ static void update_lock(struct run *run)
     }
 }
 
+/* The guard ends the command before the lease ends. So a short lease needs an earlier renewal than
+ * the library's, or the pause for a planned failover could end the command. NEVER: it does not, or
+ * that would take more than ten renewals in a lease. */
+static int64_t early_renewal_due(const struct run *run)
+{
+    int64_t lease_ms = run->holder.settings->lease_ms;
+    int64_t pause_ms = library_longest_pause_ms(run->holder.factory);
+    int64_t due = guard_ends_command_at(&run->guard) - pause_ms;
+    int64_t after_ms = due - (run->guard.orders.valid_until - lease_ms);
+    return pause_ms > 0 && after_ms >= lease_ms / 10 && after_ms < lease_ms / 3 ? due : NEVER;
+}
+
 static void wait_for_end(struct run *run)
 {
+    int64_t renewed_for = 0;   /* the library repeats a renewal that fails */
     while (!run->done) {
-        signals_wait(dlock_fd(run->holder.factory), run->guard.socket, NEVER);
+        int64_t due = early_renewal_due(run);
+        signals_wait(dlock_fd(run->holder.factory), run->guard.socket,
+                     due != renewed_for ? due : NEVER);
         read_signals(run);
+        if (due != renewed_for && clock_ms() >= due) {
+            library_renew(&run->holder.lock);
+            renewed_for = due;
+        }
         update_lock(run);
         read_news(run);
         reap_children(run);

@@ -96,6 +96,18 @@ run 60 "$dlock" -n quiet true
 check 'without -v it says nothing' eval 'is "$status" 0 && says_nothing'
 run 60 "$dlock" -w 0.9 limited true
 check '-w still limits the wait' is "$status" 69
+run 60 "$dlock" -u "$(url_of stuck)" -w 1.9 limited true
+check '-w that ends in the pause names it' eval 'is "$status" 69 && says "planned failover"'
+
+# After a third of this lease, the time left until TERM is shorter than a pause.
+renews_early() {
+    previous=$expires expires=$(ask "$master" pexpiretime "$key")
+    [ $((expires - previous)) -gt 100 ] && [ $((expires - previous)) -lt 800 ]
+}
+key=short expires=0
+client "$key" -u "$(url_of calm)" -w 30 --lease 4
+check 'a short lease is renewed early enough for a pause' until_true 20 renews_early
+leaves "$key"
 
 # A new master rejects writes until a replica has joined it.
 key=few-replicas
