@@ -100,8 +100,13 @@ void check_restart(struct report *report)
             how_to_set(report));
         return;
     }
+    /* The change may have nothing to do with locks, so scripts keep the status that they know.
+     * The line about persistence raises it if appendonly may be among the changes. */
+    enum level worst = report->worst;
     bool has_warned = warn_of_settings(report, &counts);
-    if (warn_of_users(report, &counts) || has_warned) {
+    has_warned = warn_of_users(report, &counts) || has_warned;
+    report->worst = worst;
+    if (has_warned) {
         return;
     }
     say(report, LEVEL_OK, "restart", "%s",

@@ -184,6 +184,19 @@ static void check_clock(struct report *report)
 
 /* ------------------------------------------------------------------------------------ replicas */
 
+/* After a failover the replicas usually need a full resync, and the new master waits for one. */
+static void check_resync(struct report *report)
+{
+    long long delay = setting(report, "repl-diskless-sync-delay");
+    if (delay > 0 &&
+        strcmp(server_setting(&report->server, "repl-diskless-sync").text, "yes") == 0) {
+        say(report, LEVEL_WARNING, "resync",
+            "a new master can reject renewals for %lld s: on all servers, set "
+            "repl-diskless-sync-delay 0 %s",
+            delay, how_to_set(report));
+    }
+}
+
 /* The master enforces the two settings only if neither is 0. */
 static void check_replicas(struct report *report)
 {
@@ -222,6 +235,9 @@ static void check_replicas(struct report *report)
     } else {
         say(report, LEVEL_OK, "min replicas",
             "min-replicas-to-write %lld, min-replicas-max-lag %lld", wanted, max_lag);
+    }
+    if (wanted > 0 && max_lag > 0 && !report->in_cluster) {
+        check_resync(report);
     }
 }
 

@@ -28,13 +28,11 @@ one_server() {
 }
 
 sentinel() {
-    limits=$(sed -n 's/^    \(min-replicas-\)/\1/p' docs/operations.md)
+    limits=$(sed -n 's/^    \(min-replicas-\|repl-\)/\1/p' docs/operations.md)
     NAME=main REPLICAS='' SENTINELS=''
-    serve "$plain
-$limits" && set_up "$url" && MASTER=$url || return
+    serve "$limits" && set_up "$url" && MASTER=$url old_master=$url || return
     for _ in 1 2; do
-        serve "$plain
-$limits
+        serve "$limits
 replicaof 127.0.0.1 ${MASTER##*:}" && set_up "$url" && is_synced "$url" || return
         REPLICAS="$REPLICAS $url"
     done
@@ -46,6 +44,10 @@ replicaof 127.0.0.1 ${MASTER##*:}" && set_up "$url" && is_synced "$url" || retur
         until_true 60 replies "$url" slaves=2,sentinels=3 info sentinel || return
     done
     DLOCK_URL=redis+sentinel://$(echo "$SENTINELS" | sed 's|redis://||g; s/ /,/g')/$NAME
+    "$dlock" doctor >"$work/sentinel.doctor"
+    ask "$MASTER" config set repl-diskless-sync-delay 5 >/dev/null
+    "$dlock" doctor >"$work/sentinel.delayed"
+    ask "$MASTER" config set repl-diskless-sync-delay 0 >/dev/null
 }
 
 cluster() {
@@ -101,6 +103,9 @@ upgrade() {
     client "$name.rival" --lease "$lease" -w 600
     restart() {
         halt "$1" && boot "$1" && echo "$1" >>"$work/$name.restarted"
+        # After its resync, the old master is to take seconds for its new AOF, and ignore TERM.
+        [ "$name $(wc -l <"$work/$name.restarted")" != 'sentinel 5' ] ||
+            ask "$old_master" config set rdb-key-save-delay 700000
         "$dlock" -n --lease 5 "$key" touch "$work/$name.stolen"
     }
     steps "$2"
@@ -201,6 +206,13 @@ check 'no configuration file: the lock lasts with the argument' is_busy "$url"
 ask "$url" config set slowlog-max-len 5 >/dev/null
 doctor
 check 'appendonly was on from the start: doctor trusts it' finds ok persistence
+ask "$url" config set tcp-keepalive 10 >/dev/null
+ask "$url" acl setuser guest on >/dev/null
+doctor
+# On a loaded machine the warning that a lock is slow is correct.
+slow=$(grep -c '^warning  *lock  *acquired and released' "$out")
+check 'other unsaved changes: a warning that does not raise the status' \
+    eval 'finds warning restart && is "$status" "$slow"'
 halt "$url"
 
 serve 'save 3600 1'
@@ -226,6 +238,11 @@ for set_up in one_server:1 sentinel:6 cluster:6 quorum:3; do
     check "$name: the holder keeps it" [ -e "$work/$name.kept" ]
     check "$name: the waiter gets it afterwards, with a larger fence" [ -e "$work/$name.handed" ]
 done
+cat "$work/sentinel.doctor" >"$out"
+check 'the documented replica settings: a resync begins at once' \
+    eval 'finds ok "min replicas" && ! finds warning resync'
+cat "$work/sentinel.delayed" >"$out"
+check 'doctor warns of a delayed resync' finds warning 'resync .*repl-diskless-sync-delay 0'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
