@@ -214,12 +214,16 @@ static void a_new_program_learns_of_the_failover_from_the_leader(void **state)
 
 static void the_pause_begins_before_the_leader_has_replied(void **state)
 {
+    static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 100, .fail_open = true};
     struct crowd *crowd = begin_in_use();
     (void)state;
     world_fault(crowd->world, FAULT_DELAY, DLOCKI_COMMAND_EPOCH)->delay_ms = 500;
     warn_with("s_down,o_down," PLANNED);
     crowd_run(crowd, LATENCY);
+    struct call *call = crowd_acquire(crowd, 0, "k", &brief);
     assert_in_range(acquire_ms(crowd), 500, 500 + SETTLE);
+    assert_names_the_pause(call, DLOCK_UNREACHABLE);
+    assert_non_null(strstr(dlock_why(&call->lock)->text, "has not replied"));
     crowd_close(crowd);
 }
 
