@@ -118,6 +118,9 @@ static int64_t dlocki_lease_for(int64_t valid_ms)
  * servers that confirm it may know a shorter lease: a new master, or another majority. */
 static int64_t dlocki_lease_covering(const dlocki_record *lock, int64_t now, int64_t wanted_ms)
 {
+    if (now >= lock->_valid_until) {
+        return wanted_ms;
+    }
     return dlocki_most(wanted_ms,
                        dlocki_lease_for(lock->_valid_until - now + lock->_options.margin_ms));
 }

@@ -190,7 +190,8 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
 /* A prefix that was appended with a wrong separator would be dropped, and its locks be shared. */
 static bool dlocki_value_check(dlocki_part value, dlock_error *error)
 {
-    return dlocki_seek(value, "prefix=") == value.to ||
+    const char *at = dlocki_seek(value, "prefix=");
+    return at == value.to || at == value.from || strchr("?&,;", at[-1]) == NULL ||
            dlocki_say_argument(error, "The URL has prefix= inside the value of an option. Put & "
                                       "before it, or a comma in a connection string.");
 }

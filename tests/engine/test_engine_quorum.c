@@ -662,15 +662,35 @@ static void a_short_extend_keeps_the_validity_when_another_majority_confirms_it(
 }
 
 /* A delayed release may still run on server 2, so no long lease can rely on that server. */
-static void an_extend_fails_if_it_cannot_keep_the_validity(void **state)
+static struct call *long_holder_with_a_stray_release(void)
 {
-    (void)state;
     struct call *call = quorum_holder("...", ONCE);
     strike("rr.");
     several_fault(2, FAULT_DEAF, EXTEND);
     assert_false(dlock_release_after(&call->lock, LEASE));
     strike("++k");
     assert_yes(dlock_extend(&call->lock, 3 * LEASE), &call->lock);
+    return call;
+}
+
+static void an_extend_keeps_the_validity_that_the_other_servers_cover(void **state)
+{
+    (void)state;
+    struct call *call = long_holder_with_a_stray_release();
+    int64_t ends = the_world.now + dlock_remaining_ms(&call->lock);
+    strike("..+");
+    run(RECONNECT);
+    for (int i = 0; i < 2; i++) {
+        assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+        assert_true(the_world.now + dlock_remaining_ms(&call->lock) >= ends);
+    }
+    quorum_end();
+}
+
+static void an_extend_fails_if_it_cannot_keep_the_validity(void **state)
+{
+    (void)state;
+    struct call *call = long_holder_with_a_stray_release();
     dismiss_judge();
     strike("d.+");
     run(RECONNECT);
@@ -780,6 +800,7 @@ int main(void)
         cmocka_unit_test(a_server_that_is_acquired_after_the_validity_has_ended_does_not_count),
         cmocka_unit_test(the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_lock),
         cmocka_unit_test(a_short_extend_keeps_the_validity_when_another_majority_confirms_it),
+        cmocka_unit_test(an_extend_keeps_the_validity_that_the_other_servers_cover),
         cmocka_unit_test(an_extend_fails_if_it_cannot_keep_the_validity),
         cmocka_unit_test(a_renewal_that_gets_no_reply_is_repeated_in_time),
         cmocka_unit_test(max_hold_ms_counts_from_the_acquire_on_every_server),

@@ -30,6 +30,7 @@ static const char *const equals[][2] = {
     {"h,checkCertificateRevocation=false,channelPrefix=a,resolveDns=true", "h"},
     {"h,replicas=1,command_timeout_ms=7", "h?replicas=1&command_timeout_ms=7"},
     {"h,prefix=a%41:", "h?prefix=a%2541%3a"},
+    {"h,password=myprefix=a", "redis://:myprefix%3Da@h"},
     {"a:1,b:2,password=p@w", "redis+cluster://:p%40w@a:1,b:2"},
     {"a,b,c,serviceName=m%41", "redis+sentinel://a,b,c/m%2541"},
     {"a,b,user=u,password=pw,serviceName=m",
