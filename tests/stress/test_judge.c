@@ -663,8 +663,9 @@ static void test_waits_that_nothing_explains_are_found(void **state)
     assert_int_equal(paper.verdict.longest_wait, most / 2 - 50);
     assert_int_equal(paper.verdict.quiet,
                      paper.history.ended - 1 - judge_settle_us(&paper.history));
+    /* It lasts to the end. */
     paper.fault_notes[0] =
-        (struct fault_note){.from = 60, .fault = FAULT_STOP_SERVER, .process = -1};   /* to the end */
+        (struct fault_note){.from = 60, .fault = FAULT_STOP_SERVER, .process = -1};
     assert_good();
     assert_int_equal(paper.verdict.quiet, 60);
     paper.fault_notes[0].to = 10 * most - 1;

@@ -281,7 +281,8 @@ broken 'a release takes what is not its own' \
 broken 'fences do not grow' \
     "s/ahead = now, nil/ahead = '5000000000'/; /ZINCRBY/s/'1'/'0'/" \
     --seconds 2 --faults none
-broken 'DLOCK_IF_HELD checks nothing' 's/"if holder ~= owner or owner == .. then "/"if false then "/' \
+broken 'DLOCK_IF_HELD checks nothing' \
+    's/"if holder ~= owner or owner == .. then "/"if false then "/' \
     --seconds 4 --faults stop-holder --expiry-ms 50 --processes 4 --keys 1 --hold-us 2000
 check 'DLOCK_IF_HELD checks nothing: updates are lost' json lost_if_held '[1-9][0-9]*'
 broken 'all holders get one seat' 's/if taken > probe then/if false then/' \
