@@ -402,6 +402,21 @@ static void a_connection_that_an_announcement_has_closed_is_not_read(void **stat
     crowd_close(crowd);
 }
 
+/* A program that is in use has missed nothing, so it does not wait for that sentinel. */
+static void a_sentinel_that_dies_holds_up_no_renewal(void **state)
+{
+    static const dlock_options renewed = {.expiry_ms = 100, .auto_renew = true};
+    struct crowd *crowd = begin_in_use();
+    struct call *call = crowd_take(crowd, 0, "k", &renewed);
+    (void)state;
+    crowd_run(crowd, 2000);
+    sentinel(0)->delay_ms = DLOCKI_NEVER;
+    world_cut(crowd->world, ON_SENTINEL, NULL);
+    crowd_run(crowd, 2000);
+    assert_true(dlock_is_acquired(&call->lock));
+    crowd_close(crowd);
+}
+
 static void a_sentinel_that_was_down_is_listened_to_again(void **state)
 {
     static const dlock_options renewed = {.expiry_ms = 60000, .auto_renew = true};
@@ -519,6 +534,7 @@ int main(void)
         cmocka_unit_test(an_announcement_ends_the_pause_without_the_leader),
         cmocka_unit_test(leaving_the_old_master_fails_no_call),
         cmocka_unit_test(a_connection_that_an_announcement_has_closed_is_not_read),
+        cmocka_unit_test(a_sentinel_that_dies_holds_up_no_renewal),
         cmocka_unit_test(a_sentinel_that_was_down_is_listened_to_again),
         cmocka_unit_test(an_idle_program_asks_the_sentinels_that_it_has_not_heard),
         cmocka_unit_test(a_sentinel_that_stays_away_delays_only_one_call),
