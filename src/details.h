@@ -40,7 +40,8 @@ SET-UPS
     in the pause names it in its error, and fail_open does not apply. No lock is lost if:
       - every program reaches the leading sentinel, with +sentinel|master and &+try-failover;
       - that sentinel's warning and the replica together lag by less than about 100 ms;
-      - the new master is announced within 2 s; and renewed leases are at least 4 s.
+      - the new master is announced, and accepts writes, within 2 s; renewed leases are 4 s or more.
+    A program that is just connecting can miss the warning.
     A factory reconnects to a restarted sentinel within 5 s, or before its next write if idle.
 
     In a cluster, dlock follows redirections, and asks other nodes when a master fails. A redis://
