@@ -50,14 +50,11 @@
 #endif
 #endif
 
-/* A C++20 module cannot export a static function. dlock_open is always inlined, so that it checks
- * the DLOCK_KEY_MAX of the calling file. */
-#if defined(DLOCKI_MSVC)
-#define DLOCKI_INLINE static __inline
-#elif defined(__cplusplus) && !defined(DLOCK_STATIC)
+/* dlock_open is inlined to check the calling file. A C++20 module cannot export it as static. */
+#if defined(__cplusplus) && !defined(DLOCK_STATIC) && !defined(DLOCKI_MSVC)
 #define DLOCKI_INLINE inline __attribute__((always_inline))
 #else
-#define DLOCKI_INLINE static __inline__
+#define DLOCKI_INLINE static __inline
 #endif
 
 #ifndef DLOCK_KEY_MAX
@@ -135,6 +132,9 @@ DLOCK_DEF const char *dlock_code_text(int code);
 
 /* Returns the implementation's DLOCK_VERSION, which differs from the macro in a stale build. */
 DLOCK_DEF int dlock_version(void);
+
+/* For other languages: returns the size of a public struct, such as "dlock_lock", or else 0. */
+DLOCK_DEF size_t dlock_sizeof(const char *type);
 
 /* ---------------------------------------------------------------- public: config and options */
 
@@ -718,6 +718,9 @@ DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,
 /* Returns a random number, or 0 if the system has none. */
 DLOCK_DEF uint32_t dlocki_draw(const dlocki_ref *ref);
 
+#ifndef DLOCKI_MSVC   /* leaves the symbol dlock_open to the function that other languages call */
+DLOCKI_INLINE __typeof__(dlock_open) dlock_open __asm__("dlocki_open_inline");
+#endif
 DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *config,
                                         dlock_error *error)
 {

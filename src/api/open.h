@@ -1,4 +1,4 @@
-/* dlock_open: builds a factory. */
+/* dlock_open, which builds a factory, and the sizes that its callers must agree on. */
 #pragma once
 #include "base/config.h"
 #include "base/kernel.h"
@@ -203,4 +203,21 @@ DLOCK_DEF dlock_factory *dlocki_open(const char *url, const dlock_config *config
         return NULL;
     }
     return dlocki_open_in(&dlocki_system, NULL, url, config, error);
+}
+
+#ifndef DLOCKI_MSVC   /* dlock_open for other languages, which check the sizes themselves */
+DLOCK_DEF __typeof__(dlock_open)
+    dlocki_plain __asm__(DLOCKI_QUOTED(__USER_LABEL_PREFIX__) "dlock_open");
+DLOCK_DEF dlock_factory *dlocki_plain(const char *url, const dlock_config *config, dlock_error *why)
+{
+    return dlocki_open_in(&dlocki_system, NULL, url, config, why);
+}
+#endif
+
+#define DLOCKI_SIZE(name) (type && !strcmp(type, "dlock_" #name) ? sizeof(dlock_##name) : 0)
+DLOCK_DEF size_t dlock_sizeof(const char *type)
+{
+    return DLOCKI_SIZE(lock) + DLOCKI_SIZE(token) + DLOCKI_SIZE(options) + DLOCKI_SIZE(config) +
+           DLOCKI_SIZE(error) + DLOCKI_SIZE(info) + DLOCKI_SIZE(client) + DLOCKI_SIZE(listing) +
+           DLOCKI_SIZE(stats) + DLOCKI_SIZE(event);
 }

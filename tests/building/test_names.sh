@@ -35,6 +35,10 @@ none 'every macro of the implementation begins with DLOCK_, DLOCKI_ or dlocki_' 
     "$(macros "$work/all.c" | grep -vE '^(DLOCK_|DLOCKI_|dlocki_)')"
 none 'there are macros to look at' "$([ -n "$(macros "$work/public.c")" ] || echo none)"
 
+sed '/^#endif \/\* DLOCK_H \*\//q' dlock.h >"$work/public.h"
+functions=$(sed -n 's/^[A-Z].*[ *]\(dlock_[a-z_]*\)(.*/\1/p' "$work/public.h")
+none 'there are functions to look at' "$(echo "$functions" | grep -qx dlock_open || echo none)"
+
 # Without -fno-pie a constant table of pointers counts as data that can be written.
 for language in C C++ 'C with TLS' 'C++ with TLS'; do
     compiler=${CC:-cc}
@@ -53,6 +57,9 @@ for language in C C++ 'C with TLS' 'C++ with TLS'; do
     none "$language: every symbol begins with dlock" "$(
         grep -vE '^[UVWuvw] |^r std::|^. (dlock_|dlocki_|dlock::)|\.[0-9]+$' "$work/symbols" |
             grep -vE '^t (sds|ERR_)'
+    )"
+    none "$language: every public function is a symbol" "$(
+        for name in $functions; do grep -qx "T $name" "$work/symbols" || echo "$name"; done
     )"
     none "$language: the only global variable is the private list of lives" "$(
         grep '^[BbCDdGgSs] ' "$work/symbols" | grep -vx 'b dlocki_lives'
@@ -77,7 +84,6 @@ none 'sigaction only reads a handler' "$(
     grep -o 'sigaction *(.*' dlock.h | grep -v '^sigaction([^,]*, NULL,'
 )"
 
-sed '/^#endif \/\* DLOCK_H \*\//q' dlock.h >"$work/public.h"
 none 'the public half includes stdbool, stddef, stdint; in C++ system_error, too' "$(
     grep -E '^# *include' "$work/public.h" | tr -d ' ' |
         grep -vxE '#include<(stdbool\.h|stddef\.h|stdint\.h|system_error)>'

@@ -107,6 +107,17 @@ static void a_config_at_its_limits_is_taken_as_it_is(void **state)
     close_world(factory);
 }
 
+static void the_symbol_for_other_languages_opens_a_factory(void **state)
+{
+    const dlock_config config = {.command_timeout_ms = 7};
+    dlock_error error;
+    dlock_factory *factory = dlocki_plain(URL, &config, &error);
+    (void)state;
+    assert_int_equal(error.code, DLOCK_OK);
+    assert_int_equal(factory->command_timeout_ms, 7);
+    dlock_close(factory);
+}
+
 static void a_header_that_was_compiled_otherwise_is_noticed(void **state)
 {
     dlock_error error;
