@@ -69,17 +69,20 @@ LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
 # A header is C++ if its folder has only C++ sources.
 IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h %/as_msvc.h,$*) \
     $(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc)))
-# clang-tidy would spend most of its time on these files inside of the implementation. In C++ it
-# follows every call there in search of an exception, which takes a minute for each file.
-LINT_SUITES := $(filter $(addprefix %/,$(LINKED:=.c)) lint/tests/engine/%.h lint/bench/% %.cc, \
-    $(LINT_FILES))
-$(LINT_SUITES): $(DECLARED)/dlock.h
+# Outside of src/, clang-tidy would spend most of its time in the implementation, which has its own
+# runs, and in the exempt headers of the engine tests. So it gets these without function bodies.
+BODILESS := build/split/bodiless
+DECLARATIONS := $(DECLARED)/dlock.h \
+    $(addprefix $(BODILESS)/,$(wildcard $(filter tests/scripted/%.h tests/engine/%.h,$(EXEMPT))))
+$(BODILESS)/%: %
+	@mkdir -p $(@D); sed -E -e '/^static [^=]*\(/s/^static (inline )?//' -e '/^\{$$/,/^\}$$/c;' $< >$@
+$(filter-out lint/src/%,$(SOURCES:%=lint/%)): $(DECLARATIONS)
 # Files for Windows are checked with MinGW's headers, and this system's hiredis and OpenSSL.
 FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc++ \
     -idirafter /usr/include $(addprefix -idirafter ,$(wildcard /usr/include/*-linux-gnu))
 ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     $(if $(filter tests/programs/%,$*),-std=gnu++20) \
-    $(if $(filter lint/$*,$(LINT_SUITES)),-iquote $(DECLARED)) \
+    $(if $(filter src/%,$*),,-iquote $(DECLARED) -iquote $(BODILESS)) \
     -I. -iquote src -DDLOCKI_WARNINGS $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
     $(if $(filter src/tls/% src/base/files.h,$*),-DDLOCK_TLS) \
     $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
@@ -114,7 +117,7 @@ HEADERS_BESIDE = $(filter-out $(EXEMPT),$(wildcard $(addsuffix *.h,$(dir $(1))))
 PATTERNS_FOR := tests/cxx/scene.h bench/peers/results.h bench/layer.h
 PATTERNS := $(PATTERNS_FOR:%=lint/patterns/%)
 .PHONY: $(PATTERNS)
-$(PATTERNS): lint/patterns/%: $(DECLARED)/dlock.h | deps
+$(PATTERNS): lint/patterns/%: $(DECLARATIONS) | deps
 	$(Q)sh tools/tidy.sh --patterns '$(call HEADERS_BESIDE,$*)' $(ALONE)
 lint: TIDY_PART = $(if $(filter $*,$(call HEADERS_BESIDE,$(PATTERNS_FOR))),--analyzer )
 
