@@ -14,7 +14,6 @@
 #
 #     --waiting     the suites mostly wait; they start in the order in which they are given
 #     --computing   they run beside those, at a low priority, one for each processor
-#     --alone       they run at the end, one at a time
 #     --before      no suites: 'NAME START PID' adds a row for the work that the process PID
 #                   has waited for since START, in seconds since 1970
 #
@@ -200,7 +199,7 @@ while_reading= # the option whose value comes next
 for argument; do
     # shellcheck disable=SC2086 # three words
     case $while_reading$argument in
-    --waiting | --computing | --alone | --before) while_reading="$argument " && continue ;;
+    --waiting | --computing | --before) while_reading="$argument " && continue ;;
     '--before '*) work_before $argument >>"$work/steps" ;;
     '--'*' '*) mkdir -p "$directory/${argument%% *}" || exit 1 ;;
     --*) echo "run.sh: unknown option $argument" >&2 && exit 2 ;;
@@ -214,8 +213,6 @@ hire "$jobs" --waiting "$@"
 hire "$processors" --computing "$@"
 wait
 running=
-hire 1 --alone "$@"
-wait
 printf %s "$erase"
 sort -s -n -k 4,4 "$work/steps" "$work/counts" | awk -f "$(dirname "$0")/steps.awk"
 

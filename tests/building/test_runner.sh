@@ -80,16 +80,14 @@ while :; do :; done
 END
 echo "sleep 2; sh $work/tell.sh slow" >"$work/slow.sh"
 run 60 sh tools/run.sh "$work/log" --before "earlier $(($(date +%s) - 100)) $$" \
-    --alone last "late: $work/tell.sh last" \
     --waiting 'red COLOUR=red' "$work/one.sh" "slow: $work/slow.sh" "tell: $work/tell.sh waits" \
     --computing busy "spin: $work/spin.sh" "tell: $work/tell.sh computes" 'fails: false'
-check 'steps: a command counts as one test' is "$status $(tail -n 1 "$out")" '1 6 passed, 1 failed'
+check 'steps: a command counts as one test' is "$status $(tail -n 1 "$out")" '1 5 passed, 1 failed'
 check 'steps: a failure names its step' says "failed: busy/fails; the logs"
 check 'steps: each has its own logs' [ -f "$work/log/red/tell.log" -a -f "$work/log/busy/tell.log" ]
 check 'steps: a variable is for its own step, and computing has a low priority' \
     is "$(sort "$work/told" | xargs)" \
-    "computes $(nice -n 15 nice) last $(nice) slow $(nice) red waits $(nice) red"
-check 'steps: what runs alone comes last' is "$(sed -n '$s/ .*//p' "$work/told")" last
+    "computes $(nice -n 15 nice) slow $(nice) red waits $(nice) red"
 
 # row STEP CONDITION: about the step's passed, failed, wall and processor in the table.
 row() {
@@ -100,7 +98,7 @@ check 'the table: waiting takes no processor time' \
     row red 'passed == 3 && wall >= 2 && processor == 0'
 check 'the table: computing does' row busy 'passed == 2 && failed == 1 && processor == 1'
 check 'the table: the work before the queue' row earlier 'wall >= 100'
-check 'the table: the total' row total 'passed == 6 && wall >= 102 && processor >= 1'
+check 'the table: the total' row total 'passed == 5 && wall >= 102 && processor >= 1'
 run 60 sh tools/run.sh "$work/log" --quickly "$work/one.sh"
 check 'an unknown option is refused' eval "is $status 2 && says 'unknown option --quickly'"
 

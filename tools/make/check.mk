@@ -51,13 +51,14 @@ CHECK_COMPUTING := \
     'plain: build/release/sim --seeds 500 --plain' \
     --computing '$(CHECK_REST)' $(CHECK_REST_COMPUTING) \
     --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \
+    --computing bench 'quick: $(BENCH_QUICK)' \
     --computing 'fuzz FUZZ_SECONDS=10' \
     $(foreach target,$(TARGETS),'$(target): fuzz/run.sh build/check-fuzz $(target)') \
     --computing '$(CHECK_ASAN)' 'tests/stress/test_sim_short.sh build/check-asan/sim 60' \
     $(addprefix build/check-asan/,$(SLOW_ENGINE) \
     $(filter-out $(SLOW_ENGINE),$(call TESTS_IN,engine)))
 
-CHECK_QUEUE := $(CHECK_WAITING) $(CHECK_COMPUTING) --alone bench 'quick: $(BENCH_QUICK)'
+CHECK_QUEUE := $(CHECK_WAITING) $(CHECK_COMPUTING)
 
 # The first of them fetches packages, so it starts while the compilers have other work.
 $(call TARGET,check,build/matrix/ready \
