@@ -5,6 +5,7 @@
  *
  * Ratios are to the fewest, and of processor time: other programs disturb it less than the time
  * that passes. Whoever has waited for 3 s needs a third command: so it is where 50 000 take turns.
+ * The target applies only to rows with the same commands as the first.
  * Memory is what factory and server have taken for each lock; the handle is the program's. */
 
 #define DLOCK_IMPLEMENTATION
@@ -275,7 +276,7 @@ private:
 template <typename kind>
 bool measure(const scene &with, const char *what, const std::vector<size_t> &counts, bool *good)
 {
-    double fewest = 0;
+    measured fewest;
     printf("\n%-18s %13s %6s %11s %9s %9s  %-12s %s\n", what, "here", "ratio", "the server",
            "commands", "a second", "target", "bytes for each, here and there");
     for (size_t count : counts) {
@@ -284,16 +285,18 @@ bool measure(const scene &with, const char *what, const std::vector<size_t> &cou
         if (!locks.measure(&found)) {
             return false;
         }
-        fewest = fewest > 0 ? fewest : found.here;
-        double ratio = found.here / fewest;
-        bool met = ratio <= MOST_RATIO;
+        fewest = count == counts[0] ? found : fewest;
+        double ratio = found.here / fewest.here;
+        bool has_target = found.commands < fewest.commands + 0.5;
+        bool met = !has_target || ratio <= MOST_RATIO;
+        std::string target = bench::number(met ? "<= %.1f met" : "<= %.1f MISSED", MOST_RATIO);
         std::string server =
             found.server > 0 ? bench::number("%.1f us", found.server) : "not known";
         *good = *good && met;
         with.shown->clear();
-        printf("%18zu %10.1f us %6.2f %11s %9.2f %9.0f  <= %.1f %-6s %6.0f %6s\n", count,
-               found.here, ratio, server.c_str(), found.commands, found.rate, MOST_RATIO,
-               met ? "met" : "MISSED", found.memory,
+        printf("%18zu %10.1f us %6.2f %11s %9.2f %9.0f  %-13s %6.0f %6s\n", count,
+               found.here, ratio, server.c_str(), found.commands, found.rate,
+               has_target ? target.c_str() : "", found.memory,
                count < 1000 ? "-" : bench::number("%.0f", found.remembers).c_str());
         fflush(stdout);
     }

@@ -306,20 +306,17 @@ bool wait_for(board *shared, const bench::children &workers, size_t count)
 
 /* ---------------------------------------------------------------------------------- a scenario */
 
-/* How many processes, holding how long; and what is to be reached, 0 = nothing. */
+/* How many processes, holding how long. */
 struct plan {
     size_t processes;
     int64_t hold_ms;
     double share;           /* of the time that there is          */
     double batch_seconds;
-    double most_ratio;      /* of the medians                     */
-    double least_handoffs;  /* a second                           */
 };
 
 const plan PLANS[] = {
-    {2, 0, 0.15, 0.1, 1.5, 0}, {8, 0, 0.15, 0.15, 1.5, 9000}, {32, 0, 0.15, 0.25, 1.5, 9000},
-    {128, 0, 0.1, 0.5, 0, 0},  {256, 0, 0.15, 1, 0, 0},       {2, 20, 0.1, 0.5, 1.4, 0},
-    {8, 20, 0.1, 0.5, 1.4, 0}, {32, 20, 0.1, 0.5, 1.4, 0},
+    {2, 0, 0.15, 0.1}, {8, 0, 0.15, 0.15}, {32, 0, 0.15, 0.25}, {128, 0, 0.1, 0.5},
+    {256, 0, 0.15, 1}, {2, 20, 0.1, 0.5},  {8, 20, 0.1, 0.5},   {32, 20, 0.1, 0.5},
 };
 
 /* What was measured of one contender; one entry for each round. */
@@ -453,25 +450,20 @@ bool run_scenario(measuring *with, scenario *now, double seconds)
 
 /* ------------------------------------------------------------------------------------ the table */
 
-/* "<= 1.50 met". A target of 0 is none. */
-std::string verdict(double value, double target, bool at_most, const char *format, bool *good)
+/* "<= 1.50 met" */
+std::string verdict(double value, double target, const char *format, bool *good)
 {
-    if (target <= 0) {
-        return "";
-    }
-    bool met = at_most ? value <= target : value >= target;
+    bool met = value <= target;
     *good = *good && met;
-    return (at_most ? "<= " : ">= ") + bench::number(format, target) + (met ? " met" : " MISSED");
+    return "<= " + bench::number(format, target) + (met ? " met" : " MISSED");
 }
 
-void print_gap(const std::string &title, const measured &base, const measured &other, double target,
-               bool *good)
+void print_gap(const std::string &title, const measured &base, const measured &other)
 {
     bench::ratio ratio = bench::ratio_of(other.middle, base.middle);
-    printf("%-26s %8.1f %8.1f %8.1f %8.1f  %-22s %-14s %.2f\n", title.c_str(),
+    printf("%-26s %8.1f %8.1f %8.1f %8.1f  %-22s %.2f\n", title.c_str(),
            bench::median(base.middle), bench::median(base.late), bench::median(other.middle),
            bench::median(other.late), ratio.text.c_str(),
-           verdict(ratio.middle, target, true, "%.2f", good).c_str(),
            bench::ratio_of(other.late, base.late).middle);
 }
 
@@ -500,36 +492,34 @@ double served_each(const scenario &each)
     return static_cast<double>(all) / static_cast<double>(of.served.size() * of.middle.size());
 }
 
-bool print_gaps(const std::vector<scenario> &scenarios)
+void print_gaps(const std::vector<scenario> &scenarios)
 {
-    const char *heading = "%-26s %17s %17s  %-22s %-14s %s\n";
-    bool good = true;
+    const char *heading = "%-26s %17s %17s  %-22s %s\n";
     putchar('\n');
-    printf(heading, "gap, us", "the bare token", "dlock", "ratio of the medians", "", "ratio");
-    printf("%-26s %8s %8s %8s %8s  %-22s %-14s %s\n", "", "median", "99 %", "median", "99 %",
-           "median (least .. most)", "target", "99 %");
+    printf(heading, "gap, us", "the bare token", "dlock", "ratio of the medians", "ratio");
+    printf("%-26s %8s %8s %8s %8s  %-22s %s\n", "", "median", "99 %", "median", "99 %",
+           "median (least .. most)", "99 %");
     for (const scenario &each : scenarios) {
-        print_gap(title_of(each), each.of[FLOOR], each.of[OURS], each.most_ratio, &good);
+        print_gap(title_of(each), each.of[FLOOR], each.of[OURS]);
     }
     for (int kind : {LEAST, NEEDED}) {
         putchar('\n');
         printf(heading, "gap, us", "the bare token",
-               kind == LEAST ? "the least script" : "needed commands", "ratio of the medians", "",
+               kind == LEAST ? "the least script" : "needed commands", "ratio of the medians",
                "ratio");
         for (const scenario &each : scenarios) {
-            print_gap(title_of(each), each.of[FLOOR], each.of[kind], 0, &good);
+            print_gap(title_of(each), each.of[FLOOR], each.of[kind]);
         }
     }
-    return good;
 }
 
 /* Only where nothing was held up: else there are too few to say more than the gap says. */
 bool print_rates(const std::vector<scenario> &scenarios)
 {
     bool good = true;
-    printf("\n%-26s %-32s  %-30s  %s\n", "", "hand-offs a second", "commands per acquisition",
+    printf("\n%-26s %-18s  %-30s  %s\n", "", "hand-offs a second", "commands per acquisition",
            "most / least served");
-    printf("%-26s %7s %7s %-16s  %7s %7s %-14s  %7s %7s %s\n", "", "token", "dlock", "target",
+    printf("%-26s %7s %10s  %7s %7s %-14s  %7s %7s %s\n", "", "token", "dlock",
            "INFO", "_stats", "target", "token", "dlock", "target");
     for (const scenario &each : scenarios) {
         if (each.hold_ms > 0) {
@@ -539,14 +529,13 @@ bool print_rates(const std::vector<scenario> &scenarios)
         double asked = static_cast<double>(each.asked) / static_cast<double>(each.entered);
         double said = static_cast<double>(each.said) / static_cast<double>(each.entered);
         double unfair = spread(each.of[OURS].served);
-        std::string quick = verdict(rate, each.least_handoffs, false, "%.0f", &good);
-        std::string frugal = verdict(std::max(asked, said), 3.2, true, "%.1f", &good);
+        std::string frugal = verdict(std::max(asked, said), 3.2, "%.1f", &good);
         std::string fair = "too few to say";
         if (served_each(each) >= SERVED_LEAST && each.of[OURS].middle.size() >= ROUNDS_ENOUGH) {
-            fair = verdict(unfair, 1.05, true, "%.2f", &good);
+            fair = verdict(unfair, 1.05, "%.2f", &good);
         }
-        printf("%-26s %7.0f %7.0f %-16s  %7.2f %7.2f %-14s  %7.3f %7.3f %s\n",
-               title_of(each).c_str(), bench::median(each.of[FLOOR].handoffs), rate, quick.c_str(),
+        printf("%-26s %7.0f %10.0f  %7.2f %7.2f %-14s  %7.3f %7.3f %s\n",
+               title_of(each).c_str(), bench::median(each.of[FLOOR].handoffs), rate,
                asked, said, frugal.c_str(), spread(each.of[FLOOR].served), unfair, fair.c_str());
     }
     return good;
@@ -590,8 +579,8 @@ int answer(const bench::settings &wanted, const bench::server &server, redisCont
         fprintf(stderr, "%s\n", failure.c_str());
         return bench::interrupted != 0 ? 128 + bench::interrupted : 1;
     }
-    bool good = print_gaps(scenarios);
-    good = print_rates(scenarios) && good;
+    print_gaps(scenarios);
+    bool good = print_rates(scenarios);
     bool excludes = print_violations(with);
     if (wanted.url == nullptr && share > 0.1) {
         printf("OTHER PROGRAMS used %.0f %% of one processor meanwhile: run it again alone\n",

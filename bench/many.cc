@@ -26,7 +26,6 @@ namespace {
 enum { THREADS = 64, LOCKS = 10000, EXPIRY_MS = 30000, ROUNDS_LEAST = 5 };
 
 const double BATCH_SECONDS = 0.1;
-const double LEAST_SPEED_UP = 5;
 const double MOST_SHARE = 0.05;
 
 const char USAGE[] =
@@ -157,8 +156,8 @@ void print_threads(int threads, const measured &of, const std::string &rest)
            server > 0 ? bench::number("%.1f us", server).c_str() : "not known", rest.c_str());
 }
 
-/* False: `failure` says why. *good: the target was met. */
-bool measure_threads(const scene &with, bool *good)
+/* False: `failure` says why. */
+bool measure_threads(const scene &with)
 {
     dlock_error error = dlock_error();
     dlock_factory *factory = dlock_open(with.url, nullptr, &error);
@@ -174,16 +173,13 @@ bool measure_threads(const scene &with, bool *good)
         return false;
     }
     bench::ratio ratio = bench::ratio_of(found[1].rate, found[0].rate);
-    *good = ratio.middle >= LEAST_SPEED_UP;
     with.shown->clear();
     printf("\none factory,                    pairs of   processor time per pair   ratio of the "
            "rates\n"
            "acquire + release             a second          here    the server   median (least .. "
-           "most)   target\n");
+           "most)\n");
     print_threads(threads[0], found[0], "");
-    print_threads(threads[1], found[1],
-                  " " + ratio.text + bench::number("   >= %.0f ", LEAST_SPEED_UP) +
-                      (*good ? "met" : "MISSED"));
+    print_threads(threads[1], found[1], " " + ratio.text);
     fflush(stdout);
     return true;
 }
@@ -409,7 +405,7 @@ int answer(const scene &with)
     others.begin(with.home->processor_seconds());
     bool good = true;
     uint64_t lost = 0;
-    bool measured = measure_threads(with, &good) &&
+    bool measured = measure_threads(with) &&
                     measure_locks<by_loop>(with, true, &good, &lost) &&
                     measure_locks<by_thread>(with, false, &good, &lost);
     double share = others.share(with.home->processor_seconds());

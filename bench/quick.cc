@@ -703,7 +703,7 @@ bool measure_server(scene *all)
 
 /* Pins this process and a new server to one processor, so that a pair takes the sum of their work
  * and does not depend on where the scheduler puts them. The ratios depend on what a system call
- * costs on this machine, so a missed target is printed, and only the instructions have limits. */
+ * costs on this machine, so only the instructions have limits. */
 bool print_sharing_times()
 {
     bench::pin();
@@ -712,7 +712,6 @@ bool print_sharing_times()
         failure = server.error();
         return false;
     }
-    const double targets[SHARINGS] = {1.3, 1.3, 1.45};
     printf("\ntime of a shared pair; exclusive = 1\n%7s %12s  %-19s  %-19s  %s\n", "holders",
            "exclusive", "a reader", "the last seat", "a gap among the seats");
     for (int32_t holders : {1, 4, 64, 1000}) {
@@ -725,8 +724,7 @@ bool print_sharing_times()
         }
         printf("%7d %9.1f us", holders, bench::median(us.back()));
         for (size_t i = 0; i < SHARINGS; i++) {
-            double ratio = bench::ratio_of(us[i], us.back()).middle;
-            printf("  %.2f <= %.2f %-6s", ratio, targets[i], ratio > targets[i] ? "MISSED" : "met");
+            printf("  %-19.2f", bench::ratio_of(us[i], us.back()).middle);
         }
         printf("\n");
     }
