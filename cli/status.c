@@ -141,7 +141,8 @@ static void print_json(const char *key, const struct status *status)
 
 /* Adds nothing to a label that already begins with the same host and process id, nor to a finished
  * job, whose process has ended. */
-static void print_name(FILE *out, const struct status *status, const dlock_info *holder)
+static void print_name(FILE *out, const char *title, const struct status *status,
+                       const dlock_info *holder)
 {
     static const dlock_client unknown;
     const dlock_client *client = &unknown;
@@ -153,13 +154,13 @@ static void print_name(FILE *out, const struct status *status, const dlock_info 
     bool repeats = client->name[0] != '\0' &&
                    strncmp(holder->label, client->name, strcspn(client->name, " ") + 1) == 0;
     if (!repeats && !holder->finished) {
-        fprintf(out, "  process  %s\n", describe_name(client).shown);
+        fprintf(out, "  %-8s %s\n", title, describe_name(client).shown);
     }
 }
 
 static void print_reader(FILE *out, const dlock_client *reader)
 {
-    fprintf(out, "  reader   %s, for %.3f s\n", describe_client(reader).shown,
+    fprintf(out, "  reader   %s, for %.3f s more\n", describe_client(reader).shown,
             (double)reader->remaining_ms / 1000);
 }
 
@@ -172,7 +173,7 @@ static void print_holders(FILE *out, const struct status *status)
             fprintf(out, "  by       %s%s\n", label.shown, label.mark);
         }
         if (!lock->foreign) {
-            print_name(out, status, lock);
+            print_name(out, lock->label[0] != '\0' ? "process" : "by", status, lock);
         }
         fprintf(out, "  owner    %s%s\n", lock->owner, lock->foreign ? " (not set by dlock)" : "");
         return;
@@ -180,10 +181,10 @@ static void print_holders(FILE *out, const struct status *status)
     for (int64_t i = 0; i < status->seat_count; i++) {
         const dlock_info *seat = &status->seats[i];
         struct label label = describe_label(seat->label, seat->finished);
-        fprintf(out, "  seat %-3" PRId32 " %s%s, for %.3f s\n", seat->seat,
+        fprintf(out, "  seat %-3" PRId32 " %s%s, for %.3f s more\n", seat->seat,
                 seat->label[0] != '\0' ? label.shown : seat->owner, label.mark,
                 (double)seat->remaining_ms / 1000);
-        print_name(out, status, seat);
+        print_name(out, "process", status, seat);
     }
     if (status->readers > 0) {
         fprintf(out, "  readers  %" PRId64 "\n", status->readers);
@@ -210,8 +211,8 @@ static void print_waiters(FILE *out, const dlock_listing *lock)
 /* The value may be another program's data, so this advises no break without a check. */
 static void print_no_expiry(FILE *out, const dlock_info *lock)
 {
-    fputs("  for      ever, unless it is released\n"
-          "  warning  The key has no expiry, so clients may wait or skip their job for ever.\n",
+    fputs("  for      an unlimited time, until it is released\n"
+          "  warning  The key has no expiry, so clients may wait or skip their job forever.\n",
           out);
     fputs(lock->foreign ? "           If it is a program's data, choose another key for the lock.\n"
                           "           If it is a lock whose holder is gone, use dlock break.\n"
@@ -240,7 +241,7 @@ void status_print(FILE *out, const char *key, const struct status *status)
         if (lock->remaining_ms < 0) {
             print_no_expiry(out, lock);
         } else {
-            fprintf(out, "  for      %.3f s, unless it is renewed\n",
+            fprintf(out, "  for      %.3f s more, or longer if it is renewed\n",
                     (double)lock->remaining_ms / 1000);
         }
     }

@@ -57,11 +57,20 @@ static void measure(const struct row *row, size_t widths[COLUMNS])
     }
 }
 
-/* Keys and holders share what the other columns leave. The wider of the two is shortened first. */
+/* Keys and holders share what the other columns leave. The wider of the two is shortened first.
+ * A narrow terminal loses whole columns, which then have the width 0. */
 static void fit(size_t widths[COLUMNS], size_t columns)
 {
+    static const int dispensable[] = {MODE, EXPIRES, HELD};
     size_t fixed = (size_t)GAP * (COLUMNS - 1) + widths[MODE] + widths[HELD] + widths[EXPIRES] +
                    widths[WAITERS];
+    size_t needed = widths[KEY] + widths[HOLDER];
+    needed = needed < SHARED_WIDTH_MIN ? needed : SHARED_WIDTH_MIN;
+    for (size_t i = 0; i < sizeof dispensable / sizeof *dispensable && fixed + needed > columns;
+         i++) {
+        fixed -= widths[dispensable[i]] + GAP;
+        widths[dispensable[i]] = 0;
+    }
     size_t room = columns > fixed + SHARED_WIDTH_MIN ? columns - fixed : SHARED_WIDTH_MIN;
     while (widths[KEY] + widths[HOLDER] > room) {
         widths[widths[KEY] > widths[HOLDER] ? KEY : HOLDER]--;
@@ -92,6 +101,9 @@ static size_t print_holder(FILE *out, const char *holder, size_t room)
 static void print_row(FILE *out, const struct row *row, const size_t widths[COLUMNS])
 {
     for (int i = 0; i < COLUMNS; i++) {
+        if (widths[i] == 0) {
+            continue;
+        }
         const char *note = i == HOLDER ? row->note : "";
         size_t room = widths[i] > strlen(note) ? widths[i] - strlen(note) : 0;
         size_t used = (i == HOLDER ? print_holder : text_print_within)(out, row->cells[i], room);

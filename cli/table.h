@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-/* Shortens keys and holders so that a line fits `columns`. 0 = no limit. */
+/* Shortens keys and holders, and omits columns, so that a line fits `columns`. 0 = no limit. */
 void table_print(FILE *out, const struct snapshot *snapshot, size_t columns);
 
 #endif /* TABLE_H */

@@ -61,6 +61,7 @@ run_beside "$dlock" status "$key"
 check 'status: says who holds it' says "  by       $(uname -n | cut -c 1-40)"
 check 'status: by process and command, without its arguments' \
     grep -q "^  by  .*:$holder bash\$" "$out"
+check 'status: the time is that which remains' grep -qE '^  for +[0-9.]+ s more' "$out"
 check 'status: says what the key holds' says "$(redis get "$key")"
 check 'status: 0 if it is held' is "$status" 0
 run_beside "$dlock" status --json "$key"

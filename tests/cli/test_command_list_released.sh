@@ -49,7 +49,7 @@ for release in 0.1.0:0a8fed3 0.4.0:35fe40a; do
     old_client
     waiting 1
     check "$key: status shows the age, and that the name is unavailable" \
-        eval 'says "  since " && says "  process  (name unavailable)"'
+        eval 'says "  since " && says "  by       (name unavailable)"'
     check "$key: its waiter is alive" until_true 30 \
         eval 'status "$key"; matches "1\.  \(name unavailable\), waits [0-9].*, alive$"'
     status

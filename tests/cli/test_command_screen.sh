@@ -37,6 +37,9 @@ long=orders:$(printf '%0100d' 42)
 enters '$dlock status'
 check 'the table fits, and keeps both ends of a key' \
     eval 'fits && row "orders:0*\.\.\.0*42" exclusive ".* \(finished\)" 0'
+enters 'stty cols 50; $dlock status; stty cols 80'
+check 'at 50 columns, the table omits whole columns' \
+    eval 'matches "^KEY +HOLDER +HELD FOR  WAITERS$" && ! grep "^orders" "$out" | grep -q ".\{51\}"'
 enters '$dlock status | cat'
 check 'in a pipe nothing is cut' says "$long"
 
