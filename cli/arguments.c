@@ -463,7 +463,7 @@ static void check_status(const struct settings *settings)
         usage("status takes a key or --match, not both; put a pattern in quotes");
     }
     if (settings->match != NULL && settings->match[0] == '\0') {
-        usage("--match needs a pattern, such as 'orders:*'");
+        usage("--match needs a pattern, such as 'lock:*'");
     }
     if (settings->prometheus && (settings->json || settings->watch)) {
         usage("--prometheus cannot be combined with --json or --watch");

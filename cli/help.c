@@ -1,4 +1,4 @@
-/* The text of --help. docs/command.md has a copy. */
+/* The text of --help. */
 #include "command.h"
 
 #include <stdio.h>

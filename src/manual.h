@@ -1,4 +1,4 @@
-/* dlock.h - v0.5.0 - a lock shared by many machines, on Redis - licence: end of file
+/* dlock.h - v0.6.0 - a lock shared by many machines, on Redis - licence: end of file
 
 WHAT IT IS
     A lock that works across machines, in one header. The lock is a key on a Redis (6.2 or later) or
@@ -22,7 +22,7 @@ USE IT
             }
             dlock_options options = {.expiry_ms = 10000, .wait_ms = 5000};
             dlock_lock lock = DLOCK_INIT;
-            if (dlock_acquire(factory, &lock, "orders:42", &options)) {
+            if (dlock_acquire(factory, &lock, "lock:orders:42", &options)) {
                 printf("acquired, fence %llu\n", (unsigned long long)dlock_fence(&lock));
                 dlock_release(&lock);
             } else {
@@ -46,7 +46,7 @@ WHAT IT GUARANTEES
     1. While dlock_is_acquired() is true and dlock_is_degraded() is false, no other client has been
        granted the lock. This assumes that the server keeps acknowledged writes, that its clock does
        not jump forward, and that no operator removes the lock (dlock_break, DEL; see RENEWAL).
-       For locks that clients share, see SEVERAL HOLDERS.
+       Clients that set options.holders share a lock up to that number.
     2. Only the holder can release a lock. dlock_release() returns true if the lock was still held
        and this call released it. It never touches another client's lock.
     3. A busy lock (BUSY) and an unreachable server (UNREACHABLE) are different errors. If the reply
@@ -59,17 +59,9 @@ WHAT IT DOES NOT
        with each write, and have your storage reject a fence below the largest that it has seen.
        For data on the lock's server, use DLOCK_IF_HELD instead.
     2. It cannot protect a lock that the server loses through a failover, a restart without
-       persistence, FLUSHALL or eviction. Two clients may then hold the lock. The later one still
-       gets a larger fence, unless the server's clock went back. Set maxmemory-policy noeviction:
-       managed servers often evict keys that have an expiry (volatile-lru), as all lock keys do.
-    3. It cannot correct the server's clock. If the clock jumps forward, all leases expire early. If
-       it is set back and the fence key is lost or expired, a fence can repeat. A client restored
-       from a machine snapshot cannot detect that its lease has expired.
-    Other faults only cause delays. If a process exits right after a lost reply, its lock stays held
-    until it expires. A waiter that is stopped, or whose host vanished, stays in the queue until the
-    server notices. It delays the next waiter by 2 s, or by up to one lease if it had queued for
-    less than 3 s. Such a writer also blocks new readers until the present ones have left.
-    Programs that poll the key instead of queueing can overtake waiters.
+       persistence, FLUSHALL or eviction. Set maxmemory-policy noeviction, and run `dlock doctor`.
+    3. It cannot correct the server's clock. If the clock jumps forward, all leases expire early.
+    docs/operations.md lists every case, and the settings that make each one rare.
 
 CONCEPTS
     factory   manages the connections to the servers of one URL, for any number of locks
@@ -95,7 +87,8 @@ MACROS                       (define before the include)
     DLOCK_TLS                enables rediss:// with OpenSSL; define it with DLOCK_IMPLEMENTATION
     DLOCK_NO_THREADS         no mutex and no -lpthread: only one thread may use each factory, and a
                              blocking acquire with auto_renew fails with ARGUMENT
-    DLOCK_KEY_MAX            longest key in bytes (default: 256, up to 1024); the same in every file
+    DLOCK_KEY_MAX            longest key with its prefix (default: 256, up to 1024); the same in
+                             every file
     DLOCK_DEBT_MAX           a factory starts no new acquire while it has this many debts
                              (default: 64, at least 2)
 
@@ -105,7 +98,6 @@ LIMITS OF THIS VERSION
     For macOS and FreeBSD the code is cross-compiled, but has not run there.
 
 CONTENTS
-    Each function is described at its declaration, after this comment. The end of the file has:
-    SET-UPS - KEYS - WAITING - SEVERAL HOLDERS - RENEWAL - EVENT LOOP - THREADS - NAMES -
-    HOW LONG A CALL TAKES - MEMORY - REVISION HISTORY - LICENCE
+    Each function is described at its declaration, after this comment. These sections follow:
+    WAITING - RENEWAL - THREADS - NAMES - HOW LONG A CALL TAKES - MEMORY
 */

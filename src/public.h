@@ -31,7 +31,7 @@
 /* ------------------------------------------------------------------ public: linkage and limits */
 
 #define DLOCK_VERSION_MAJOR 0
-#define DLOCK_VERSION_MINOR 5
+#define DLOCK_VERSION_MINOR 6
 #define DLOCK_VERSION_PATCH 0
 #define DLOCK_VERSION \
     (DLOCK_VERSION_MAJOR * 10000 + DLOCK_VERSION_MINOR * 100 + DLOCK_VERSION_PATCH)
@@ -182,8 +182,8 @@ typedef struct dlock_config {
                                      or DLOCK_NO_ABSTAIN; 0 = from the URL, or else 30000        */
     int32_t reserve_locks;        /* allocate room for this many locks at once; 0 = 64           */
     int64_t fence_keep_ms;        /* the server keeps a fence this long after its lock has ended;
-                                     0 = from the URL, or else by a budget: see KEYS             */
-    const char *prefix;           /* is put before every key: see KEYS; NULL = from the URL      */
+                                     0 = from the URL, or else a minute to a day                 */
+    const char *prefix;           /* is put before every key; "" = none; NULL = from the URL     */
 } dlock_config;
 
 /* The options of one acquire. All zeros means one attempt, and a lease of 30 seconds. */
@@ -206,7 +206,7 @@ typedef struct dlock_options {
     const char *label;         /* describes the holder for dlock_inspect; up to 64 printable
                                   bytes; a waiter needs one more round trip; NULL = none       */
     int32_t holders;           /* how many may hold the lock at a time, or DLOCK_SHARED for any
-                                  number; 0 or 1 = this client alone; see SEVERAL HOLDERS      */
+                                  number; 0 or 1 = this client alone; see docs/holders.md      */
     int64_t margin_ms;         /* the validity ends this much earlier; see RENEWAL; 0 = none   */
     dlock_token *cancel_token; /* ends the acquire when it is cancelled; NULL = none           */
 } dlock_options;
@@ -244,7 +244,7 @@ struct dlock_lock {
     int64_t _generation;              /* of _record                                               */
     struct dlocki_gate *_gate;
     struct dlocki_record *_record;
-    int64_t _lost_seal;               /* the last _seal that a question has found lost            */
+    int64_t _lost_seal;               /* the last _seal whose lock a getter has found lost        */
     /* Which callbacks may still be using it, even if it names no lock; all atomic. */
     int _has_on_lost;                 /* 0 = no on_lost can be running for it                     */
     dlocki_ref _factory;              /* of its last call                                         */
@@ -274,33 +274,16 @@ struct dlock_lock {
 /* ----------------------------------------------------------------------------- public: factory */
 
 /* Creates a factory. Does no network I/O or name lookup: it connects on first use.
- *   redis://[[user]:password@]host[:port][/database]     (or valkey://, tcp://, no scheme)
+ *   redis://[[user]:password@]host[:port][/database]     one server
  *   rediss://...                                         the same with TLS; needs DLOCK_TLS
- *   unix://[[user]:password@]/path/to.sock               (or unix:/path, /path, redis+socket://)
+ *   unix://[[user]:password@]/path/to.sock               a unix socket
  *   redis+sentinel://[[user]:password@]host[:port],host[:port].../name[/database]
  *                                                        the sentinels, and the master's name
  *   redis+cluster://[[user]:password@]host[:port],host[:port]...[/database]
  *                                                        up to 64 nodes; rediss+cluster:// for TLS
  *   redis://... redis://... unix://...                   a quorum; each URL has its own login
- *   host:6380,password=...,ssl=True                      Azure's and StackExchange.Redis's form
- *   redis-cli --tls -h host -a password                  a redis-cli line; no shell runs
- *   sentinel://...;sentinel://...?master_name=name       Celery's form
- * Any one URL of a quorum may have ?abstain_ms=, where 0 means that the servers keep their data.
- * rediss+sentinel:// uses TLS for both. ?sentinel_tls=false turns it off for the sentinels; then
- * set tls_server_name, or an unprotected sentinel chooses the name that the certificate must have.
- * Every URL accepts ?db=, ?user= and ?password=, and these fields of the config, which overrides
- * them: connect_timeout_ms, command_timeout_ms, replicas, replicas_timeout_ms, client_name,
- * reserve_locks, fence_keep_ms, prefix, and the TLS files and name. In a quorum they apply to all
- * servers: the largest number counts, and different prefixes are an error.
- * An option with a word such as timeout, pool or max is taken for another client's, and ignored:
- * `dlock doctor` names those. Other unknown options are errors.
- * TLS options are applied, but those that weaken the checks are errors:
- * use config.tls_insecure instead. Certificate files are reread before each new connection.
- * Spaces, line breaks and quotes around the URL are ignored. IPv6 addresses need brackets.
- * User, password, host and path may be percent-encoded, and must be if the URL is ambiguous.
- * The defaults are port 6379 (sentinels: 26379), database 0 and the server's default user. There is
- * no default host. The config's user and password are used literally, minus a trailing line break.
- * An empty password without a user means no authentication.
+ * Options such as ?db= and ?prefix= may follow, and the config overrides them. There is no default
+ * host. docs/reference.md lists the options, and the strings of other clients that work too.
  * `config` and `error` may be NULL. Thread-safe. Returns NULL on failure.
  * Errors: ARGUMENT MEMORY; UNREACHABLE if the system has no descriptors or random bytes; REFUSED if
  * OpenSSL has been shut down. */
@@ -316,7 +299,7 @@ DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *con
  * Other threads must not start new calls meanwhile. For use in a callback, see THREADS. */
 DLOCK_DEF void dlock_close(dlock_factory *factory);
 
-/* ---------------------------------------------------------------------- public: blocking verbs */
+/* ---------------------------------------------------------------------- public: blocking calls */
 /* When one of these functions returns false, dlock_why() has one of the listed errors. A NULL
  * pointer gives ARGUMENT unless stated otherwise. All are thread-safe, but a handle allows one call
  * at a time: a second, concurrent call returns false and does not change dlock_why(). */
@@ -420,7 +403,7 @@ DLOCK_DEF bool dlock_token_is_cancelled(const dlock_token *token);
  * write to a descriptor, and preserves errno. */
 DLOCK_DEF void dlock_stop(dlock_factory *factory);
 
-/* --------------------------------------------------------------- public: questions without I/O */
+/* ----------------------------------------------------------------- public: getters without I/O */
 /* For a NULL or unused handle, these functions return false, 0 or "", unless stated otherwise. */
 
 /* Returns true while this process holds the lock, and false as soon as the validity ends. */
@@ -472,7 +455,7 @@ DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock);
     "if not now or -ends <= now[1] * 1000000 + now[2] then " \
     "return redis.error_reply('LOST the lock is no longer held') end end end "
 
-/* ------------------------------------------------------------------- public: event-loop verbs */
+/* ------------------------------------------------------------------- public: event-loop calls */
 /* Non-blocking forms of acquire, extend and release. They send what they can, and return.
  * If they return true, `done` later receives the result and `user`; they never run it themselves.
  * If they return false, `done` does not run.
@@ -582,7 +565,7 @@ typedef struct dlock_listing {
 typedef bool dlock_each(const dlock_listing *lock, void *user);
 
 /* Calls `each` for every held lock whose key matches `pattern`, in the order of the keys' bytes.
- * The pattern is that of SCAN, such as "orders:*"; NULL matches all keys. It covers all masters of
+ * The pattern is that of SCAN, such as "lock:*"; NULL matches all keys. It covers all masters of
  * a cluster, and merges a quorum. Another library's lock is listed only while it has a queue.
  * Takes a round trip for every 1000 keys on the largest server, and one for every 64 locks (32 in a
  * quorum). Its memory grows only with the number of locks. dlock_stop ends it. It fails on a
@@ -603,7 +586,7 @@ DLOCK_DEF bool dlock_list(dlock_factory *factory, const char *pattern, dlock_eac
 DLOCK_DEF bool dlock_watch(dlock_factory *factory, dlock_lock *watch, const char *key,
                            dlock_info *info, const dlock_options *options);
 
-/* The form of dlock_watch for an event loop: see "event-loop verbs". */
+/* The form of dlock_watch for an event loop: see "event-loop calls". */
 DLOCK_DEF bool dlock_watch_start(dlock_factory *factory, dlock_lock *watch, const char *key,
                                  dlock_info *info, const dlock_options *options, dlock_done *done,
                                  void *user);
@@ -643,7 +626,7 @@ typedef struct dlock_stats {
     uint64_t released;         /* successful releases                                          */
     uint64_t lost;             /* locks reported as LOST                                       */
     uint64_t renewed;
-    uint64_t undone;           /* debts settled                                                */
+    uint64_t undone;           /* debts settled: releases that were confirmed after their call */
     uint64_t commands;         /* lock commands sent                                           */
     uint64_t connects;         /* connections established                                      */
     uint64_t disconnects;      /* connections that ended or could not be established           */
@@ -653,8 +636,7 @@ typedef struct dlock_stats {
     uint64_t missed;           /* events dropped because on_event could not keep up            */
 } dlock_stats;
 
-/* Fills in `stats`, with zeros if the factory is NULL or belongs to another process.
- * Takes time proportional to the number of held locks and pending calls. Thread-safe. */
+/* Fills in `stats`, with zeros if the factory is NULL or another process's. Thread-safe. */
 DLOCK_DEF void dlock_stats_get(const dlock_factory *factory, dlock_stats *stats);
 
 /* The kinds of events. For a table of names: #define X(name, number) [number] = #name, */

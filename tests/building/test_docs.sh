@@ -15,16 +15,16 @@ macro() { # its value
 # --- the header about itself ---
 
 sed '/\*\//q' dlock.h >"$work/preamble"
-same 'the list of contents names the sections at the end, in their order' \
-    "$(sed '1,/end of the file has:$/d; $d' "$work/preamble" | tr -s ' \n' ' ' |
+same 'the list of contents names the sections of the common rules, in their order' \
+    "$(sed '1,/These sections follow:$/d; $d' "$work/preamble" | tr -s ' \n' ' ' |
         sed 's/^ //; s/ $//; s/ - /\n/g')" \
-    "$(sed -n '/^\/\* The rules in detail/,/^LICENCE/p' dlock.h | grep '^[A-Z][A-Z]')"
+    "$(grep '^[A-Z][A-Z]' src/details.h)"
 
 version=$(macro DLOCK_VERSION_MAJOR).$(macro DLOCK_VERSION_MINOR).$(macro DLOCK_VERSION_PATCH)
 same 'line 1 has the version of the macros' "$version" \
     "$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)"
-same 'the newest revision has it, too' "$version" \
-    "$(sed -n '/^REVISION HISTORY/,$s/^ *\([0-9][0-9.]*\)  .*/\1/p' dlock.h | head -n 1)"
+same 'the notes on upgrading lead to it' "$version" \
+    "$(sed -n 's/^\*\*From [0-9.]* to \([0-9.]*\)\*\*.*/\1/p' docs/operations.md | head -n 1)"
 
 defaults=$(sed -n 's/^#define DLOCK_DEFAULT_\([A-Z_]*\) .*/\1/p' dlock.h)
 for default in $defaults; do
@@ -129,8 +129,8 @@ int main(void)
     labelled.label = "the test";
     signal(SIGTERM, stop_sample);
     setvbuf(stdout, NULL, _IOLBF, 0);
-    if (!dlock_acquire(factory, &held[0], "leader", &labelled) ||
-        !dlock_acquire(factory, &held[1], "orders:7", &labelled)) {
+    if (!dlock_acquire(factory, &held[0], "lock:leader", &labelled) ||
+        !dlock_acquire(factory, &held[1], "lock:orders:7", &labelled)) {
         return 1;
     }
     $call;
@@ -359,15 +359,15 @@ done
 # shellcheck disable=SC2013,SC2086 # words
 for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     # Flags of other programs.
-    case $word in --cflags | --libs | --depth | --daemonize | --eval | --health-*) continue ;; esac
+    case $word in
+    --cflags | --libs | --depth | --daemonize | --eval | --health-* | --gc-sections) continue ;;
+    esac
     check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
         tests/programs tests/servers tests/support src/url/cli.h
 done
 
-# The command dlock: its help, and the lines for a shell, which end well and say what they say.
+# The command dlock: the lines for a shell end well, and say what they say.
 provide_command
-same 'docs/command.md has what dlock --help prints' "$(dlock --help)" \
-    "$(sed -n '/^    usage: dlock/,$s/^    //p' docs/command.md)"
 looked_at() { sed -n 's/^ *\(ok\|warning\|problem\)  *\(.\{12\}\).*/\2/p' "$@"; }
 same 'docs/command.md has what dlock doctor looks at' \
     "$(dlock -u "unix://$socket" doctor | looked_at)" "$(looked_at docs/command.md)"
@@ -403,7 +403,11 @@ done
 same "README.md has the header's version" "$version" \
     "$(sed -n 's/^This is version \([0-9.]*[0-9]\).*/\1/p' README.md)"
 
-# Each public struct has a table in the reference, with the same members.
+stated=$(sed -n 's/^The header has about \([0-9]*\),000 lines.*/\1000/p' README.md)
+error=$(($(wc -l <dlock.h) - ${stated:-0}))
+check "README.md has the header's size" [ "${error#-}" -lt 1000 ]
+
+# The structs that users fill in have a table in the reference, with the same members.
 sed '/^#endif .* DLOCK_H /q' dlock.h >"$work/public.h"
 members() { # of a struct: what stands before ; or [ or is a pointer to a function
     sed -n "/struct dlock_$1 {/,/^}/s/^    \([a-z].*\)/\1/p" "$work/public.h" |
@@ -413,7 +417,7 @@ documented() { # what the first column of the struct's table has in backticks
     sed -n "/^| field of .dlock_$1. /,/^\$/s/^| \(\`[^|]*\) |.*/\1/p" $reference |
         grep -o '[a-z_]*' | sort
 }
-for struct in error config options info stats event; do
+for struct in config options; do
     same "the reference has the members of dlock_$struct" "$(members $struct)" \
         "$(documented $struct)"
 done

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Runs every sample of docs/guide.md, against a real Redis and a real SQLite.
+# Runs the samples of docs/guide.md, against a real Redis and a real SQLite. alternatives.sh runs
+# the last two, 4.sql and 8.sh.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/building/samples.sh
@@ -11,7 +12,8 @@ export work socket
 
 same 'the page has the samples that this script runs' \
     "$(printf '%s\n' "$work"/guide-* | sed 's/.*guide-//' | LC_ALL=C sort | xargs)" \
-    '1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh 5.c 5.sh 6.c 6.sh'
+    "1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh 4.sql 5.c 5.sh \
+6.c 6.sh 7.c 7.sh 8.c 8.sh"
 
 # The first sample sets DLOCK_URL. The redis-cli of the samples reaches the same server.
 unset DLOCK_URL REDIS_URL
@@ -28,6 +30,8 @@ cat >"$work/work.h" <<'END'
 #include <hiredis/hiredis.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 static redisContext *connection;
 __attribute__((constructor)) static void connect_for_data(void)
 {
@@ -42,6 +46,7 @@ static void work(unsigned long long fence)
     }
 }
 END
+mv "$work/guide-7.c" "$work/hang_up.h" # it has functions of its own
 for sample in "$work"/guide-*.c; do
     {
         sed '/dlock_options/,$d' "$work/README-1.c"
@@ -88,8 +93,8 @@ new_scene
 run 60 env NAME=one "$work/guide-1.c.program"
 same 'a lock: the work is done' "$status $(workers)" '0 one'
 check 'a lock: the work gets a fence' grep -qx 'one [1-9][0-9]*' "$work/steps"
-check 'a lock: it is released' is_free account:42
-run 60 dlock account:42 env NAME=two "$work/guide-1.c.program"
+check 'a lock: it is released' is_free lock:account:42
+run 60 dlock lock:account:42 env NAME=two "$work/guide-1.c.program"
 check 'a lock: a second process finds it busy' says 'try again later'
 mv "$socket" "$socket.away"
 run 60 env NAME=three "$work/guide-1.c.program"
@@ -102,14 +107,14 @@ same 'a lock: neither of them works' "$(workers)" one
 new_scene
 touch "$work/holder.busy"
 cp "$work/step" "$work/deploy.sh"
-spawn holder dlock deploy ./step
+spawn holder dlock lock:deploy ./step
 check 'waiting: the lock is held' until_true 60 have_worked holder
 holder=$pid
 spawn program ./guide-2.c.program
-check 'waiting: the program waits' until_true 60 has_waiters deploy 1
+check 'waiting: the program waits' until_true 60 has_waiters lock:deploy 1
 program=$pid
 spawn command sh -e guide-2.sh
-check 'waiting: the command waits' until_true 60 has_waiters deploy 2
+check 'waiting: the command waits' until_true 60 has_waiters lock:deploy 2
 rm "$work/holder.busy"
 check 'waiting: all end well' eval "ends_well $holder && ends_well $program && ends_well $pid"
 same 'waiting: they work in order of arrival' "$(workers)" 'holder program command'
@@ -126,8 +131,8 @@ touch "$work/importer.busy"
 spawn importer ./guide-3.c.program
 check 'long work: it begins' until_true 60 have_worked importer
 left=0
-check 'long work: the lease is renewed during a step' until_true 30 is_renewed import
-run 60 dlock break import
+check 'long work: the lease is renewed during a step' until_true 30 is_renewed lock:import
+run 60 dlock break lock:import
 rm "$work/importer.busy"
 check 'long work: it ends when the lock is lost' ends_well "$pid"
 check 'long work: it skips the remaining steps' [ "$(wc -l <"$work/steps")" -lt 100 ]
@@ -153,7 +158,7 @@ for page in guide README; do
     done
     same "cron in $page: a failed job is retried, and a late host skips it" \
         "$statuses $(workers)" '100 failing first'
-    run 60 dlock break backup
+    run 60 dlock break lock:backup
 done
 
 # --- a job that runs once
@@ -177,7 +182,7 @@ spawn crashing ./guide-4.c.program
 check 'once in C: the first process works' until_true 60 have_worked crashing
 crash "$pid"
 rm "$work/crashing.busy"
-redis del migrate >/dev/null # as the end of its lease would
+redis del lock:migrate >/dev/null # as the end of its lease would
 for host in second late; do
     run 60 env NAME=$host "$work/guide-4.c.program"
 done
@@ -192,13 +197,13 @@ spawn a ./guide-5.c.program
 check 'a leader: the first process leads' until_true 60 have_worked a
 first=$pid
 spawn b ./guide-5.c.program
-check 'a leader: the second waits' until_true 60 has_waiters leader 1
+check 'a leader: the second waits' until_true 60 has_waiters lock:leader 1
 left=0
-check 'a leader: the lease is renewed' until_true 30 is_renewed leader
-run 60 dlock break leader
+check 'a leader: the lease is renewed' until_true 30 is_renewed lock:leader
+run 60 dlock break lock:leader
 check 'a leader: after a loss the second leads' until_true 60 have_worked 'a b'
 rm "$work/a.busy"
-check 'a leader: the first waits again' until_true 60 has_waiters leader 1
+check 'a leader: the first waits again' until_true 60 has_waiters lock:leader 1
 new_scene
 crash "$pid"
 check 'a leader: after a crash the first takes over' until_true 60 have_worked a
@@ -270,9 +275,9 @@ spawn old env WORK=./paused ./guide-1.c.program
 check 'a pause: the first holder is stopped' until_true 60 is_paused 2>/dev/null
 children="$children $worker"
 check 'a pause: it has read both balances' has_said 'read 0 0'
-run 60 dlock account:42 "$work/add_ten" sql
+run 60 dlock lock:account:42 "$work/add_ten" sql
 same 'a pause: after the lease, another holder writes in SQL' "$status $(cat "$out")" '0 10'
-run 60 dlock account:42 "$work/add_ten" redis
+run 60 dlock lock:account:42 "$work/add_ten" redis
 same 'a pause: and in Redis' "$status $(cat "$out")" '0 10'
 kill -CONT "$pid" "$worker"
 check 'a pause: the first holder resumes, and ends' ends_well "$pid"
@@ -291,7 +296,7 @@ same 'if held: the command adds 10, also with a prefix' "$status $(redis get bal
 # This redis-cli removes the lock before each command.
 mkdir "$work/losing"
 script losing/redis-cli <<'END'
-"$work/bin/redis-cli" del account:42 >/dev/null
+"$work/bin/redis-cli" del lock:account:42 >/dev/null
 exec "$work/bin/redis-cli" "$@"
 END
 run 60 env PATH="$work/losing:$PATH" sh -e "$work/guide-4.sh"
@@ -310,13 +315,59 @@ check 'a prefix: the error names the missing pattern' says "${patterns#* } in th
 redis acl setuser tenant "${patterns#* }" >/dev/null
 as_tenant
 same 'a prefix: the patterns suffice, and the command gets both keys' \
-    "$status $(xargs <"$out")" '0 deploy staging:deploy'
+    "$status $(xargs <"$out")" '0 lock:deploy staging:lock:deploy'
 
 # --- a lock inside a lock
 
 new_scene
 run 60 env -C "$work" NAME=inner sh -e guide-6.sh
 same 'reentering: the inner command runs' "$status $(workers)" '0 inner'
+
+# --- a client that hangs up
+
+check 'hanging up: compiles' "${CC:-cc}" -I. -I"$work" -Wall -Wextra -Werror \
+    -o "$work/hang_up" tests/building/hang_up.c "$work/dlock.o" -lhiredis -lpthread
+run 60 env MALLOC_PERTURB_=165 "$work/hang_up"
+same 'hanging up: a waiter leaves the queue, and a holder releases' "$status $(xargs <"$out")" \
+    '0 acquired acquired'
+
+# --- a daemon
+
+script resident <<'END'
+echo $PPID >"$work/daemon.pid"
+exec "$work/step"
+END
+new_scene
+run 60 env NAME=first WORK="$work/resident" "$work/guide-8.c.program"
+check 'a daemon: the first start returns, and its child works' \
+    eval "is $status 0 && until_true 60 have_worked first"
+daemon=$(cat "$work/daemon.pid")
+children="$children $daemon"
+left=0
+check 'a daemon: the child renews the lease' until_true 30 is_renewed lock:daemon
+run 60 env NAME=second "$work/guide-8.c.program"
+check 'a daemon: a second start is refused' eval "is $status 1 && says 'Another client'"
+run 60 dlock break lock:daemon
+check 'a daemon: it ends with its lock' until_true 60 has_exited "$daemon"
+forget "$daemon"
+
+# --- a user's own test
+
+for program in 1:order 3:import; do
+    sed 's/"unix:[^"]*"/getenv("DLOCK_URL")/' "$work/guide-${program%:*}.c" >"$work/own.c"
+    compiles "${program#*:}, with DLOCK_URL," "$work/own.c" "-include $work/work.h"
+    mv "$work/own.c.program" "$work/${program#*:}"
+done
+own_test() { run 120 env -C "$work" -u DLOCK_URL sh own_test.sh; }
+awk '/^```sh$/ { on = ++count == 7; next } /^```/ { on = 0 } on' docs/guide.md >"$work/own_test.sh"
+own_test
+check 'own test: passes' is "$status" 0
+leaves_nothing 'own test'
+script order <<'END'
+echo 'this program ignores the lock'
+END
+own_test
+check 'own test: fails for a program that ignores a busy lock' is "$status" 1
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -40,7 +40,8 @@ build/matrix/ready: tools/matrix.sh | deps
 $(patsubst %.c,build/hiredis/%.o,$(filter %.c,$(SOURCES))): | build/matrix/ready
 
 # The parts of matrix.sh besides PORTS: those that mostly wait for servers, and those that compute.
-MATRIX_WAITING := kqueue redis valkey hiredis newest-redis newest-valkey kvrocks twemproxy haproxy
+MATRIX_WAITING := kqueue redis valkey hiredis newest-redis newest-valkey kvrocks twemproxy haproxy \
+    alternatives
 MATRIX_COMPUTING := lua54 macos freebsd openssl actionlint
 # $(call MATRIX_LISTS,suites for the other hiredis) and $(call MATRIX_USES,the same,systems)
 MATRIX_LISTS = PARSING='$(1)' SERVED='$(SERVED)' NEWEST='$(NEWEST)' PORTABLE='$(PORTABLE)'
