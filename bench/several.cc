@@ -45,10 +45,10 @@ void print_row(const char *what, const series &ours, const char *against, const 
     }
     double ratio = bench::ratio_of(ours, baseline).middle;
     bool met = target == 0 || ratio <= target;
+    std::string verdict = bench::number(met ? "<= %.2f met" : "<= %.2f MISSED", target);
     missed = missed || !met;
     printf("%-28s %9.1f  %-22s %9.1f  %5.2f  %s\n", what, bench::median(ours), against,
-           bench::median(baseline), ratio,
-           target == 0 ? "" : bench::number(met ? "<= %.2f met" : "<= %.2f MISSED", target).c_str());
+           bench::median(baseline), ratio, target == 0 ? "" : verdict.c_str());
     fflush(stdout);
 }
 

@@ -357,8 +357,8 @@ bool print_variant(const variant &each, const variant &floor, bool counted, bool
     }
     printf("%-34s %6.2f  %-21s %-21s %-7s %-6s %5s %6s\n", each.title,
            bench::median(each.seconds) * 1e6, clock.text.c_str(), processor.text.c_str(),
-           each.target > 0 ? bench::number("<= %.2f", each.target).c_str() : "", verdict, heap.c_str(),
-           instructions.c_str());
+           each.target > 0 ? bench::number("<= %.2f", each.target).c_str() : "", verdict,
+           heap.c_str(), instructions.c_str());
     return good;
 }
 

@@ -60,7 +60,8 @@ client reader -s
 holds reader
 run 20 "$dlock" status "$key"
 check 'status: lists the seats that are taken, and counts the reader' is \
-    "$(sed -n 's/^  seat \([0-9]\)  .*:\([0-9]*\) sh, for [0-9.]* s more$/\1 \2/p; /readers/p' "$out" |
+    "$(sed -n 's/^  seat \([0-9]\)  .*:\([0-9]*\) sh, for [0-9.]* s more$/\1 \2/p
+        /readers/p' "$out" |
         xargs)" "0 $(pid_of job0) 2 $(pid_of job2) readers 1"
 run 20 "$dlock" status --json "$key"
 holder='"owner": "dl1-[0-9a-fA-F]{32}", "label": "[^"]* sh", "remaining_ms": [0-9]+'
