@@ -1,5 +1,6 @@
 #include "stress/mutex/maintenance.h"
 
+#include "stress/mutex/plan.h"
 #include "stress/shared/servers/proxy.h"
 #include "tests/servers/servers.h"
 
@@ -10,8 +11,6 @@ enum {
     RECONNECT_MS = 10000,    /* dlock needs up to 6 s to reconnect to a restarted sentinel     */
     STOP_LEASES = 3,         /* no process is stopped for longer                               */
     LONG_HOLD_LEASES = 4,    /* at least, between two long holds                               */
-    PAUSE_MS = 2000,         /* dlock waits at most this long for the promotion                */
-    TOLD_MS = 500,           /* after the sentinels agree, every process knows the new master  */
     CLUSTER_ABORT_MS = 10000,
     GIVEN_UP_MS = 80000,
     TEXT_MAX = 4096,
@@ -86,7 +85,7 @@ static void plan_for_cluster(struct maintenance *maintenance, bool rolling)
 static void note_failover(struct maintenance *maintenance)
 {
     if (maintenance->failover.from != 0) {
-        maintenance->failover.to = now_us() + TOLD_MS * INT64_C(1000);
+        maintenance->failover.to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
         fault_tape_append(maintenance->options->tape, &maintenance->failover);
         maintenance->failover.from = 0;
     }
@@ -289,7 +288,7 @@ static void watch(struct maintenance *maintenance)
     enum promotion promotion = maintenance->options->fleet != NULL ? watch_sentinel(maintenance)
                                                                    : watch_cluster(maintenance);
     if (promotion != PROMOTION_AWAITED) {
-        note->plan = ms_since(note->from) >= PAUSE_MS ? PLAN_SLOW : note->plan;
+        note->plan = plan_measured(note->plan == PLAN_LAGGED, now_us() - note->from);
         note->unfinished = promotion == PROMOTION_ABORTED;
         maintenance->done += promotion == PROMOTION_DONE;
         enter(maintenance, STAGE_AGREEING);
@@ -385,5 +384,7 @@ int64_t maintenance_rest_us(const struct maintenance *maintenance)
 
 bool maintenance_forbids_kills(const struct maintenance *maintenance)
 {
-    return maintenance->options->fleet != NULL && maintenance->stage >= STAGE_PREPARING;
+    const struct work *work = maintenance->options->work;
+    return (maintenance->options->fleet != NULL && maintenance->stage >= STAGE_PREPARING) ||
+           (work != NULL && now_us() < atomic_load(&work->witness->no_kills_until));
 }

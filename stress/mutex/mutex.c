@@ -10,6 +10,8 @@
 #include "stress/shared/workers/crew.h"
 #include "stress/shared/judge/judge.h"
 #include "stress/shared/servers/link.h"
+#include "stress/mutex/guest.h"
+#include "stress/mutex/lookout.h"
 #include "stress/mutex/nemesis.h"
 #include "stress/mutex/report.h"
 #include "stress/shared/judge/picture.h"
@@ -31,7 +33,7 @@ enum {
     CALM_MS = 4000,              /* without faults, at the end, or a quarter of a short run   */
     REMOVE_MS = 5000,
     COMMAND_MAX = 2048,
-    FAULTS_SPARE = 100,          /* for those that are still active when the room runs out    */
+    FAULTS_SPARE = 100 + CHANGES_MAX,   /* for those that are noted after the room runs out   */
     FAULTS_ROOM = 100000,
     NOTES_A_SECOND = 20000,      /* of one process that has everything to itself              */
     NOTES_ROOM = 16 * 1024 * 1024   /* of all processes: 900 MB if they are ever filled       */
@@ -68,6 +70,8 @@ static const char usage[] =
     "  --url URL        use this server, Sentinel set-up, cluster or quorum instead.\n"
     "                   Faults hit only the test's own processes and connections,\n"
     "                   unless you name others. Its keys are removed at the end.\n"
+    "                   They begin with the URL's ?prefix=, which an ACL user needs.\n"
+    "                   The report names failovers and restarts that it notices.\n"
     "  --sentinel       start a master, two replicas and three sentinels instead,\n"
     "                   and inject faults into them\n"
     "  --cluster        the same with a cluster of three masters and three replicas\n"
@@ -170,6 +174,10 @@ static bool read_settings(int argc, char **argv, int *status)
         complain("--holders does not work with --quorum: a lock on a quorum has one holder");
         return false;
     }
+    const char *ignored = settings.url == NULL ? getenv("DLOCK_URL") : NULL;
+    if (ignored != NULL && ignored[0] != '\0') {
+        complain("DLOCK_URL is ignored; to stress that server, pass --url \"$DLOCK_URL\"");
+    }
     fill_in_defaults();
     return true;
 }
@@ -186,6 +194,9 @@ static struct run {
     enum origin origin;
     bool replicated;        /* every replica knows of each lock */
     struct nemesis *nemesis;
+    struct lookout *lookout;
+    struct sightings sightings;   /* with --url */
+    const char *refusal;          /* of a fault, by the user's servers */
     bool faults[FAULT_COUNT];
     struct fault_note fault_notes[FAULTS_ROOM];
     struct fault_tape fault_tape;
@@ -323,19 +334,6 @@ static bool prepare_witness(void)
     return run.work.witness != NULL;
 }
 
-/* The servers of a new quorum abstain for a lease, like any that have restarted. */
-static bool prepare_nodes(void)
-{
-    if (!strike_open_nodes(&run.nodes, (int)settings.quorum, settings.expiry_ms)) {
-        return false;
-    }
-    int64_t ready_at = now_us() + strike_abstain_us(&run.nodes, settings.expiry_ms);
-    while (now_us() < ready_at && run.crew.interrupted == 0) {
-        crew_wait(&run.crew.interrupted);
-    }
-    return now_us() >= ready_at || site_fail(run.nodes.why, "interrupted before the run began");
-}
-
 static bool prepare_server(void)
 {
     const char *why = NULL;
@@ -344,11 +342,15 @@ static bool prepare_server(void)
         why = fleet_open(&run.fleet, NULL) ? NULL : run.fleet.why;
         run.work.url = run.fleet.url;
     } else if (run.origin >= ORIGIN_CLUSTER) {
-        why = prepare_nodes() ? NULL : run.nodes.why;
+        bool opened = strike_open_nodes(&run.nodes, (int)settings.quorum, settings.expiry_ms);
+        why = opened ? NULL : run.nodes.why;
         run.work.url = run.nodes.url;
     } else if (settings.url == NULL) {
         why = server_open(&run.server) ? NULL : run.server.why;
         run.work.url = run.server.url;
+    }
+    if (why == NULL && !guest_await_quorum(run.work.url, is_interrupted)) {
+        why = "interrupted before the run began";
     }
     if (why != NULL) {
         complain("%s", why);
@@ -371,7 +373,22 @@ static enum setup setup_of_servers(void)
     if (settings.quorum > 0 || (settings.url != NULL && link_is_quorum(settings.url))) {
         return SETUP_QUORUM;
     }
-    return settings.cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
+    return settings.cluster || run.sightings.is_cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
+}
+
+/* A fault that the user has named is not left out: its refusal ends the run. */
+static bool prepare_users_servers(void)
+{
+    if (run.faults[FAULT_KILL_CLIENTS] && strstr(settings.faults, "kill-clients") == NULL &&
+        !guest_may_kill_clients(settings.url)) {
+        run.faults[FAULT_KILL_CLIENTS] = false;
+        run.refusal = "the fault kill-clients: it needs the rights +client|list +client|kill";
+    }
+    run.lookout = lookout_open(&run.work, run.faults[FAULT_FLUSHALL], is_interrupted);
+    if (run.lookout == NULL) {
+        complain("cannot observe the servers: %s", strerror(errno));
+    }
+    return run.lookout != NULL;
 }
 
 static bool prepare_nemesis(void)
@@ -444,7 +461,7 @@ static bool prepare(void)
     run.work.url_prefix = link_prefix(run.work.url);
     run.work.counter_url =
         settings.demo || setup_of_servers() == SETUP_QUORUM ? NULL : run.work.url;
-    return prepare_nemesis();
+    return (settings.url == NULL || prepare_users_servers()) && prepare_nemesis();
 }
 
 /* Each seat has a counter. */
@@ -460,7 +477,7 @@ static int counters_per_key(void)
 /* Our keys on one of the user's servers, or in the user's cluster. */
 static void remove_keys(const char *url)
 {
-    static const char *const parts[] = {NULL, "queue", "fence"};
+    static const char *const parts[] = {NULL, "queue", "fence", LOOKOUT_KEY};
     dlock_error error;
     dlock_config config = {.command_timeout_ms = REMOVE_MS, .prefix = ""};
     dlock_factory *factory = dlock_open(url, &config, &error);
@@ -489,6 +506,9 @@ static void tidy_up(void)
     if (run.nemesis != NULL) {
         nemesis_count(run.nemesis, &run.history);
         nemesis_close(run.nemesis);
+    }
+    if (run.lookout != NULL) {
+        lookout_close(run.lookout, &run.fault_tape, &run.sightings);
     }
     if (settings.url != NULL && run.has_keys) {
         link_each_url(settings.url, remove_keys);
@@ -573,6 +593,8 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
     for (int fault = 0; fault < FAULT_COUNT; fault++) {
         verdict->impossible[fault] = !nemesis_can(fault, run.origin);
     }
+    memcpy(verdict->limits, run.sightings.limits, sizeof run.sightings.limits);
+    verdict->limits[LOOKOUT_LIMITS] = run.refusal;
     for (int i = 0; i < run.crew.trouble_count; i++) {
         verdict_add(verdict, &run.crew.troubles[i]);
     }
@@ -636,10 +658,12 @@ static int say_verdict(void)
         .expiry_ms = settings.expiry_ms,
         .tapes = run.work.witness->tapes,
         .faults = &run.fault_tape,
+        .changes = run.sightings.changes,
         .setup = setup_of_servers(),
-        .replicated = run.replicated,
-        .awaits_replicas = settings.replicas > 0,
-        .one_server = run.origin == ORIGIN_SERVER || run.origin == ORIGIN_URL,
+        .replicated = run.replicated || run.sightings.replicated,
+        .awaits_replicas = settings.replicas > 0 || run.sightings.awaits_replicas,
+        .one_server = run.origin == ORIGIN_SERVER ||
+                      (run.origin == ORIGIN_URL && !run.sightings.several_masters),
         .ledger = ledgers[0],
         .fenced_ledger = ledgers[1],
         .lost_acquires = run.history.lost_acquires,

@@ -23,16 +23,17 @@ static const struct rule {
 
 enum {
     RULES = sizeof rules / sizeof *rules,
-    CASES_MAX = RULES + SITUATION_COUNT + 1,
-    LINE_MAX_BYTES = 128,
+    CASES_MAX = RULES + SITUATION_COUNT + CHANGES_MAX + VERDICT_LIMITS + 1,
+    LINE_MAX_BYTES = VERDICT_LINE_MAX,
     FINDINGS_MAX_BYTES = 4096,   /* a finding has at most four lines */
-    REPORT_MAX_BYTES = 16384
+    REPORT_MAX_BYTES = 16384 + 1024 * CHANGES_MAX
 };
 
 static struct {
     size_t count;
     struct summary_case cases[CASES_MAX];
     char messages[CASES_MAX][LINE_MAX_BYTES];
+    char changes[CHANGES_MAX][VERDICT_LINE_MAX];
     char findings[RULES][FINDINGS_MAX_BYTES];
     char verdict[LINE_MAX_BYTES];
     char report[REPORT_MAX_BYTES];
@@ -82,6 +83,20 @@ static void add_situation(const struct verdict *verdict, int situation)
     }
 }
 
+static void add_changes(const struct verdict *verdict)
+{
+    static const char group[] = "your servers";
+    for (int i = 0; i < verdict->change_count; i++) {
+        verdict_name_change(verdict, i, texts.changes[i]);
+        verdict_weigh_change(verdict, i, add_case(group, texts.changes[i], OUTCOME_PASSED, NULL));
+    }
+    for (int i = 0; i < VERDICT_LIMITS; i++) {
+        if (verdict->limits[i] != NULL) {
+            (void)add_case(group, verdict->limits[i], OUTCOME_SKIPPED, NULL);
+        }
+    }
+}
+
 static bool add_texts(const struct report *report, const struct verdict *verdict)
 {
     FILE *out = fmemopen(texts.report, sizeof texts.report - 1, "w");
@@ -112,6 +127,7 @@ bool report_write(const struct report *report, const struct verdict *verdict)
     for (size_t i = 0; good && i < RULES; i++) {
         good = add_rule(verdict, &rules[i], texts.findings[i]);
     }
+    add_changes(verdict);
     for (int i = 0; i < SITUATION_COUNT; i++) {
         add_situation(verdict, i);
     }

@@ -21,6 +21,7 @@ static struct paper {
     struct note notes[PROCESSES][NOTES];
     struct fault_tape faults;
     struct fault_note fault_notes[FAULTS_ROOM];
+    struct change changes[CHANGES_MAX];
     uint64_t ledger[KEYS];
     uint64_t fenced_ledger[KEYS];
     struct verdict verdict;
@@ -45,6 +46,7 @@ static inline void clear(int processes, int keys)
                                      .expiry_ms = EXPIRY / 1000,
                                      .tapes = paper.tapes,
                                      .faults = &paper.faults,
+                                     .changes = paper.changes,
                                      .ledger = paper.ledger,
                                      .fenced_ledger = paper.fenced_ledger};
 }
@@ -68,6 +70,16 @@ static inline struct fault_note *write_fault(int fault, int process, int64_t fro
     paper.fault_notes[count] =
         (struct fault_note){.from = from, .to = to, .fault = fault, .process = process};
     return &paper.fault_notes[count];
+}
+
+/* What the lookout notes for its nth change, from 1. The note may be changed further. */
+static inline struct fault_note *write_change(int nth, enum change_kind kind, int fault,
+                                              int64_t from, int64_t to)
+{
+    struct fault_note *note = write_fault(fault, -1, from, to);
+    paper.changes[nth - 1] = (struct change){kind, "db:6379"};
+    note->change = nth;
+    return note;
 }
 
 static inline void enter(int process, int key, int64_t asked, int64_t entered, int64_t until,

@@ -100,8 +100,9 @@ check 'no redis-server: status 2' is "$status" 2
 check 'no redis-server: says so' says 'redis-server'
 leaves_nothing 'no redis-server'
 
-run 20 env TMPDIR=/nowhere/at/all "$mutex" --seconds 2
+run 20 env TMPDIR=/nowhere/at/all "DLOCK_URL=unix://$missing_socket" "$mutex" --seconds 2
 check 'no TMPDIR: status 2' is "$status" 2
+check 'DLOCK_URL: the test says that it needs --url' says 'DLOCK_URL is ignored; '
 
 # -------------------------------------------------------------------------------- whole runs
 
@@ -217,7 +218,51 @@ check "a server of the user's: processes were killed" json 'kill-holder' '[1-9][
 check "a server of the user's: our keys are gone, theirs is not" no_key_but_theirs
 unharmed() { ! redis info commandstats | grep -E 'flushall|flushdb|pause|shutdown'; }
 check "a server of the user's: nothing was done to it" unharmed
+check "a server of the user's: no event" json server_events '\[\]'
 leaves_nothing "a server of the user's"
+
+sed -n '/^    ACL SETUSER locker reset/,/^$/p' docs/operations.md | tr '\n' ' ' | redis >/dev/null
+locker="unix://locker:password@$socket?prefix=orders:"
+run 60 "$mutex" --url "$locker" --seconds 2 --processes 4 --json "$work/json"
+check 'the ACL user of the docs: status 0' is "$status" 0
+check 'the ACL user of the docs: DLOCK_IF_HELD has written' json 'if_held": \{"writes' '[1-9][0-9]*'
+check 'the ACL user of the docs: the report names what needs more rights' \
+    eval "says 'the right +info' && says 'the rights +client|list'"
+check 'the ACL user of the docs: our keys are gone' no_key_but_theirs
+run 60 "$mutex" --url "$locker" --seconds 20 --processes 2 --faults kill-clients
+check 'the ACL user of the docs: a named fault is not left out' is "$status" 2
+
+# restarts PROGRAM HOW: the server restarts during a run, after SHUTDOWN HOW.
+is_observed() { [ -n "$(redis keys '*:seen')" ]; }
+beats() { redis keys '*:seen' | xargs redis-cli -s "$socket" get; }
+restarts() {
+    start "$1" --url "unix://$socket" --processes 2 --keys 1 --hold-us 20000 --faults none \
+        --json "$work/json" --junit "$work/xml" --markdown "$work/md" --svg "$work/svg"
+    until_true 60 in_the_middle
+    redis shutdown "$2" >/dev/null 2>&1
+    wait "$server_pid"
+    start_server
+    rm -f "$work/dump.rdb"
+    beat=$(beats 2>/dev/null)
+    until_true 60 eval 'is_observed && ! is "$(beats)" "$beat"'
+    end INT
+}
+all_reports_say() {
+    for report in "$out" "$work/xml" "$work/md" "$work/svg"; do
+        grep -q "[0-9] s to [0-9.]* s: .*own.sock.* $1" "$report" || return 1
+    done
+}
+event() { grep -q "^{.kind.: .$1., .*.excuses.: $2," "$work/json"; }
+restarts "$mutex" save
+check 'a restart with the data: no violation' is "$status" 130
+check 'a restart with the data: all reports name it' all_reports_say 'restarted with its data'
+check 'a restart with the data: excuses nothing' event restart false
+restarts "$mutex" nosave
+check 'a restart without data: no violation' is "$status" 130
+check 'a restart without data: all reports name it' all_reports_say 'restarted, and lost data'
+check 'a restart without data: can excuse' event restart-with-loss true
+check 'a restart without data: JSON' json_parses "$work/json"
+redis set theirs 1 >/dev/null
 
 # The check after a run waits for a dead holder's lease, which here is too long to wait for.
 plants_a_holder() {
@@ -275,6 +320,8 @@ done
 broken 'whoever asks is granted' \
     "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/; s/expiry, 'NX'/expiry/" \
     --seconds 2 --faults none
+restarts "$work/mutex" nosave
+check 'whoever asks is granted: a restart does not hide that' is "$status" 1
 broken 'a release takes what is not its own' \
     's/if holder == owner then/if holder then/' \
     --seconds 4 --faults stop-holder --expiry-ms 100

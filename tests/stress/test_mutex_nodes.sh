@@ -83,7 +83,39 @@ passes 'a plain URL into it' 'kill-holder|kill-waiter' \
     --url "$(echo "${url%%,*}" | sed 's/+cluster//')"
 stop_nodes "the user's cluster"
 
+# replaces ORDER EVENT NODE: this replica takes over during a run. With one master, it has all keys.
+in_the_middle() { grep -q 's: [1-9][0-9]* acquisitions' "$out"; }
+beats() {
+    redis --no-auth-warning -a secret keys '*:seen' |
+        xargs -n 1 redis-cli --no-auth-warning -a secret -s "$socket" get
+}
+replaces() {
+    socket=$(sed -n "s/^$3 [0-9]* [0-9]* //p" "$work/nodes")
+    replies=$(($(grep -cx ok "$work/nodes") + 2))
+    start "$mutex" --url "$url" --seconds 20 --processes 2 --keys 2 --hold-us 10000 --faults none \
+        --json "$work/json"
+    until_true 60 in_the_middle
+    printf '%s\nsettle\n' "$1 $3" >&9
+    until_true 60 eval 'is "$(grep -cx ok "$work/nodes")" "$replies"'
+    before=$(beats)
+    until_true 60 eval '! beats | grep -qxF "$before"'
+    end INT
+    check "the user's $1: no violation" eval "is $status 130 || is $status 0"
+    check "the user's $1: is one event" is "$(grep -c "^{.kind.: .$2., .server" "$work/json")" 1
+}
+start_nodes --cluster 1 --replicas 1
+replaces failover planned-failover 1
+check "the user's failover: excuses nothing" says 'excuses nothing: dlock promises'
+replaces takeover unplanned-failover 0
+exec 9>&-
+wait "$children"
+
 start_nodes --servers 3
+start "$mutex" --url "$url?abstain_ms=3600000"
+check 'a new quorum: the test says that it waits' until_true 60 says 's for the quorum'
+end INT
+check 'a new quorum: SIGINT ends the wait' is "$status" 130
+passes 'a new quorum' acquisitions --url "$url?abstain_ms=2000" --faults none
 passes "the user's quorum" kill-clients --url "$url?abstain_ms=0"
 stop_nodes "the user's quorum"
 

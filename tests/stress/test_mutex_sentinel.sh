@@ -64,6 +64,27 @@ check "the user's: status 0" is "$status" 0
 check "the user's: connections were killed" json kill-clients '[1-9][0-9]*'
 check "the user's: our keys are gone" no_key
 leaves_nothing "the user's"
+
+in_the_middle() { grep -q 's: [1-9][0-9]* acquisitions' "$out"; }
+has_failed_over() { [ "$(grep -c port "$work/fleet")" = 12 ]; }
+start "$mutex" --url "$url" --seconds 20 --processes 4 --hold-us 10000 --faults none \
+    --json "$work/json"
+until_true 60 in_the_middle
+echo >&9
+check "the user's failover: happens" until_true 60 has_failed_over
+socket=$(sed -n 's/^master .* //p' "$work/fleet" | tail -n 1)
+port=$(awk '/^master / { port = $3 } END { print port }' "$work/fleet")
+beat() {
+    redis --no-auth-warning -a secret eval \
+        "return redis.call('GET', redis.call('KEYS', '*:seen')[1])" 0
+}
+before=$(beat)
+until_true 60 eval '! is "$(beat)" "$before"'
+end INT
+check "the user's failover: no violation" eval "is $status 130 || is $status 0"
+check "the user's failover: is named" says "127.0.0.1:$port became the master in a planned failover"
+check "the user's failover: our keys are gone" no_key
+leaves_nothing "the user's failover"
 exec 9>&-
 wait "$children"
 check 'sentinels: status 0' is "$?" 0

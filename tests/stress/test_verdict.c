@@ -95,6 +95,70 @@ static void test_the_examples_are_the_earliest(void **state)
     }
 }
 
+/* Processes 0 and 1 both hold key 0 from 5 ms on, after a change at 2 ms. */
+static struct fault_note *overlap_after(enum change_kind kind, int fault)
+{
+    clear(2, 2);
+    hold(0, 10, 20, 6000, 1);
+    hold(1, 4000, 5000, 7000, 2);
+    return write_change(1, kind, fault, 2000, 3000);
+}
+
+static void assert_written(void (*writes)(FILE *out, const struct verdict *verdict),
+                           const char *words)
+{
+    char *text = written(writes);
+    if (strstr(text, words) == NULL) {
+        fail_msg("%s is not in %s", words, text);
+    }
+    free(text);
+}
+
+static void test_a_change_is_named_with_the_findings_that_it_explains(void **state)
+{
+    (void)state;
+    overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER);
+    write_change(2, CHANGE_LOSSY_RESTART, FAULT_LOSE_SERVER, 50000, 60000);
+    assert_good();
+    assert_written(verdict_print, "0.002 s to 0.003 s: db:6379 became the master in an unplanned "
+                                  "failover\n    explains 1 finding: it can lose locks\n"
+                                  "       1  two processes held the lock at the same time\n");
+    assert_written(verdict_print, "restarted, and lost data\n    explains 0 findings");
+    assert_written(verdict_json, "\"from_us\": 2000, \"to_us\": 3000, \"excuses\": true, "
+                                 "\"explains\": {\"overlaps\": 1}}");
+    assert_written(verdict_json, "\"server_event\": 0}");
+    assert_int_equal(paper.verdict.faults[FAULT_KILL_MASTER], 0);
+    assert_int_equal(paper.verdict.failovers[PLAN_NONE], 1);
+}
+
+static void test_a_change_that_dlock_must_survive_excuses_nothing(void **state)
+{
+    (void)state;
+    overlap_after(CHANGE_PLANNED, FAULT_FAILOVER)->plan = PLAN_KEPT;
+    assert_bad(FINDING_OVERLAP, 1);
+    assert_written(verdict_print, "excuses nothing: dlock promises");
+    overlap_after(CHANGE_PLANNED, FAULT_FAILOVER)->plan = PLAN_UNWARNED;
+    assert_good();
+    overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER);
+    paper.history.replicated = true;
+    assert_bad(FINDING_OVERLAP, 1);
+    assert_written(verdict_print, "excuses nothing: all replicas");
+    overlap_after(CHANGE_RESTART, FAULT_RESTART_SERVER);
+    assert_bad(FINDING_OVERLAP, 1);
+    overlap_after(CHANGE_LOSSY_RESTART, FAULT_LOSE_SERVER);
+    paper.history.setup = SETUP_QUORUM;
+    assert_bad(FINDING_OVERLAP, 1);
+}
+
+static void test_a_change_excuses_nothing_on_another_master(void **state)
+{
+    (void)state;
+    overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER)->spared = 1 << 1;
+    assert_good();
+    overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER)->spared = 1 << 0;
+    assert_bad(FINDING_OVERLAP, 1);
+}
+
 /* ---------------------------------------------------------------------------------- the picture */
 
 static size_t occurrences(const char *text, const char *what)
@@ -139,16 +203,75 @@ static void test_the_picture_shows_the_whole_of_a_short_run(void **state)
     (void)state;
     clear(2, 1);
     hold(0, 10, 20, 30, 1);
-    hold(1, 10, 29, 40, 2);
+    hold(1, 10, 30, 40, 2);
     write_fault(FAULT_STOP_SERVER, -1, 100, 200);
     write_fault(FAULT_KILL_HOLDER, 1, 300, 300);
     char *text = drawn();
     assert_non_null(strstr(text, "The whole run"));
-    assert_non_null(strstr(text, "1 violation<"));
+    assert_non_null(strstr(text, "no violation<"));
     assert_non_null(strstr(text, ">stop-server<"));
     assert_non_null(strstr(text, ">kill-holder 1<"));
-    assert_non_null(strstr(text, finding_means(FINDING_OVERLAP)));
     free(text);
+}
+
+static void test_the_picture_is_a_close_up_of_the_first_violation(void **state)
+{
+    (void)state;
+    clear(4, 2);
+    enter(0, 0, 10, 20, 100, 1);   /* an earlier overstay, which is harmless */
+    leave(0, 0, 5000, 5005, DLOCK_LOST);
+    hold(1, 5010, 5020, 6000, 2);
+    hold(3, 5010, 5500, 7000, 3);
+    enter(2, 1, 5010, 5020, EXPIRY, 1);
+    leave(2, 1, 6000, 6005, DLOCK_OK);
+    enter(1, 1, 6010, 6020, EXPIRY, 2);
+    leave(1, 1, 6500, 6505, DLOCK_OK);
+    write_fault(FAULT_STOP_WAITER, 2, 5000, 6000);
+    write_fault(FAULT_STOP_HOLDER, 3, 5600, 5700);
+    char *text = drawn();
+    const char *title = strstr(text, "The first violation: two processes held the lock");
+    assert_non_null(title);
+    assert_int_equal(occurrences(text, "class='title'"), 1);
+    assert_true(title < strstr(text, ">waiting<") && title < strstr(text, ">acquired<"));
+    assert_int_equal(occurrences(text, ">process "), 2);
+    assert_non_null(strstr(text, ">process 1<"));
+    assert_non_null(strstr(text, ">process 3<"));
+    assert_non_null(strstr(text, ">stop-holder 3<"));
+    assert_null(strstr(text, "stop-waiter"));
+    char *holds = strstr(text, "stroke-width='21.6' d='");
+    assert_non_null(holds);
+    *strchr(holds, '>') = '\0';
+    assert_int_equal(occurrences(holds, "M"), 2);
+    free(text);
+}
+
+/* The finding names one process, and the other one explains it. */
+static void test_the_close_up_of_a_lost_lock_shows_who_else_held_it(void **state)
+{
+    (void)state;
+    clear(3, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    leave(0, 0, 1000, 1005, DLOCK_LOST);
+    hold(1, 900, 1002, 1100, 2);
+    hold(2, 900, 9000, 9100, 3);
+    char *text = drawn();
+    assert_int_equal(occurrences(text, ">process "), 2);
+    assert_non_null(strstr(text, ">process 1<"));
+    free(text);
+}
+
+static void test_the_picture_names_each_change(void **state)
+{
+    (void)state;
+    for (int bad = 0; bad < 2; bad++) {
+        overlap_after(CHANGE_PLANNED, FAULT_FAILOVER)->plan = bad ? PLAN_KEPT : PLAN_SLOW;
+        write_change(2, CHANGE_RESTART, FAULT_RESTART_SERVER, 500000, 600000);
+        char *text = drawn();
+        assert_non_null(strstr(text, ">planned-failover<"));
+        assert_non_null(strstr(text, "Event 2, 0.500 s to 0.600 s: db:6379 restarted with its"));
+        assert_int_equal(strstr(text, "; explains 1 finding") == NULL, bad);
+        free(text);
+    }
 }
 
 /* The shade on the row of a process that was stopped; the caller frees it. */
@@ -266,7 +389,13 @@ int main(void)
         cmocka_unit_test(test_the_table_begins_with_the_verdict),
         cmocka_unit_test(test_the_json_is_one_and_has_its_names),
         cmocka_unit_test(test_the_examples_are_the_earliest),
+        cmocka_unit_test(test_a_change_is_named_with_the_findings_that_it_explains),
+        cmocka_unit_test(test_a_change_that_dlock_must_survive_excuses_nothing),
+        cmocka_unit_test(test_a_change_excuses_nothing_on_another_master),
         cmocka_unit_test(test_the_picture_shows_the_whole_of_a_short_run),
+        cmocka_unit_test(test_the_picture_is_a_close_up_of_the_first_violation),
+        cmocka_unit_test(test_the_close_up_of_a_lost_lock_shows_who_else_held_it),
+        cmocka_unit_test(test_the_picture_names_each_change),
         cmocka_unit_test(test_a_stopped_process_is_stopped_until_it_is_killed),
         cmocka_unit_test(test_the_picture_shows_what_matters_of_a_long_run),
         cmocka_unit_test(test_the_picture_says_what_a_loss_of_data_excuses),

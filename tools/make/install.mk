@@ -14,7 +14,8 @@ INSTALLED_COMMAND := cli/dlock.1=share/man/man1/dlock.1 \
 # The workers come before the manual, so that uninstall finds the manual's directory empty.
 INSTALLED_STRESS := $(foreach file,$(wildcard stress/any/workers/*), \
     $(file)=share/doc/dlock/workers/$(notdir $(file))) \
-    $(foreach page,any-lock stress,docs/$(page).md=share/doc/dlock/$(page).md)
+    $(foreach page,any-lock stress,docs/$(page).md=share/doc/dlock/$(page).md) \
+    docs/stress.svg=share/doc/dlock/stress.svg
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
 # $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no

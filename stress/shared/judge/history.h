@@ -109,14 +109,37 @@ enum fault {
 /* What was measured about a failover: PLAN_ name, name in the JSON, and what it means. With
  * Sentinel, only one that has KEPT the conditions must keep every lock. */
 #define PLANS(X) \
-    X(NONE, "unplanned", "not planned: the sentinels took the master for dead") \
+    X(NONE, "unplanned", "not planned, or not announced") \
     X(KEPT, "planned", "planned, and within the conditions for keeping every lock") \
     X(LAGGED, "lagged", "planned, but replication may have lagged behind the warning") \
-    X(SLOW, "slow", "planned, but the promotion took 2 s or more")
+    X(SLOW, "slow", "planned, but the promotion took 2 s or more") \
+    X(UNWARNED, "unwarned", "planned, but a process was just connecting, and may not be warned")
 
 #define PLAN(name, text, means) PLAN_##name,
 enum plan { PLANS(PLAN) PLAN_COUNT };
 #undef PLAN
+
+/* What the test can notice of servers that are not its own: CHANGE_ name, name in the JSON, and
+ * what it says about the server. If two keys see one change differently, the later row counts. */
+#define CHANGES(X) \
+    X(OUTAGE, "outage", "was out of reach") \
+    X(ABORTED, "aborted-failover", "stayed the master after a failover was announced") \
+    X(RESTART, "restart", "restarted with its data") \
+    X(PLANNED, "planned-failover", "became the master in a planned failover") \
+    X(FAILOVER, "unplanned-failover", "became the master in an unplanned failover") \
+    X(LOSS, "data-loss", "lost data") \
+    X(LOSSY_RESTART, "restart-with-loss", "restarted, and lost data")
+
+#define CHANGE(name, text, means) CHANGE_##name,
+enum change_kind { CHANGES(CHANGE) CHANGE_COUNT };
+#undef CHANGE
+
+enum { CHANGES_MAX = 256, CHANGE_SERVER_MAX = 100 };
+
+struct change {
+    enum change_kind kind;
+    char server[CHANGE_SERVER_MAX];   /* needs no escaping in JSON or XML */
+};
 
 struct fault_note {
     int64_t from;   /* microseconds */
@@ -125,6 +148,9 @@ struct fault_note {
     int32_t process;   /* whom it struck; -1 = the server, or everybody */
     enum plan plan;    /* FAILOVER */
     bool unfinished;   /* it was aborted or cut short: it disturbs, but is not counted */
+    uint64_t spared;   /* bit k: key k is on another master, and cannot have been lost */
+    int change;        /* 0 = injected; else observed, and its place in history.changes, from 1.
+                          `fault` is then the fault with the same effect. */
 };
 
 /* Written by the parent only. */
@@ -160,6 +186,7 @@ struct history {
     int64_t expiry_ms;
     const struct tape *tapes;           /* `processes` of them */
     const struct fault_tape *faults;
+    const struct change *changes;       /* each has one fault note */
     enum setup setup;
     bool replicated;                    /* a lock was nobody's before all replicas knew it: a new
                                            master is within the promise */

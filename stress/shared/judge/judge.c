@@ -34,6 +34,7 @@ struct hold {
     int64_t leaving;
     int64_t left;
     uint64_t fence;
+    const struct fault_note *loss;   /* the first fault that may have lost it; NULL = none */
     int32_t process;
     int32_t code;       /* of the release                              */
     int16_t key;
@@ -43,7 +44,6 @@ struct hold {
     bool unsure;        /* the validity had ended before it could be read */
     bool stale;         /* the holder found that it no longer had the lock */
     bool killed;
-    bool struck;
     bool died_waiting;
 };
 
@@ -123,7 +123,9 @@ struct court {
     struct window *wants;
     uint64_t *killed;           /* of each key                                             */
     struct window *window_room;
-    struct windows outside;     /* the server's data may have gone                         */
+    const struct fault_note **losses;   /* the faults that may have lost data              */
+    size_t loss_count;
+    struct windows outside;     /* when those were active                                  */
     struct windows active;      /* any fault                                               */
     struct windows disturbed;   /* any fault, and what it takes to come back               */
     struct windows *disturbs;   /* the same of each process, and of everybody behind these */
@@ -214,6 +216,39 @@ static bool fault_outside(const struct history *history, const struct fault_note
     return (outside[fault] || unsafe) && !survived;
 }
 
+static int64_t fault_end(const struct history *history, const struct fault_note *note)
+{
+    return note->to >= note->from ? note->to : history->ended;
+}
+
+/* The earliest fault that may have lost this key between these two instants; NULL if none. */
+static const struct fault_note *loss_of(const struct court *court, int key, int64_t from,
+                                        int64_t to)
+{
+    const struct fault_note *first = NULL;
+    size_t count = windows_meet(&court->outside, from, to) != NULL ? court->loss_count : 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct fault_note *note = court->losses[i];
+        if (note->from <= to && fault_end(court->history, note) >= from &&
+            (note->spared >> key & 1) == 0 && (first == NULL || note->from < first->from)) {
+            first = note;
+        }
+    }
+    return first;
+}
+
+/* With a `loss`, the finding is excused by it. */
+static void find_unless_lost(struct court *court, const struct fault_note *loss,
+                             struct finding finding)
+{
+    if (loss != NULL) {
+        finding.excused = finding.kind;
+        finding.kind = FINDING_EXCUSED;
+        finding.change = loss->change;
+    }
+    find(court, &finding);
+}
+
 enum { OUTSIDE_THE_PROMISE = -2, ANY_PROCESS = -3 };
 
 /* `whom`: a process, -1, or one of the above. Takes what it needs from the room. */
@@ -228,7 +263,7 @@ static void windows_make(struct court *court, struct windows *windows, int whom,
         bool wanted = whom == OUTSIDE_THE_PROMISE ? fault_outside(court->history, note)
                                                   : whom == ANY_PROCESS || note->process == whom;
         if (wanted) {
-            int64_t to = note->to >= note->from ? note->to : court->history->ended;
+            int64_t to = fault_end(court->history, note);
             windows->list[windows->count++] = (struct window){note->from, to + settle};
         }
     }
@@ -468,9 +503,8 @@ static void settle_hold(struct court *court, struct hold *hold)
 {
     struct verdict *verdict = court->verdict;
     int64_t last = hold->left != NEVER ? hold->left : larger(hold->until, hold->stay);
-    const struct window *loss = windows_meet(&court->outside, hold->earliest, last);
     hold->end = smaller(hold->until, hold->stay);
-    hold->struck = loss != NULL;
+    hold->loss = loss_of(court, hold->key, hold->earliest, last);
     if (expired_in_maintenance(court->history, hold)) {
         find(court, &(struct finding){.kind = FINDING_EXPIRED,
                                       .key = hold->key,
@@ -483,12 +517,12 @@ static void settle_hold(struct court *court, struct hold *hold)
         hold->end = hold->leaving;
         hold->unsure = false;   /* it held it when it entered */
     }
-    hold->cut = hold->struck ? smaller(hold->end, loss->from) : hold->end;
+    hold->cut = hold->loss != NULL ? smaller(hold->end, hold->loss->from) : hold->end;
     court->longest_hold = larger(court->longest_hold, hold->end - hold->entered);
     verdict->acquisitions++;
     verdict->during_faults += windows_meet(&court->active, hold->entered, hold->entered) != NULL;
     verdict->shared += shares(hold);
-    verdict->struck += hold->struck;
+    verdict->struck += hold->loss != NULL;
     verdict->killed += hold->killed;
     court->killed[hold->key] += hold->killed;
     if (hold->stay > hold->until) {
@@ -500,13 +534,13 @@ static void settle_hold(struct court *court, struct hold *hold)
                                       .to = hold->stay});
     }
     if (hold->code == DLOCK_LOST && hold->left < hold->until) {
-        find(court, &(struct finding){.kind = hold->struck ? FINDING_EXCUSED : FINDING_GONE,
-                                      .excused = FINDING_GONE,
-                                      .key = hold->key,
-                                      .process = hold->process,
-                                      .other = -1,
-                                      .from = hold->leaving,
-                                      .to = hold->left});
+        find_unless_lost(court, hold->loss,
+                         (struct finding){.kind = FINDING_GONE,
+                                          .key = hold->key,
+                                          .process = hold->process,
+                                          .other = -1,
+                                          .from = hold->leaving,
+                                          .to = hold->left});
     }
 }
 
@@ -558,15 +592,12 @@ static void hear_charge(struct court *court, const struct charge *charge)
     } else {
         finding.to = larger(note->at, note->until);
     }
-    finding.excused = finding.kind;
-    if (finding.to >= hold->until) {
-        finding.kind = FINDING_EXPLAINED;
-    } else if (windows_meet(&court->outside, since, finding.to) != NULL) {
-        finding.kind = FINDING_EXCUSED;
-    }
-    if (finding.kind == FINDING_EXPLAINED && note->kind == NOTE_FENCED) {
+    if (finding.to < hold->until) {
+        find_unless_lost(court, loss_of(court, hold->key, since, finding.to), finding);
+    } else if (note->kind == NOTE_FENCED) {
         court->verdict->exercised[SITUATION_STALE_WRITE]++;
     } else {
+        finding.kind = FINDING_EXPLAINED;
         find(court, &finding);
     }
 }
@@ -579,9 +610,8 @@ static void hear_guarded(struct court *court, const struct charge *charge)
     const struct note *note = charge->note;
     const struct hold *hold = &court->holds[charge->hold];
     struct verdict *verdict = court->verdict;
-    bool struck = windows_meet(&court->outside, hold->earliest, note->until) != NULL;
+    const struct fault_note *loss = loss_of(court, hold->key, hold->earliest, note->until);
     struct finding finding = {.kind = FINDING_REJECTED,
-                              .excused = FINDING_LOST_GUARDED,
                               .key = hold->key,
                               .process = hold->process,
                               .other = -1,
@@ -591,12 +621,12 @@ static void hear_guarded(struct court *court, const struct charge *charge)
         verdict->guarded.writes++;
         if (note->after != note->before) {
             verdict->guarded.lost += note->after > note->before ? note->after - note->before : 1;
-            finding.kind = struck ? FINDING_EXCUSED : FINDING_LOST_GUARDED;
+            finding.kind = FINDING_LOST_GUARDED;
             finding.a = note->before;
             finding.b = note->after;
-            find(court, &finding);
+            find_unless_lost(court, loss, finding);
         }
-    } else if (note->code == GUARDED_REJECTED && (note->until >= hold->until || struck)) {
+    } else if (note->code == GUARDED_REJECTED && (note->until >= hold->until || loss != NULL)) {
         verdict->guarded.late++;
     } else {
         verdict->guarded.failed++;
@@ -636,16 +666,17 @@ static void find_overlap(struct court *court, int kind, const struct hold *first
         return;
     }
     bool excused = !overlap(first, second);
-    find(court, &(struct finding){.kind = excused ? FINDING_EXCUSED : kind,
-                                  .excused = kind,
-                                  .key = first->key,
-                                  .process = first->process,
-                                  .other = second->process,
-                                  .from = second->start,
-                                  .to = excused ? smaller(first->end, second->end)
-                                                : smaller(first->cut, second->cut),
-                                  .a = first->fence,
-                                  .b = second->fence});
+    const struct fault_note *loss = second->start >= first->cut ? first->loss : second->loss;
+    find_unless_lost(court, excused ? loss : NULL,
+                     (struct finding){.kind = kind,
+                                      .key = first->key,
+                                      .process = first->process,
+                                      .other = second->process,
+                                      .from = second->start,
+                                      .to = excused ? smaller(first->end, second->end)
+                                                    : smaller(first->cut, second->cut),
+                                      .a = first->fence,
+                                      .b = second->fence});
 }
 
 /* The holds of one key, in order of `start`, which is ENTERED but for a process that was stopped in
@@ -713,7 +744,7 @@ static struct grant grant_of(struct court *court, const struct hold *hold, size_
     if (is_solid(hold)) {
         return grant;
     }
-    int64_t low = hold->unsure || hold->struck ? hold->earliest : hold->start;
+    int64_t low = hold->unsure || hold->loss != NULL ? hold->earliest : hold->start;
     int64_t high = hold->start;
     size_t before_low = begun_before(court, solid, low);
     size_t before_high = begun_before(court, solid, high);
@@ -823,17 +854,19 @@ static int compare_fence(const void *left, const void *right)
 /* A replica that takes over with old data can still have sharers. New sharers get their fence. */
 static void find_fence(struct court *court, const struct grant *first, const struct grant *second)
 {
-    bool excused = shares(second->hold) && windows_meet(&court->outside, first->hold->earliest,
-                                                        second->hold->start) != NULL;
-    find(court, &(struct finding){.kind = excused ? FINDING_EXCUSED : FINDING_FENCE,
-                                  .excused = FINDING_FENCE,
-                                  .key = second->hold->key,
-                                  .process = second->hold->process,
-                                  .other = first->hold->process,
-                                  .from = smaller(first->hold->entered, second->hold->entered),
-                                  .to = larger(first->hold->entered, second->hold->entered),
-                                  .a = first->fence,
-                                  .b = second->fence});
+    const struct fault_note *loss =
+        shares(second->hold)
+            ? loss_of(court, second->hold->key, first->hold->earliest, second->hold->start)
+            : NULL;
+    find_unless_lost(court, loss,
+                     (struct finding){.kind = FINDING_FENCE,
+                                      .key = second->hold->key,
+                                      .process = second->hold->process,
+                                      .other = first->hold->process,
+                                      .from = smaller(first->hold->entered, second->hold->entered),
+                                      .to = larger(first->hold->entered, second->hold->entered),
+                                      .a = first->fence,
+                                      .b = second->fence});
 }
 
 /* One grant was certainly before another if its latest instant lies before the other's earliest.
@@ -971,7 +1004,7 @@ static bool reached_dead_waiter(const struct court *court, const struct hold *de
         next++;
     }
     return next < solid &&
-           windows_meet(&court->outside, dead->asked, court->solid[next]->entered) == NULL;
+           loss_of(court, dead->key, dead->asked, court->solid[next]->entered) == NULL;
 }
 
 static void measure(struct court *court, const struct hold *holds, size_t count)
@@ -1241,6 +1274,32 @@ static void judge_ledgers(struct court *court)
 
 /* -------------------------------------------------------------------------------------- court */
 
+/* False: it is no note of ours. */
+static bool read_fault(struct court *court, const struct fault_note *note)
+{
+    const struct history *history = court->history;
+    struct verdict *verdict = court->verdict;
+    if (note->fault < 0 || note->fault >= FAULT_KINDS || note->process < -1 ||
+        note->process >= history->processes || note->plan >= PLAN_COUNT || note->change < 0 ||
+        note->change > CHANGES_MAX) {
+        return false;
+    }
+    bool excuses = fault_outside(history, note);
+    bool fails_over = note->fault == FAULT_FAILOVER;
+    if (excuses) {
+        court->losses[court->loss_count++] = note;
+    }
+    if (note->change > 0) {
+        const struct change *change = &history->changes[note->change - 1];
+        verdict->changes[note->change - 1] = (struct judged_change){*change, *note, excuses, {0}};
+        verdict->change_count = (int)larger(verdict->change_count, note->change);
+        fails_over = fails_over || change->kind == CHANGE_FAILOVER;
+    }
+    verdict->faults[note->fault] += note->change == 0 && !note->unfinished;
+    verdict->failovers[note->plan] += fails_over && !note->unfinished;
+    return true;
+}
+
 static bool court_open(struct court *court)
 {
     const struct history *history = court->history;
@@ -1259,14 +1318,11 @@ static bool court_open(struct court *court)
                        kind == NOTE_GUARDED;
         }
     }
+    court->losses = malloc((faults + 1) * sizeof *court->losses);
     for (size_t i = 0; i < faults; i++) {
-        const struct fault_note *note = &history->faults->notes[i];
-        if (note->fault < 0 || note->fault >= FAULT_KINDS || note->process < -1 ||
-            note->process >= history->processes || note->plan >= PLAN_COUNT) {
+        if (court->losses == NULL || !read_fault(court, &history->faults->notes[i])) {
             return false;
         }
-        court->verdict->faults[note->fault] += !note->unfinished;
-        court->verdict->failovers[note->plan] += note->fault == FAULT_FAILOVER && !note->unfinished;
     }
     court->holds = malloc((asked + 1) * sizeof *court->holds);
     court->writes = malloc((wrote + 1) * sizeof *court->writes);
@@ -1292,6 +1348,7 @@ static bool court_open(struct court *court)
 
 static void court_close(struct court *court)
 {
+    free(court->losses);
     free(court->holds);
     free(court->writes);
     free(court->charges);

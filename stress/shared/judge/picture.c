@@ -7,7 +7,7 @@
 #include <string.h>
 
 enum {
-    LEFT = 72,              /* where time begins, in pixels           */
+    LEFT = 80,              /* where time begins, in pixels           */
     WIDTH = 1280,           /* of time                                */
     RIGHT = 28,
     PANELS_MAX = 3,
@@ -20,6 +20,8 @@ enum {
     TICKS = 8,
     STRIP = 18,             /* the height of the faults, all in one   */
     SERVED = 52,            /* of the acquisitions above them         */
+    CLOSE_UP_ROW = 30,
+    CLOSE_UP_MIN_US = 100,
     POINTER = 12            /* of the sign at what a title names      */
 };
 
@@ -60,6 +62,10 @@ struct painter {
     struct panel panels[PANELS_MAX];
     int panel_count;
     const struct panel *panel; /* that is being painted       */
+    bool close_up;             /* one event, in the only panel */
+    int key;                   /* the only one that is shown; -1 = all */
+    int *row_of;               /* each process's; -1 = it is not shown */
+    int rows;
     double row;                /* the height of a process     */
     double top;                /* of the rows of this panel   */
     double y;                  /* what is above it is painted */
@@ -75,7 +81,19 @@ static double pixel(const struct painter *painter, int64_t at)
 
 static double row_top(const struct painter *painter, int process)
 {
-    return painter->top + process * painter->row;
+    return painter->top + painter->row_of[process] * painter->row;
+}
+
+static double rows_height(const struct painter *painter)
+{
+    return painter->rows * painter->row;
+}
+
+/* -1 stands for all processes, or for all keys. */
+static bool is_shown(const struct painter *painter, int process, int key)
+{
+    return (process < 0 || painter->row_of[process] >= 0) &&
+           (key < 0 || painter->key < 0 || key == painter->key);
 }
 
 static double seconds(const struct painter *painter, int64_t at)
@@ -144,10 +162,11 @@ static const char *event_ink(const struct finding *event)
 /* The same in the title and at the event. */
 static const char *event_text(const struct finding *event)
 {
-    return event->kind == A_FAULT           ? fault_text((int)event->a)
-           : event->kind == IDLE            ? "free for too long"
-           : event->kind == FINDING_EXCUSED ? finding_means(event->excused)
-                                            : finding_means(event->kind);
+    return event->kind == A_FAULT && event->change > 0 ? change_text((int)event->a)
+           : event->kind == A_FAULT                    ? fault_text((int)event->a)
+           : event->kind == IDLE                       ? "free for too long"
+           : event->kind == FINDING_EXCUSED            ? finding_means(event->excused)
+                                                       : finding_means(event->kind);
 }
 
 static void name_event(const struct painter *painter, const struct finding *event, char *text,
@@ -155,7 +174,7 @@ static void name_event(const struct painter *painter, const struct finding *even
 {
     char who[60] = "";
     char which[30] = "";
-    const char *what = event->kind == A_FAULT           ? "A fault"
+    const char *what = event->kind == A_FAULT ? (event->change > 0 ? "On your servers" : "A fault")
                        : event->kind == FINDING_EXCUSED ? "Not a violation (the server lost a lock)"
                        : event->kind == IDLE            ? "The worst violation"
                        : is_violation(event)            ? "The first violation"
@@ -184,7 +203,7 @@ static void paint_pointer(const struct painter *painter, double x, double y, con
 static void add_bar(struct painter *painter, int kind, int process, int key, int64_t from,
                     int64_t to)
 {
-    if (to > from && in_panel(painter->panel, from, to)) {
+    if (to > from && in_panel(painter->panel, from, to) && is_shown(painter, process, key)) {
         if (painter->bar_count < BARS_MAX) {
             painter->bars[painter->bar_count] = (struct bar){from, to, process, key, kind};
         }
@@ -268,7 +287,7 @@ static void paint_bars(struct painter *painter, int kind, int colour)
     bool any = false;
     for (size_t i = 0; i < painter->bar_count; i++) {
         const struct bar *bar = &painter->bars[i];
-        if (bar->kind != kind || bar->key % COLOURS != colour) {
+        if (bar->kind != kind || (painter->key < 0 ? bar->key % COLOURS : 0) != colour) {
             continue;
         }
         double x = pixel(painter, bar->from);
@@ -288,8 +307,7 @@ static void paint_bars(struct painter *painter, int kind, int colour)
 
 /* ------------------------------------------------------------------------------------- labels */
 
-/* A fault may be what explains all violations around it, so it has its place before them. */
-enum { NAMED, FAULTY, BAD };
+enum { NAMED, FAULTY };
 
 /* What is said above the rows. Each label takes the first lane in which it does not touch another;
  * those that find none are counted. */
@@ -393,7 +411,7 @@ static void place_labels(struct painter *painter, struct labels *labels)
 static void paint_label(struct painter *painter, const struct label *label, double y)
 {
     bool named = label->rank == NAMED;
-    const char *red = named ? event_ink(&painter->panel->event) : RED;
+    const char *red = event_ink(&painter->panel->event);
     const char *fill = label->rank != FAULTY ? red : label->upon ? "#ddd" : "#999";
     const char *ink = label->rank == FAULTY ? "#333" : label->upon ? "#fff" : red;
     fprintf(painter->out,
@@ -428,7 +446,7 @@ static void shade_fault(struct painter *painter, const struct fault_note *note)
     double x = pixel(painter, note->from);
     double width = pixel(painter, fault_end(painter, note)) - x;
     double top = painter->top;
-    double height = painter->row * painter->history->processes;
+    double height = rows_height(painter);
     if (note->process >= 0) {
         top = row_top(painter, note->process);
         height = painter->row;
@@ -453,7 +471,8 @@ static void paint_faults(struct painter *painter, bool kills)
     int painted = 0;
     for (uint32_t i = 0; i < fault_count(painter) && painted < LABELS_MAX; i++) {
         const struct fault_note *note = &painter->history->faults->notes[i];
-        if (!in_panel(painter->panel, note->from, fault_end(painter, note))) {
+        if (!in_panel(painter->panel, note->from, fault_end(painter, note)) ||
+            !is_shown(painter, note->process, -1)) {
             continue;
         }
         if (!kills) {
@@ -465,33 +484,28 @@ static void paint_faults(struct painter *painter, bool kills)
     }
 }
 
-/* A frame around what two processes did at that time, or one, or all: a thick one around what the
- * title names, so that it is found among others. */
-static void paint_frame(struct painter *painter, const struct finding *finding, bool named)
+/* A frame around what two processes did at that time, or one, or all. */
+static void paint_frame(struct painter *painter, const struct finding *finding)
 {
     const int rows[] = {finding->process, finding->other};
     const char *ink = event_ink(finding);
-    double least = named ? 8 : 3;
+    double least = 8;
     double begin = pixel(painter, finding->from);
     double width = pixel(painter, finding->to) - begin;
     double x = width < least ? begin - (least - width) / 2 : begin;
-    double first = painter->top + painter->row * painter->history->processes;
     double last = painter->top;
     for (int i = 0; i < 2 && (i == 0 || rows[i] >= 0); i++) {
         double top = rows[i] >= 0 ? row_top(painter, rows[i]) : painter->top;
-        double height = painter->row * (rows[i] >= 0 ? 1 : painter->history->processes);
-        first = top < first ? top : first;
+        double height = rows[i] >= 0 ? painter->row : rows_height(painter);
         last = top + height > last ? top + height : last;
         fprintf(painter->out,
-                "<rect x='%.1f' y='%.1f' width='%.1f' height='%.1f' fill='%s' fill-opacity='%s' "
-                "stroke='%s' stroke-width='%d'/>\n",
-                x, top + 1, width < least ? least : width, height - 2, ink, named ? "0" : "0.1",
-                ink, named ? 3 : 1);
+                "<rect x='%.1f' y='%.1f' width='%.1f' height='%.1f' fill='none' stroke='%s' "
+                "stroke-width='3'/>\n",
+                x, top + 1, width < least ? least : width, height - 2, ink);
     }
     if (rows[0] >= 0) {
-        fprintf(painter->out, "<path d='M%.1f %.1fV%.1f' stroke='%s' %s/>\n", begin,
-                named ? painter->top : first + 1, last - 1, ink,
-                named ? "stroke-width='2'" : "stroke-dasharray='3 2'");
+        fprintf(painter->out, "<path d='M%.1f %.1fV%.1f' stroke='%s' stroke-width='2'/>\n", begin,
+                painter->top, last - 1, ink);
     }
 }
 
@@ -513,29 +527,13 @@ static bool same_event(const struct finding *a, const struct finding *b)
            a->other == b->other && a->key == b->key && a->a == b->a;
 }
 
-/* The violations of a panel that the verdict has kept, but for the one that the title names: one
- * after the other, from the first if *at is 0. */
-static bool next_violation(const struct painter *painter, int *at, struct finding *finding)
-{
-    const struct verdict *verdict = painter->verdict;
-    while (*at < FINDING_COUNT * VERDICT_EXAMPLES) {
-        int kind = *at / VERDICT_EXAMPLES;
-        int i = (*at)++ % VERDICT_EXAMPLES;
-        if (finding_bad(kind) && (uint64_t)i < verdict->found[kind]) {
-            *finding = within_run(painter, &verdict->examples[kind][i]);
-            if (in_panel(painter->panel, finding->from, finding->to) &&
-                !same_event(finding, &painter->panel->event)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 static struct finding fault_event(const struct painter *painter, const struct fault_note *note)
 {
+    int which = note->change > 0 ? (int)painter->verdict->changes[note->change - 1].change.kind
+                                 : note->fault;
     return (struct finding){.kind = A_FAULT,
-                            .a = (uint64_t)note->fault,
+                            .a = (uint64_t)which,
+                            .change = note->change,
                             .key = -1,
                             .process = note->process,
                             .other = -1,
@@ -546,20 +544,15 @@ static struct finding fault_event(const struct painter *painter, const struct fa
 static void collect_labels(struct painter *painter, struct labels *labels)
 {
     const struct finding *event = &painter->panel->event;
-    struct finding finding;
-    int at = 0;
     if (event->kind != NOTHING) {
         add_label(painter, labels, event->from, event->to, event_text(event), -1, NAMED);
     }
     for (uint32_t i = 0; i < fault_count(painter); i++) {
         struct finding fault = fault_event(painter, &painter->history->faults->notes[i]);
-        if (!same_event(&fault, event)) {
+        if (!same_event(&fault, event) && is_shown(painter, fault.process, -1)) {
             add_label(painter, labels, fault.from, fault.to, event_text(&fault), fault.process,
                       FAULTY);
         }
-    }
-    while (next_violation(painter, &at, &finding)) {
-        add_label(painter, labels, finding.from, finding.to, event_text(&finding), -1, BAD);
     }
     place_labels(painter, labels);
 }
@@ -603,22 +596,24 @@ static void paint_rows(struct painter *painter)
 {
     int processes = painter->history->processes;
     for (int process = 0; process < processes; process++) {
+        if (!is_shown(painter, process, -1)) {
+            continue;
+        }
         double top = row_top(painter, process);
-        if (process % 2 == 0) {
+        if (painter->row_of[process] % 2 == 0) {
             fprintf(painter->out,
                     "<rect x='%d' y='%.1f' width='%d' height='%.1f' fill='#f4f5f7'/>\n", LEFT, top,
                     WIDTH, painter->row);
         }
         fprintf(painter->out, "<text x='%d' y='%.1f' text-anchor='end' fill='#333'>%s%d</text>\n",
-                LEFT - 8, top + painter->row / 2 + 4, process == 0 ? "process " : "", process);
+                LEFT - 8, top + painter->row / 2 + 4,
+                painter->row_of[process] == 0 || painter->close_up ? "process " : "", process);
     }
 }
 
 static void paint_inside(struct painter *painter)
 {
     const struct finding *event = &painter->panel->event;
-    struct finding finding;
-    int at = 0;
     paint_faults(painter, false);
     collect(painter);
     painter->bar_count = painter->bar_count < BARS_MAX ? painter->bar_count : BARS_MAX;
@@ -627,12 +622,9 @@ static void paint_inside(struct painter *painter)
             paint_bars(painter, look, colour);
         }
     }
-    while (next_violation(painter, &at, &finding)) {
-        paint_frame(painter, &finding, false);
-    }
     paint_faults(painter, true);
     if (event->kind != NOTHING) {
-        paint_frame(painter, event, true);
+        paint_frame(painter, event);
         paint_pointer(painter, pixel(painter, event->from), painter->top - 1, event_ink(event));
     }
 }
@@ -654,7 +646,7 @@ static bool paint_panel(struct painter *painter, const struct panel *panel)
     collect_labels(painter, labels);
     painter->top = painter->y + 30 + (labels->lanes + (labels->more > 0)) * LANE;
     painter->top += names ? POINTER : 0;
-    double bottom = painter->top + painter->row * painter->history->processes;
+    double bottom = painter->top + rows_height(painter);
     paint_rows(painter);
     paint_axis(painter, bottom);
     paint_inside(painter);
@@ -723,10 +715,28 @@ static void paint_fault_strip(struct painter *painter)
         const struct fault_note *note = &painter->history->faults->notes[fault];
         double x = pixel(painter, note->from);
         double width = pixel(painter, fault_end(painter, note)) - x;
-        fprintf(painter->out, "M%.1f %.1fh%.1f", x, painter->top + STRIP / 2.0,
-                width < 1 ? 1 : width);
+        if (note->change == 0) {
+            fprintf(painter->out, "M%.1f %.1fh%.1f", x, painter->top + STRIP / 2.0,
+                    width < 1 ? 1 : width);
+        }
     }
     fprintf(painter->out, "'/>\n");
+    painter->top += STRIP;
+}
+
+/* Numbered as in the list of paint_changes. */
+static void paint_change_strip(struct painter *painter)
+{
+    paint_strip(painter, "events");
+    for (int i = 0; i < painter->verdict->change_count; i++) {
+        const struct fault_note *note = &painter->verdict->changes[i].note;
+        double x = pixel(painter, note->from);
+        double width = pixel(painter, note->to) - x;
+        fprintf(painter->out,
+                "<rect x='%.1f' y='%.1f' width='%.1f' height='%d' fill='#f0c060'/>"
+                "<text x='%.1f' y='%.1f'>%d</text>\n",
+                x, painter->top, width < 3 ? 3 : width, STRIP, x + 3, painter->top + 13, i + 1);
+    }
     painter->top += STRIP;
 }
 
@@ -756,6 +766,9 @@ static void paint_overview(struct painter *painter)
     painter->top = top;
     paint_served(painter);
     paint_fault_strip(painter);
+    if (painter->verdict->change_count > 0) {
+        paint_change_strip(painter);
+    }
     if (verdict_violations(painter->verdict) > 0) {
         paint_violation_strip(painter);
     }
@@ -923,11 +936,77 @@ static void add_faults(struct painter *painter, bool of_one_process)
     }
 }
 
+/* Widens the panel to the holds that touch it: those of these two processes. */
+static void include_holds(struct painter *painter, struct panel *panel, int process, int other)
+{
+    size_t count = bars_between(painter, panel->from, panel->to);
+    for (size_t i = 0; i < count && i < BARS_MAX; i++) {
+        const struct bar *bar = &painter->bars[i];
+        if (bar->kind != BAR_WAIT && (bar->process == process || bar->process == other)) {
+            panel->from = bar->from < panel->from ? bar->from : panel->from;
+            panel->to = bar->to > panel->to ? bar->to : panel->to;
+        }
+    }
+}
+
+/* A finding that names no second process involves all that held its key in the panel's time. */
+static void choose_rows(struct painter *painter, const struct panel *panel)
+{
+    const struct finding *event = &panel->event;
+    bool by_key = event->other < 0 && event->key >= 0;
+    size_t count = by_key ? bars_between(painter, panel->from, panel->to) : 0;
+    painter->rows = 0;
+    for (int process = 0; process < painter->history->processes; process++) {
+        bool involved = process == event->process || process == event->other ||
+                        (event->process < 0 && count == 0);
+        for (size_t i = 0; i < count && i < BARS_MAX && !involved; i++) {
+            const struct bar *bar = &painter->bars[i];
+            involved = bar->process == process && (bar->kind != BAR_WAIT || event->process < 0);
+        }
+        painter->row_of[process] = involved ? painter->rows++ : -1;
+    }
+    painter->row = painter->rows <= COLOURS ? CLOSE_UP_ROW : painter->row;
+}
+
+/* The only panel: the holds that this event is about, and a little before and after them. */
+static void show_close_up(struct painter *painter, const struct finding *event)
+{
+    const struct history *history = painter->history;
+    struct panel *panel = painter->panels;
+    *panel = (struct panel){event->from, event->to, *event, ""};
+    if (event->kind == FINDING_FENCE) {   /* from the hold with the larger fence on */
+        int64_t from = painter->verdict->examples[FINDING_FENCE][0].from;
+        panel->from = from < panel->from ? from : panel->from;
+    }
+    name_event(painter, event, panel->why, sizeof panel->why);
+    painter->panel_count = 1;
+    painter->close_up = true;
+    painter->key = event->key;
+    /* The second round finds the valid part of a hold that has outlived its lease. */
+    include_holds(painter, panel, event->process, event->other);
+    include_holds(painter, panel, event->process, event->other);
+    if (panel->from == panel->to) {
+        panel->from -= history->expiry_ms * 1000;
+    }
+    choose_rows(painter, panel);
+    int64_t margin = (panel->to - panel->from) / 4 + CLOSE_UP_MIN_US;
+    panel->from = panel->from - margin > history->began ? panel->from - margin : history->began;
+    panel->to += margin;
+}
+
+/* What the reader has come for: a violation, or else what a change of the servers has caused. */
+static struct finding main_event(const struct painter *painter)
+{
+    struct finding event = first_finding(painter, NOTHING);
+    struct finding excused = first_finding(painter, FINDING_EXCUSED);
+    event = event.kind != NOTHING ? event : worst_idle(painter);
+    return event.kind == NOTHING && excused.change > 0 ? excused : event;
+}
+
 static void choose_panels(struct painter *painter)
 {
     const struct history *history = painter->history;
-    const struct finding events[] = {first_finding(painter, NOTHING), worst_idle(painter),
-                                     first_finding(painter, FINDING_OVERSTAY),
+    const struct finding events[] = {first_finding(painter, FINDING_OVERSTAY),
                                      first_finding(painter, FINDING_EXCUSED)};
     int count = (int)(sizeof events / sizeof *events);
     if (bars_between(painter, history->began, history->ended) <= 2 * BARS_WANTED) {
@@ -959,7 +1038,7 @@ static void paint_legend(struct painter *painter)
     double y = painter->y;
     FILE *out = painter->out;
     int keys = painter->history->keys;
-    for (int key = 0; key < keys && key < COLOURS; key++) {
+    for (int key = 0; painter->key < 0 && key < keys && key < COLOURS; key++) {
         char also[30] = "";   /* has the same colour */
         if (key + COLOURS < keys) {
             snprintf(also, sizeof also, ", %d%s", key + COLOURS,
@@ -972,7 +1051,7 @@ static void paint_legend(struct painter *painter)
         x += keys > COLOURS ? 124 : 78;
     }
     x = LEFT;
-    y += 22;
+    y += painter->key < 0 ? 22 : 0;
     static const struct {
         const char *shape;
         const char *text;
@@ -989,7 +1068,7 @@ static void paint_legend(struct painter *painter)
         {"<rect y='-2' width='22' height='15' fill='#000' fill-opacity='0.08'/>", "fault for all",
          110},
         {"<path d='M7 1l8 8m0 -8l-8 8' stroke='#000' stroke-width='2.2'/>", "killed", 80},
-        {"<rect width='22' height='11' fill='" RED "' fill-opacity='0.1' stroke='" RED "'/>",
+        {"<rect width='22' height='11' fill='none' stroke='" RED "' stroke-width='2'/>",
          "violation", 90},
         {"<path d='M11 12l-7 -12h14z' fill='" INK "'/>", "the event in the title", 130},
     };
@@ -1001,10 +1080,35 @@ static void paint_legend(struct painter *painter)
     painter->y = y + 30;
 }
 
+static void paint_changes(struct painter *painter)
+{
+    const struct verdict *verdict = painter->verdict;
+    for (int i = 0; i < verdict->change_count; i++) {
+        char name[VERDICT_LINE_MAX];
+        char weight[VERDICT_LINE_MAX];
+        verdict_name_change(verdict, i, name);
+        verdict_weigh_change(verdict, i, weight);
+        fprintf(painter->out,
+                "<text x='%d' y='%.1f'><tspan font-weight='bold'>Event %d, %s</tspan>; %s</text>\n",
+                LEFT, painter->y + 10, i + 1, name, weight);
+        painter->y += LANE + (i + 1 == verdict->change_count ? LANE : 0);
+    }
+}
+
 static bool paint(struct painter *painter)
 {
     bool good = true;
+    struct finding event = main_event(painter);
+    if (event.kind != NOTHING) {
+        show_close_up(painter, &event);
+        good = paint_panel(painter, painter->panels);
+        paint_legend(painter);
+        paint_overview(painter);
+        paint_changes(painter);
+        return good;
+    }
     choose_panels(painter);
+    paint_changes(painter);
     paint_legend(painter);
     bool whole = painter->panels[0].from == painter->history->began &&
                  painter->panels[0].to == painter->history->ended;
@@ -1073,15 +1177,20 @@ static bool write_file(FILE *file, struct painter *painter)
 
 bool picture_write(const char *path, const struct history *history, const struct verdict *verdict)
 {
-    struct painter painter = {.history = history, .verdict = verdict, .y = 62};
+    struct painter painter = {.history = history, .verdict = verdict, .key = -1, .y = 62};
     bool good = false;
     painter.row = history->processes > 40 ? 12 : history->processes > 20 ? 16 : 22;
     painter.bars = malloc(BARS_MAX * sizeof *painter.bars);
-    FILE *file = painter.bars != NULL ? fopen(path, "w") : NULL;
+    painter.row_of = calloc((size_t)history->processes + 1, sizeof *painter.row_of);
+    for (; painter.row_of != NULL && painter.rows < history->processes; painter.rows++) {
+        painter.row_of[painter.rows] = painter.rows;
+    }
+    FILE *file = painter.bars != NULL && painter.row_of != NULL ? fopen(path, "w") : NULL;
     if (file != NULL) {
         good = write_file(file, &painter);
         good = fclose(file) == 0 && good;
     }
+    free(painter.row_of);
     free(painter.bars);
     return good;
 }

@@ -66,6 +66,9 @@ void verdict_add(struct verdict *verdict, const struct finding *finding)
     if (place < VERDICT_EXAMPLES) {
         examples[place] = *finding;
     }
+    if (finding->kind == FINDING_EXCUSED && finding->change > 0) {
+        verdict->changes[finding->change - 1].explains[finding->excused]++;
+    }
     if (finding_bad(finding->kind) && verdict->lasted > 0) {
         double part = (double)(at - verdict->began) / (double)verdict->lasted;
         part = part < 0 ? 0 : part * VERDICT_PARTS;
@@ -310,16 +313,99 @@ static void print_faults(FILE *out, const struct verdict *verdict, bool happened
     fputs(column > 0 ? "\n" : "", out);
 }
 
+static const char *const plan_means[] = {
+#define PLAN_MEANS(name, text, means) means,
+    PLANS(PLAN_MEANS)
+#undef PLAN_MEANS
+};
+
+static const struct {
+    const char *text;
+    const char *means;
+} change_kinds[] = {
+#define CHANGE_ROW(name, text, means) {text, means},
+    CHANGES(CHANGE_ROW)
+#undef CHANGE_ROW
+};
+
+const char *change_text(int kind)
+{
+    return change_kinds[kind].text;
+}
+
+void verdict_name_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX])
+{
+    const struct judged_change *judged = &verdict->changes[index];
+    snprintf(text, VERDICT_LINE_MAX, "%.3f s to %.3f s: %s %s",
+             (double)(judged->note.from - verdict->began) / 1e6,
+             (double)(judged->note.to - verdict->began) / 1e6, judged->change.server,
+             change_kinds[judged->change.kind].means);
+}
+
+static const char *why_it_excuses_nothing(const struct judged_change *judged)
+{
+    switch (judged->note.fault) {
+    case FAULT_RESTART_SERVER:
+        return "no data was seen to be lost";
+    case FAULT_LOSE_SERVER:
+        return "a quorum must keep every lock";
+    default:
+        return judged->change.kind == CHANGE_FAILOVER || judged->note.plan != PLAN_KEPT
+                   ? "all replicas confirm each lock, so none may be lost"
+                   : "dlock promises to keep every lock";
+    }
+}
+
+void verdict_weigh_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX])
+{
+    const struct judged_change *judged = &verdict->changes[index];
+    bool planned = judged->change.kind == CHANGE_PLANNED;
+    uint64_t count = 0;
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        count += judged->explains[kind];
+    }
+    if (judged->excuses) {
+        snprintf(text, VERDICT_LINE_MAX, "explains %" PRIu64 " finding%s: %s", count,
+                 count == 1 ? "" : "s",
+                 planned ? plan_means[judged->note.plan] : "it can lose locks");
+    } else {
+        snprintf(text, VERDICT_LINE_MAX, "excuses nothing: %s", why_it_excuses_nothing(judged));
+    }
+}
+
+static void print_changes(FILE *out, const struct verdict *verdict)
+{
+    const char *title = "events on your servers";
+    for (int i = 0; i < verdict->change_count; i++) {
+        char text[VERDICT_LINE_MAX];
+        print_title(out, &title);
+        verdict_name_change(verdict, i, text);
+        fprintf(out, "  %s\n", text);
+        verdict_weigh_change(verdict, i, text);
+        fprintf(out, "    %s\n", text);
+        for (int kind = 0; kind < FINDING_COUNT; kind++) {
+            uint32_t count = verdict->changes[i].explains[kind];
+            if (count > 0) {
+                fprintf(out, "%8" PRIu32 "  %s\n", count, finding_means(kind));
+            }
+        }
+    }
+    title = "NOT possible on your servers";
+    for (int i = 0; i < VERDICT_LIMITS; i++) {
+        if (verdict->limits[i] != NULL) {
+            print_title(out, &title);
+            fprintf(out, "  %s\n", verdict->limits[i]);
+        }
+    }
+}
+
 static void print_failovers(FILE *out, const struct verdict *verdict)
 {
-#define PLAN_MEANS(name, text, means) means,
-    static const char *const means[] = {PLANS(PLAN_MEANS)};
-#undef PLAN_MEANS
     const char *title = "failovers";
     for (int plan = 0; plan < PLAN_COUNT; plan++) {
         if (verdict->failovers[plan] > 0) {
             print_title(out, &title);
-            fprintf(out, "%8" PRIu64 "  %s\n", verdict->failovers[plan], means[plan]);
+            fprintf(out, "%8" PRIu64 "  %s\n", verdict->failovers[plan], plan_means[plan]);
         }
     }
 }
@@ -359,6 +445,7 @@ void verdict_print(FILE *out, const struct verdict *verdict)
 {
     verdict_say(out, verdict);
     print_findings(out, verdict, true, "violations");
+    print_changes(out, verdict);
     print_exercised(out, verdict);
     print_not_exercised(out, verdict);
     print_faults(out, verdict, true, "faults");
@@ -429,11 +516,49 @@ static void json_examples(FILE *out, const struct verdict *verdict)
             fprintf(out,
                     "%s\n{\"kind\": \"%s\", \"key\": %d, \"process\": %d, \"other\": %d, "
                     "\"from_us\": %" PRId64 ", \"to_us\": %" PRId64 ", \"a\": %" PRIu64
-                    ", \"b\": %" PRIu64 "}",
+                    ", \"b\": %" PRIu64 ", \"server_event\": %d}",
                     between, finding_texts[kind], finding->key, finding->process, finding->other,
                     finding->from - verdict->began, finding->to - verdict->began, finding->a,
-                    finding->b);
+                    finding->b, finding->kind == FINDING_EXCUSED ? finding->change - 1 : -1);
             between = ",";
+        }
+    }
+    fprintf(out, "],\n");
+}
+
+static void json_change(FILE *out, const struct verdict *verdict, int index)
+{
+    const struct judged_change *judged = &verdict->changes[index];
+    const char *between = "";
+    fprintf(out,
+            "\n{\"kind\": \"%s\", \"server\": \"%s\", \"from_us\": %" PRId64 ", \"to_us\": %" PRId64
+            ", \"excuses\": %s, \"explains\": {",
+            change_text(judged->change.kind), judged->change.server,
+            judged->note.from - verdict->began, judged->note.to - verdict->began,
+            judged->excuses ? "true" : "false");
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        if (judged->explains[kind] > 0) {
+            fprintf(out, "%s\"%s\": %" PRIu32, between, finding_texts[kind],
+                    judged->explains[kind]);
+            between = ", ";
+        }
+    }
+    fprintf(out, "}}");
+}
+
+static void json_changes(FILE *out, const struct verdict *verdict)
+{
+    const char *between = "";
+    fprintf(out, "\"server_events\": [");
+    for (int i = 0; i < verdict->change_count; i++) {
+        fputs(i > 0 ? "," : "", out);
+        json_change(out, verdict, i);
+    }
+    fprintf(out, "],\n\"not_possible\": [");
+    for (int i = 0; i < VERDICT_LIMITS; i++) {
+        if (verdict->limits[i] != NULL) {
+            fprintf(out, "%s\"%s\"", between, verdict->limits[i]);
+            between = ", ";
         }
     }
     fprintf(out, "],\n");
@@ -477,6 +602,7 @@ void verdict_json(FILE *out, const struct verdict *verdict)
             verdict->guarded.failed);
     json_counts(out, "found", finding_texts, verdict->found, FINDING_COUNT);
     json_examples(out, verdict);
+    json_changes(out, verdict);
     json_number(out, "violations", verdict_violations(verdict));
     fprintf(out, "\"verdict\": \"%s\"\n", verdict_good(verdict) ? "good" : "bad");
 }

@@ -64,12 +64,23 @@ struct finding {
     int key;        /* -1: none                   */
     int process;    /* whom it happened to; -1: nobody */
     int other;      /* who did it; -1: nobody     */
+    int change;     /* EXCUSED: the observed change that explains it, from 1; 0 = none */
 };
 
 enum {
     VERDICT_EXAMPLES = 16,   /* kept of each kind: the earliest               */
     VERDICT_CODES = 16,      /* refusals and releases are counted up to this code */
-    VERDICT_PARTS = 320      /* of the run, all equally long                  */
+    VERDICT_PARTS = 320,     /* of the run, all equally long                  */
+    VERDICT_LIMITS = 8,
+    VERDICT_LINE_MAX = 256
+};
+
+/* A change of the user's servers, and what it explains. */
+struct judged_change {
+    struct change change;
+    struct fault_note note;
+    bool excuses;                       /* it may have lost locks, and dlock cannot prevent that */
+    uint32_t explains[FINDING_COUNT];   /* by the kind that each finding would have had          */
 };
 
 /* Of many spans, in microseconds. */
@@ -116,6 +127,9 @@ struct verdict {
     uint64_t failovers[PLAN_COUNT];
     uint64_t exercised[SITUATION_COUNT];
 
+    int change_count;
+    struct judged_change changes[CHANGES_MAX];
+
     /* what was found */
     uint64_t found[FINDING_COUNT];
     struct finding examples[FINDING_COUNT][VERDICT_EXAMPLES];
@@ -145,6 +159,8 @@ struct verdict {
     /* Also left empty: the faults that the run was asked to inject, and those that it cannot. */
     bool chosen[FAULT_COUNT];
     bool impossible[FAULT_COUNT];
+    /* And what the user's servers did not let the test do or see: sentences, or NULL. */
+    const char *limits[VERDICT_LIMITS];
 };
 
 void verdict_add(struct verdict *verdict, const struct finding *finding);
@@ -160,6 +176,13 @@ void verdict_print(FILE *out, const struct verdict *verdict);
 
 /* Its rows for one kind of finding: the number, and the first few. */
 void verdict_print_finding(FILE *out, const struct verdict *verdict, int kind);
+
+/* One line each, without a newline: when a change happened and what it was; what it explains. */
+void verdict_name_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX]);
+void verdict_weigh_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX]);
+
+/* The name of a kind of change in the JSON. */
+const char *change_text(int kind);
 
 /* The verdict in one line; of several, their sums. */
 void verdict_say(FILE *out, const struct verdict *verdict);

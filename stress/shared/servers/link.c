@@ -145,17 +145,28 @@ static redisContext *link_connect(const dlocki_url *url, const dlocki_place *pla
     return NULL;
 }
 
-/* Asks this sentinel. */
-static bool link_seek(const dlocki_url *url, const dlocki_place *sentinel, int timeout_ms,
-                      dlocki_place *master, char *why, size_t room)
+static redisContext *link_connect_sentinel(const dlocki_url *url, const dlocki_place *sentinel,
+                                           int timeout_ms, char *why, size_t room)
 {
     redisContext *link = link_connect(url, sentinel, timeout_ms, why, room);
     size_t username_length = strlen(url->sentinel_username);
     size_t password_length = strlen(url->sentinel_password);
+    if (link != NULL && username_length + password_length > 0 &&
+        !link_log_in(link, url->sentinel_username, username_length, url->sentinel_password,
+                     password_length, why, room)) {
+        redisFree(link);
+        link = NULL;
+    }
+    return link;
+}
+
+/* Asks this sentinel. */
+static bool link_seek(const dlocki_url *url, const dlocki_place *sentinel, int timeout_ms,
+                      dlocki_place *master, char *why, size_t room)
+{
+    redisContext *link = link_connect_sentinel(url, sentinel, timeout_ms, why, room);
     redisReply *reply = NULL;
-    if (link != NULL && (username_length + password_length == 0 ||
-                         link_log_in(link, url->sentinel_username, username_length,
-                                     url->sentinel_password, password_length, why, room))) {
+    if (link != NULL) {
         reply = redisCommand(link, "SENTINEL GET-MASTER-ADDR-BY-NAME %s", url->master);
         snprintf(why, room, "%s%s",
                  reply == NULL                      ? link->errstr
@@ -220,7 +231,7 @@ static redisContext *link_open_one(const char *text, int host, const char *addre
     }
     place = url.places[host];
     link_redirect(&place, address);
-    if (link_find(&url, timeout_ms, &place, why, room)) {
+    if (address != NULL || link_find(&url, timeout_ms, &place, why, room)) {
         link = link_connect(&url, &place, timeout_ms, why, room);
     }
     if (link != NULL && !link_greet(link, &url, why, room)) {
@@ -281,6 +292,41 @@ redisContext *link_open(const char *text, int timeout_ms, char *why, size_t room
     return link_open_nth(text, 0, timeout_ms, why, room);
 }
 
+redisContext *link_open_sentinel(const char *text, int nth, int timeout_ms)
+{
+    char why[256];
+    dlocki_url url = {0};
+    redisContext *link =
+        dlocki_url_parse(text, &url, NULL)
+            ? link_connect_sentinel(&url, &url.places[nth], timeout_ms, why, sizeof why)
+            : NULL;
+    dlocki_wipe(&url, sizeof url);
+    return link;
+}
+
+struct link_setup link_setup_of(const char *text, int nth)
+{
+    struct link_setup setup = {.abstain_ms = DLOCK_DEFAULT_ABSTAIN_MS};
+    char one[LINK_URL_MAX];
+    for (int i = 0; i < link_split(text, i, one); i++) {
+        dlocki_url url = {0};
+        if (dlocki_url_parse(one, &url, NULL)) {
+            const dlocki_place *place = url.places;
+            setup.sentinels = url.is_sentinel ? url.place_count : 0;
+            setup.replicas = (int)url.replicas;
+            setup.abstain_ms =
+                url.abstain_ms != 0 ? dlocki_most(url.abstain_ms, 0) : setup.abstain_ms;
+            snprintf(setup.master, sizeof setup.master, "%s", url.master);
+            if (i == nth) {
+                snprintf(setup.address, sizeof setup.address, place->is_unix ? "%s" : "%s:%d",
+                         place->host, (int)place->port);
+            }
+        }
+        dlocki_wipe(&url, sizeof url);
+    }
+    return setup;
+}
+
 void link_each_url(const char *text, void (*visit)(const char *url))
 {
     char url[LINK_URL_MAX];
@@ -306,6 +352,11 @@ const char *link_prefix(const char *text)
         dlocki_wipe(&url, sizeof url);
     }
     return prefix;
+}
+
+int link_slot(const char *key)
+{
+    return dlocki_key_slot(key, strlen(key));
 }
 
 void link_key(const char *prefix, const char *name, const char *part, char key[LINK_KEY_MAX])

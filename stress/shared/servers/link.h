@@ -22,6 +22,25 @@ redisContext *link_open_at(const char *url, const char *address, int timeout_ms)
 
 bool link_is_quorum(const char *url);
 
+/* As link_open, for the nth sentinel of the URL. NULL on failure. */
+redisContext *link_open_sentinel(const char *url, int nth, int timeout_ms);
+
+enum { LINK_ADDRESS_MAX = 300 };
+
+/* What a URL says about its set-up, with the library's defaults. */
+struct link_setup {
+    int sentinels;
+    int replicas;
+    int64_t abstain_ms;                /* 0 = none                                */
+    char master[LINK_ADDRESS_MAX];     /* its name at the sentinels               */
+    char address[LINK_ADDRESS_MAX];    /* of the nth server of a quorum, or else of the first */
+};
+
+struct link_setup link_setup_of(const char *url, int nth);
+
+/* The key's slot in a cluster. */
+int link_slot(const char *key);
+
 /* Calls `visit` with each URL of a quorum, or once with any other URL. */
 void link_each_url(const char *url, void (*visit)(const char *url));
 

@@ -23,6 +23,7 @@ struct witness {
     _Atomic int full;     /* a tape is full: the run ends here       */
     _Atomic int64_t long_hold_at;   /* when the next long hold is due; 0 = not set yet */
     _Atomic bool faulty;            /* faults are being injected                    */
+    _Atomic int64_t no_kills_until; /* the user's sentinels are failing over        */
     struct place places[PROCESSES_MAX];
     _Atomic int64_t inside[KEYS_MAX][PROCESSES_MAX];   /* a packed presence; 0 = not inside */
     _Atomic uint64_t last_fence[KEYS_MAX];   /* doubled, plus 1 if a writer had it */

@@ -1,0 +1,554 @@
+#include "stress/mutex/lookout.h"
+
+#include "stress/mutex/guest.h"
+#include "stress/mutex/masters.h"
+#include "stress/mutex/plan.h"
+#include "stress/shared/workers/crew.h"
+
+#include <ctype.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+    BEAT_MS = 20,
+    CLUSTER_BEAT_MS = 100,   /* each key has its own beats there                              */
+    RETRY_MS = 50,
+    INFO_MS = 250,           /* a proxy can change its server without closing our connection  */
+    UPTIME_ERROR_MS = 2000,
+    ABORTED_MS = 10000,      /* a warning without a new master                                */
+    CONNECTING_MS = 100,     /* after its first reply, a process may still be subscribing     */
+    END_MS = 3000,
+    TICK_MS = 5,
+    RUN_ID_MAX = 48,
+    WHY_MAX = 256
+};
+
+enum limit { LIMIT_INFO, LIMIT_WARNINGS, LIMIT_TAKEOVER, LIMIT_UNSEEN };
+
+static const char *const limit_texts[LOOKOUT_LIMITS] = {
+    [LIMIT_INFO] = "to tell a restart or a new master from an outage: it needs the right +info",
+    [LIMIT_WARNINGS] = "to see that a failover is planned: it needs +sentinel|master and "
+                       "&+try-failover on each sentinel",
+    [LIMIT_TAKEOVER] = "to tell CLUSTER FAILOVER from FORCE or TAKEOVER, which can lose locks: it "
+                       "needs the right +cluster|info",
+    [LIMIT_UNSEEN] = "to observe every server for the whole run: an event may be missing",
+};
+
+/* Stores the time, and returns the one before. If the test is killed, the key lasts a day. */
+static const char beat_script[] = "local old = redis.call('GET', KEYS[1]) "
+                                  "redis.call('SET', KEYS[1], ARGV[1], 'PX', 86400000) return old";
+
+struct sighting {
+    struct change change;
+    struct fault_note note;
+    int64_t promoted_at;   /* of a planned Sentinel failover; else 0 */
+};
+
+/* In memory that the parent shares. It reads the sightings after the process has ended. */
+struct lookout {
+    const struct work *work;
+    const char *url;
+    bool flushes;
+    int replicas;               /* that must confirm a lock */
+    pid_t pid;
+    _Atomic bool ready;
+    _Atomic bool ending;
+    _Atomic int tried;          /* posts */
+    bool is_cluster;
+    _Atomic int most_replicas;
+    _Atomic bool limited[LOOKOUT_LIMITS];
+    int count;
+    struct sighting sightings[CHANGES_MAX];
+};
+
+/* Who replied to a beat. */
+struct identity {
+    char address[LINK_ADDRESS_MAX];
+    char name[LINK_ADDRESS_MAX];   /* a cluster's node ID, or else the address */
+    char run_id[RUN_ID_MAX];       /* "" = unknown                             */
+    int64_t started_at;
+};
+
+/* A thread that follows one master: the only one, one of a quorum, or that of one key. */
+struct post {
+    struct lookout *lookout;
+    int nth;
+    char key[LINK_KEY_MAX];
+    struct shard shard;
+    redisContext *link;
+    struct identity last;     /* at the last beat that succeeded                              */
+    struct identity next;     /* of the present connection                                    */
+    int64_t beat_at;          /* when that beat was sent; 0 = none has succeeded              */
+    int64_t info_at;
+    int64_t warned_at;        /* the latest warning that has been dealt with                  */
+    int64_t orders;           /* CLUSTER FAILOVERs that the master had received; -1 = unknown */
+    bool broke;               /* a beat has failed since                                      */
+    bool handed_over;         /* the master has redirected us after a planned failover        */
+    struct sighting *open;    /* a failover whose effects still last                          */
+};
+
+/* Only the lookout's process uses these. */
+static struct sentinels sentinels;
+static pthread_mutex_t sightings_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static void rest_ms(int span)
+{
+    (void)poll(NULL, 0, span);
+}
+
+/* -------------------------------------------------------------------------------- the sightings */
+
+static void name_server(char to[CHANGE_SERVER_MAX], const char *address)
+{
+    (void)snprintf(to, CHANGE_SERVER_MAX, "%.*s", CHANGE_SERVER_MAX - 1, address);
+    for (; *to != '\0'; to++) {
+        *to = (char)(isalnum((unsigned char)*to) || strchr(".:/_-", *to) != NULL ? *to : '?');
+    }
+}
+
+static void merge(struct sighting *into, const struct sighting *other)
+{
+    struct fault_note both = into->note;
+    if (other->change.kind > into->change.kind) {
+        *into = *other;
+    }
+    into->note.from = both.from < other->note.from ? both.from : other->note.from;
+    into->note.to = both.to > other->note.to ? both.to : other->note.to;
+    into->note.spared = both.spared & other->note.spared;
+}
+
+/* The keys of one master in a cluster all see the same change. Returns NULL if there is no room. */
+static struct sighting *record(struct post *post, const char *address, struct sighting seen)
+{
+    struct lookout *lookout = post->lookout;
+    struct sighting *place = lookout->sightings;
+    name_server(seen.change.server, address);
+    seen.note.process = -1;
+    seen.note.to = now_us();
+    seen.note.spared = lookout->is_cluster ? ~(UINT64_C(1) << post->nth) : 0;
+    (void)pthread_mutex_lock(&sightings_mutex);
+    struct sighting *end = place + lookout->count;
+    while (place < end && (strcmp(place->change.server, seen.change.server) != 0 ||
+                           place->note.to < seen.note.from ||
+                           (place->note.spared | seen.note.spared) != UINT64_MAX)) {
+        place++;
+    }
+    if (place < end) {
+        merge(place, &seen);
+    } else if (lookout->count < CHANGES_MAX) {
+        *place = seen;
+        lookout->count++;
+    } else {
+        place = NULL;
+        lookout->limited[LIMIT_UNSEEN] = true;
+    }
+    (void)pthread_mutex_unlock(&sightings_mutex);
+    return place;
+}
+
+static struct sighting sighting_of(enum change_kind kind, int fault, int64_t from)
+{
+    return (struct sighting){.change = {.kind = kind}, .note = {.from = from, .fault = fault}};
+}
+
+/* `kept` is the last beat that the new master has. It took over after that one. A master that has
+ * none has lost more than replicas could have confirmed. */
+static struct sighting judge_failover(struct post *post, int64_t kept)
+{
+    struct news news = sentinels_news(&sentinels);
+    struct sighting seen = sighting_of(CHANGE_PLANNED, FAULT_FAILOVER, post->beat_at);
+    bool warned = news.warning.at > post->warned_at;
+    post->warned_at = news.warning.at;
+    if (kept == 0) {
+        return sighting_of(CHANGE_FAILOVER, FAULT_FLUSHALL, post->beat_at);
+    }
+    if (warned) {
+        enum plan plan = plan_measured(kept < news.warning.at, news.named_at - news.warning.at);
+        seen.note.plan = plan == PLAN_KEPT && news.warning.may_be_missed ? PLAN_UNWARNED : plan;
+        seen.note.from = news.warning.at;
+        seen.promoted_at = news.named_at;
+        return seen;
+    }
+    if (post->handed_over && (post->orders >= 0 || kept >= post->beat_at)) {
+        seen.note.plan = PLAN_KEPT;
+        return seen;
+    }
+    return sighting_of(CHANGE_FAILOVER, FAULT_KILL_MASTER,
+                       kept < post->beat_at ? kept : post->beat_at);
+}
+
+/* Compares the server that has just taken a beat with the one that took the last. A quorum survives
+ * a loss only if the server restarted, and then abstains. */
+static void compare(struct post *post, int64_t kept)
+{
+    const struct identity *last = &post->last;
+    const struct identity *next = &post->next;
+    bool knows_runs = last->run_id[0] != '\0' && next->run_id[0] != '\0';
+    bool other_run = knows_runs && strcmp(last->run_id, next->run_id) != 0;
+    bool is_young = next->started_at >= post->beat_at - UPTIME_ERROR_MS * INT64_C(1000);
+    bool other_name = strcmp(last->name, next->name) != 0;
+    bool lost = kept < post->beat_at && (post->broke || other_run || !post->lookout->flushes);
+    int64_t from = post->beat_at;
+    if (other_name && post->shard.former_is_master) {
+        return;   /* the slot has moved */
+    }
+    if (other_name || (other_run && !is_young)) {
+        post->open = record(post, next->address, judge_failover(post, kept));
+    } else if (other_run && lost) {
+        int fault = sentinels.setup.abstain_ms > 0 ? FAULT_LOSE_SERVER : FAULT_FLUSHALL;
+        (void)record(post, next->address, sighting_of(CHANGE_LOSSY_RESTART, fault, from));
+    } else if (lost) {
+        (void)record(post, next->address, sighting_of(CHANGE_LOSS, FAULT_FLUSHALL, from));
+    } else if (other_run || (post->broke && !knows_runs)) {
+        enum change_kind kind = other_run ? CHANGE_RESTART : CHANGE_OUTAGE;
+        (void)record(post, next->address, sighting_of(kind, FAULT_RESTART_SERVER, from));
+    }
+}
+
+/* How many replicas have all that this connection has written, after waiting briefly for `wanted`;
+ * -1 if the server does not say. */
+static int confirming_replicas(struct post *post, int wanted)
+{
+    redisReply *reply = guest_ask(&post->link, "WAIT %d %d", wanted, RETRY_MS);
+    int count = reply != NULL && reply->type == REDIS_REPLY_INTEGER ? (int)reply->integer : -1;
+    freeReplyObject(reply);
+    return count;
+}
+
+/* A failover lasts until all sentinels name the new master, and enough replicas follow it. */
+static void prolong(struct post *post)
+{
+    int needed = post->lookout->replicas;
+    struct sighting *open = post->open;
+    if (sentinels_news(&sentinels).agreed &&
+        (needed == 0 || confirming_replicas(post, needed) >= needed)) {
+        post->open = NULL;
+    }
+    (void)pthread_mutex_lock(&sightings_mutex);
+    open->note.to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
+    (void)pthread_mutex_unlock(&sightings_mutex);
+}
+
+/* The processes have paused, although no new master came. */
+static void notice_abort(struct post *post, int64_t patience_ms)
+{
+    struct news news = sentinels_news(&sentinels);
+    if (news.warning.at > post->warned_at && now_us() - news.warning.at >= patience_ms * 1000 &&
+        strcmp(news.master, post->last.address) == 0) {
+        post->warned_at = news.warning.at;
+        (void)record(post, post->last.address,
+                     sighting_of(CHANGE_ABORTED, FAULT_RESTART_SERVER, news.warning.at));
+    }
+}
+
+/* ------------------------------------------------------------------------------------ the beats */
+
+static void count_replicas(struct lookout *lookout, int64_t count)
+{
+    int most = atomic_load(&lookout->most_replicas);
+    while (count > most &&
+           !atomic_compare_exchange_weak(&lookout->most_replicas, &most, (int)count)) {
+    }
+}
+
+/* A refused command is not sent again, because each refusal is logged. */
+static redisReply *ask_if_allowed(struct post *post, enum limit limit, const char *command)
+{
+    _Atomic bool *limited = &post->lookout->limited[limit];
+    redisReply *reply = *limited ? NULL : guest_ask(&post->link, command);
+    if (guest_has_code(reply, "NOPERM ") || guest_has_code(reply, "ERR unknown ")) {
+        *limited = true;
+    }
+    return reply;
+}
+
+static void identify(struct post *post)
+{
+    redisReply *info = ask_if_allowed(post, LIMIT_INFO, "INFO server");
+    const char *run_id = guest_field(info, "\nrun_id:");
+    post->info_at = now_us();
+    if (run_id != NULL) {
+        (void)snprintf(post->next.run_id, RUN_ID_MAX, "%.*s", (int)strcspn(run_id, "\r\n"), run_id);
+        post->next.started_at = now_us() - guest_number(info, "\nuptime_in_seconds:") * 1000000;
+    } else if (info != NULL && !guest_is_error(info)) {
+        post->lookout->limited[LIMIT_INFO] = true;
+    }
+    freeReplyObject(info);
+    if (post->lookout->replicas > 0) {
+        info = ask_if_allowed(post, LIMIT_INFO, "INFO replication");
+        count_replicas(post->lookout, guest_number(info, "\nconnected_slaves:"));
+        freeReplyObject(info);
+    }
+}
+
+/* CLUSTER FAILOVER sends this message, but not with FORCE or TAKEOVER. A 0 is not listed. */
+static int64_t count_orders(struct post *post)
+{
+    redisReply *info = ask_if_allowed(post, LIMIT_TAKEOVER, "CLUSTER INFO");
+    bool replied = info != NULL && !guest_is_error(info);
+    int64_t count = guest_number(info, "\ncluster_stats_messages_mfstart_received:");
+    freeReplyObject(info);
+    return replied && count < 0 ? 0 : count;
+}
+
+static void connect_to_master(struct post *post)
+{
+    struct lookout *lookout = post->lookout;
+    struct identity *next = &post->next;
+    char why[WHY_MAX];
+    *next = (struct identity){0};
+    if (lookout->is_cluster) {
+        memcpy(next->address, post->shard.address, LINK_ADDRESS_MAX);
+    } else if (sentinels.setup.sentinels > 0) {
+        memcpy(next->address, sentinels_news(&sentinels).master, LINK_ADDRESS_MAX);
+    } else {
+        memcpy(next->address, link_setup_of(lookout->url, post->nth).address, LINK_ADDRESS_MAX);
+        post->link = link_open_nth(lookout->url, post->nth, MASTERS_ASK_MS, why, sizeof why);
+    }
+    if ((lookout->is_cluster || sentinels.setup.sentinels > 0) && next->address[0] != '\0') {
+        post->link = link_open_at(lookout->url, next->address, MASTERS_ASK_MS);
+    }
+    memcpy(next->name, lookout->is_cluster ? post->shard.id : next->address, LINK_ADDRESS_MAX);
+    post->info_at = 0;
+    if (lookout->replicas > 0) {
+        count_replicas(lookout, confirming_replicas(post, 0));
+    }
+}
+
+static void succeed(struct post *post, int64_t sent_at, int64_t kept)
+{
+    if (post->beat_at != 0) {
+        compare(post, kept);
+    }
+    if (post->lookout->is_cluster && (post->beat_at == 0 || post->broke)) {
+        post->orders = count_orders(post);
+    }
+    post->last = post->next;
+    post->beat_at = sent_at;
+    post->broke = false;
+    post->handed_over = false;
+    if (post->open != NULL) {
+        prolong(post);
+    }
+    notice_abort(post, ABORTED_MS);
+}
+
+/* A master that is replaced as planned stays connected, and redirects the next beat. */
+static void fail(struct post *post, const redisReply *reply)
+{
+    bool moved = guest_has_code(reply, "MOVED ");
+    if (moved && !post->broke) {
+        post->handed_over = post->orders < 0 || count_orders(post) > post->orders;
+    }
+    post->broke = true;
+    if (!moved) {
+        guest_drop(&post->link);
+    }
+    if (post->lookout->is_cluster) {
+        (void)shard_find(&post->shard, post->lookout->url, &post->link, post->last.name);
+    }
+    guest_drop(&post->link);
+}
+
+static void beat(struct post *post)
+{
+    if (sentinels.setup.sentinels > 0 &&
+        strcmp(sentinels_news(&sentinels).master, post->next.address) != 0) {
+        guest_drop(&post->link);   /* the old master still accepts writes */
+    }
+    if (post->link == NULL) {
+        connect_to_master(post);
+    }
+    if (now_us() - post->info_at >= INFO_MS * INT64_C(1000)) {
+        identify(post);
+    }
+    int64_t sent_at = now_us();
+    redisReply *reply =
+        guest_ask(&post->link, "EVAL %s 1 %s %lld", beat_script, post->key, (long long)sent_at);
+    if (reply != NULL && !guest_is_error(reply)) {
+        succeed(post, sent_at, reply->str != NULL ? strtoll(reply->str, NULL, 10) : 0);
+    } else {
+        fail(post, reply);
+    }
+    freeReplyObject(reply);
+}
+
+static void *keep_watch(void *argument)
+{
+    struct post *post = argument;
+    struct lookout *lookout = post->lookout;
+    if (lookout->is_cluster) {
+        (void)shard_find(&post->shard, lookout->url, &post->link, "");
+    }
+    beat(post);
+    lookout->tried++;
+    while (!lookout->ending) {
+        rest_ms(post->broke ? RETRY_MS : lookout->is_cluster ? CLUSTER_BEAT_MS : BEAT_MS);
+        beat(post);
+    }
+    notice_abort(post, 0);
+    if (post->beat_at == 0) {
+        lookout->limited[LIMIT_UNSEEN] = true;
+    } else if (post->broke) {
+        (void)record(post, post->last.address,
+                     sighting_of(CHANGE_OUTAGE, FAULT_RESTART_SERVER, post->beat_at));
+    }
+    return NULL;
+}
+
+/* ---------------------------------------------------------------------------------- the process */
+
+/* A redis:// URL can lead into a cluster, too. */
+static bool find_cluster(const char *url, struct shard *shard)
+{
+    bool may_be_one = sentinels.setup.sentinels == 0 && !link_is_quorum(url);
+    bool found = false;
+    for (int i = 0; may_be_one && !found && i < link_servers(url); i++) {
+        redisContext *link = NULL;
+        found = shard_find(shard, url, &link, "");
+    }
+    return found;
+}
+
+static bool observe(struct lookout *lookout)
+{
+    static struct post posts[KEYS_MAX];
+    static struct shard shard;
+    pthread_t threads[KEYS_MAX];
+    const struct work *work = lookout->work;
+    bool good = sentinels_listen(&sentinels, lookout->url, &work->witness->no_kills_until);
+    while (good && sentinels_news(&sentinels).tried < sentinels.setup.sentinels) {
+        rest_ms(TICK_MS);
+    }
+    lookout->is_cluster = find_cluster(lookout->url, &shard);
+    int count = lookout->is_cluster ? work->keys : link_servers(lookout->url);
+    for (int i = 0; good && i < count; i++) {
+        char name[WORKER_KEY_MAX];
+        posts[i] = (struct post){.lookout = lookout, .nth = i, .shard = shard};
+        worker_key(work, lookout->is_cluster ? i : 0, name);
+        link_key(work->url_prefix, name, LOOKOUT_KEY, posts[i].key);
+        posts[i].shard.slot = link_slot(posts[i].key);
+        good = pthread_create(&threads[i], NULL, keep_watch, &posts[i]) == 0;
+    }
+    while (good && lookout->tried < count) {
+        rest_ms(TICK_MS);
+    }
+    lookout->limited[LIMIT_WARNINGS] = sentinels_news(&sentinels).refused;
+    lookout->ready = true;
+    for (int i = 0; good && i < count; i++) {
+        (void)pthread_join(threads[i], NULL);
+    }
+    return good;
+}
+
+static bool has_ended(struct lookout *lookout)
+{
+    int status = 0;
+    if (lookout->pid > 0 && waitpid(lookout->pid, &status, WNOHANG) == lookout->pid) {
+        lookout->pid = 0;
+        lookout->limited[LIMIT_UNSEEN] = lookout->limited[LIMIT_UNSEEN] || status != 0;
+    }
+    return lookout->pid == 0;
+}
+
+/* It is a process, because the parent forks workers all the time and so must have no threads. */
+struct lookout *lookout_open(const struct work *work, bool flushes, bool (*is_interrupted)(void))
+{
+    struct lookout *lookout =
+        mmap(NULL, sizeof *lookout, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (lookout == MAP_FAILED) {
+        return NULL;
+    }
+    lookout->work = work;
+    lookout->url = work->url;
+    lookout->flushes = flushes;
+    lookout->replicas = work->replicas > 0 ? work->replicas : link_setup_of(work->url, 0).replicas;
+    pid_t parent = getpid();
+    pid_t pid = fork();
+    if (pid == 0) {
+        _exit(crew_follow(parent) && observe(lookout) ? EXIT_SUCCESS : EXIT_FAILURE);
+    }
+    if (pid < 0) {
+        (void)munmap(lookout, sizeof *lookout);
+        return NULL;
+    }
+    lookout->pid = pid;
+    while (!lookout->ready && !has_ended(lookout) && !is_interrupted()) {
+    }
+    return lookout;
+}
+
+/* Was a process connecting at some time between these two? It is from its birth until it has the
+ * first reply, which gives the note after its first NOTE_ASKED. */
+static bool was_connecting(const struct tape *tape, int64_t from, int64_t to)
+{
+    uint32_t count = atomic_load(&tape->count);
+    for (uint32_t first = 0; first + 1 < count; first++) {
+        const struct note *death = first > 0 ? &tape->notes[first - 1] : NULL;
+        if ((death == NULL || (death->kind == NOTE_DIED && death->at <= to)) &&
+            tape->notes[first + 1].at + CONNECTING_MS * INT64_C(1000) >= from) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The test's own failovers wait until every process is connected. The user's cannot. */
+static enum plan final_plan(const struct work *work, const struct sighting *seen)
+{
+    for (int i = 0; seen->note.plan == PLAN_KEPT && seen->promoted_at != 0 && i < work->processes;
+         i++) {
+        if (was_connecting(&work->witness->tapes[i], seen->note.from, seen->promoted_at)) {
+            return PLAN_UNWARNED;
+        }
+    }
+    return seen->note.plan;
+}
+
+static int compare_sightings(const void *left, const void *right)
+{
+    const struct sighting *a = left;
+    const struct sighting *b = right;
+    return (a->note.from > b->note.from) - (a->note.from < b->note.from);
+}
+
+static void end_process(struct lookout *lookout)
+{
+    int64_t kill_at = now_us() + END_MS * INT64_C(1000);
+    lookout->ending = true;
+    while (!has_ended(lookout)) {
+        if (now_us() >= kill_at) {
+            (void)kill(lookout->pid, SIGKILL);
+        }
+        rest_ms(TICK_MS);
+    }
+}
+
+void lookout_close(struct lookout *lookout, struct fault_tape *tape, struct sightings *sightings)
+{
+    end_process(lookout);
+    sightings->is_cluster = lookout->is_cluster;
+    sightings->several_masters = lookout->is_cluster;
+    sightings->awaits_replicas = lookout->replicas > 0;
+    sightings->replicated = lookout->replicas > 0 && lookout->replicas >= lookout->most_replicas;
+    qsort(lookout->sightings, (size_t)lookout->count, sizeof *lookout->sightings,
+          compare_sightings);
+    for (int i = 0; i < lookout->count; i++) {
+        struct sighting *seen = &lookout->sightings[i];
+        seen->note.change = i + 1;
+        seen->note.plan = final_plan(lookout->work, seen);
+        sightings->changes[i] = seen->change;
+        sightings->several_masters =
+            sightings->several_masters || seen->change.kind == CHANGE_FAILOVER;
+        fault_tape_append(tape, &seen->note);
+    }
+    for (int i = 0; i < LOOKOUT_LIMITS; i++) {
+        sightings->limits[i] = lookout->limited[i] ? limit_texts[i] : NULL;
+    }
+    (void)munmap(lookout, sizeof *lookout);
+}
