@@ -26,6 +26,14 @@ static const char *dlocki_find(dlocki_part part, char wanted, bool last)
     return found;
 }
 
+/* Cuts off and returns the text before the next `separator`. */
+static dlocki_part dlocki_part_next(dlocki_part *rest, char separator)
+{
+    dlocki_part first = {rest->from, dlocki_find(*rest, separator, false)};
+    rest->from = first.to + (first.to < rest->to);
+    return first;
+}
+
 /* Writes eight random bytes as 16 digits, with the letters from `ten` on, and no NUL. Every acquire
  * needs this, so it spreads four bytes over a word, and converts them at once. */
 static inline void dlocki_hex(const unsigned char *bytes, char ten, char *to)

@@ -5,14 +5,6 @@
 #include "base/errors.h"
 #include "protocol/verdicts.h"
 
-/* Cuts off and returns the text before the next `separator`. */
-static dlocki_part dlocki_part_next(dlocki_part *rest, char separator)
-{
-    dlocki_part first = {rest->from, dlocki_find(*rest, separator, false)};
-    rest->from = first.to + (first.to < rest->to);
-    return first;
-}
-
 static void dlocki_part_print(dlocki_part part, char *to, size_t size)
 {
     size_t length = dlocki_length(part) < size ? dlocki_length(part) : size - 1;

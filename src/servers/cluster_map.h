@@ -34,8 +34,7 @@ static void dlocki_map_read(const dlocki_node *node)
     int64_t last = -1;
     while (dlocki_length(rest) > 1) {
         char letter = *rest.from++;
-        dlocki_part value = {rest.from, dlocki_find(rest, '\n', false)};
-        rest.from = value.to + (value.to < rest.to);
+        const dlocki_part value = dlocki_part_next(&rest, '\n');
         if (letter == 'f' || letter == 'l') {
             last = -1;   /* an invalid number leaves the range empty */
             slot = letter == 'f' ? DLOCKI_SLOTS : slot;

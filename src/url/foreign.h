@@ -14,16 +14,14 @@
 /* Splits off the next item. Without a '=', `name` is all of it and `value->from` is NULL. */
 static bool dlocki_dotnet_cut(dlocki_part *rest, dlocki_part *name, dlocki_part *value)
 {
-    dlocki_part item = {rest->from, dlocki_find(*rest, ',', false)};
+    dlocki_part item;
     if (rest->from == rest->to) {
         return false;
     }
-    rest->from = item.to + (item.to < rest->to);
-    name->from = item.from;
-    name->to = dlocki_find(item, '=', false);
+    item = dlocki_part_next(rest, ',');
+    *name = dlocki_part_next(&item, '=');
     value->from = value->to = NULL;
     if (name->to < item.to) {
-        item.from = name->to + 1;
         *value = dlocki_unpadded(item);
     }
     *name = dlocki_unpadded(*name);

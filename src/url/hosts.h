@@ -152,8 +152,7 @@ static bool dlocki_url_hosts(dlocki_url *url, dlocki_part part, int port_default
 {
     int most = url->is_sentinel ? DLOCKI_PLACES_MAX : DLOCKI_SEEDS_MAX;
     do {
-        dlocki_part one = part;
-        one.to = dlocki_find(part, ',', false);
+        const dlocki_part one = dlocki_part_next(&part, ',');
         if (url->place_count == most) {
             return dlocki_say(error, DLOCK_ARGUMENT, 0, "The URL has more than %d %s.", most,
                               url->is_sentinel ? "sentinels"
@@ -163,7 +162,6 @@ static bool dlocki_url_hosts(dlocki_url *url, dlocki_part part, int port_default
                              url->is_sentinel ? 26379 : port_default, error)) {
             return false;
         }
-        part.from = one.to + (one.to < part.to);
     } while (part.from < part.to);
     return true;
 }
@@ -187,7 +185,7 @@ static bool dlocki_url_master(dlocki_url *url, dlocki_part part, dlock_error *er
 /* Parses "host:port/db", a socket path, or "sentinels/name/db". A lone number is the database. */
 static bool dlocki_url_server(dlocki_url *url, dlocki_part part, dlock_error *error)
 {
-    dlocki_part database = part;
+    dlocki_part database;
     bool is_unix = url->places->is_unix;
     int64_t number;
     url->database = DLOCKI_NO_DATABASE;
@@ -210,9 +208,8 @@ static bool dlocki_url_server(dlocki_url *url, dlocki_part part, dlock_error *er
         }
         return true;
     }
-    database.to = part.to;
-    part.to = dlocki_find(part, '/', false);
-    database.from = part.to;
+    database = part;
+    part = dlocki_part_next(&database, '/');
     while (dlocki_begins(database, "/")) {
         database.from++;
     }
@@ -221,13 +218,9 @@ static bool dlocki_url_server(dlocki_url *url, dlocki_part part, dlock_error *er
         return false;
     }
     if (url->is_sentinel && database.from < database.to &&
-        !dlocki_number(database, INT32_MAX, &number)) {
-        dlocki_part name = database;
-        name.to = dlocki_find(database, '/', false);
-        database.from = name.to + (name.to < database.to);
-        if (!dlocki_url_master(url, name, error)) {
-            return false;
-        }
+        !dlocki_number(database, INT32_MAX, &number) &&
+        !dlocki_url_master(url, dlocki_part_next(&database, '/'), error)) {
+        return false;
     }
     return database.from == database.to || dlocki_url_database(url, database, error);
 }
@@ -289,8 +282,8 @@ static bool dlocki_url_is_unclear(dlocki_url *url, dlocki_part text, const char 
  * the first "@/" for a socket. */
 static bool dlocki_url_user(dlocki_url *url, dlocki_part *text, dlock_error *error)
 {
-    dlocki_part user = *text;
-    dlocki_part secret;
+    dlocki_part user;
+    dlocki_part secret = *text;
     const char *end = dlocki_find(*text, '@', true);
     if (url->places->is_unix) {
         end = dlocki_begins(*text, "/") ? text->to : dlocki_seek(*text, "@/");
@@ -304,10 +297,8 @@ static bool dlocki_url_user(dlocki_url *url, dlocki_part *text, dlock_error *err
             "The URL is ambiguous: in a user, a password and a query write @ as %%40, / as %%2F, ? "
             "as %%3F, # as %%23 and a comma as %%2C, as in redis://user:pass%%40word@host:6379/0.");
     }
-    user.to = dlocki_find(*text, ':', false);
-    user.to = user.to < end ? user.to : end;
-    secret.from = user.to + (user.to < end);
     secret.to = end;
+    user = dlocki_part_next(&secret, ':');
     url->has_password = user.to < end;
     text->from = end + 1;
     return dlocki_url_secret(url, user, url->username, &url->username_length, error) &&

@@ -7,22 +7,6 @@
 #include "url/hosts.h"
 #include "url/settings.h"
 
-/* Splits off the next "name=value". Returns false at the end. */
-static bool dlocki_option_cut(dlocki_part *rest, dlocki_part *name, dlocki_part *value)
-{
-    dlocki_part option = *rest;
-    if (rest->from == rest->to) {
-        return false;
-    }
-    option.to = dlocki_find(*rest, '&', false);
-    rest->from = option.to + (option.to < rest->to);
-    *name = option;
-    *value = option;
-    name->to = dlocki_find(option, '=', false);
-    value->from = name->to + (name->to < option.to);
-    return true;
-}
-
 /* What an option means. The values of enum dlocki_tls_word come first. */
 enum dlocki_option_meaning {
     DLOCKI_OPTION_TLS_SWITCH = DLOCKI_TLS_WORDS,
@@ -212,8 +196,6 @@ static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part val
 /* Parses the query. Options after a comma are rejected. */
 static bool dlocki_url_options(dlocki_url *url, dlocki_part rest, dlock_error *error)
 {
-    dlocki_part name;
-    dlocki_part value;
     if (rest.from == rest.to) {
         return true;
     }
@@ -223,7 +205,9 @@ static bool dlocki_url_options(dlocki_url *url, dlocki_part rest, dlock_error *e
                           ", or rediss:// for TLS.");
     }
     rest.from++;
-    while (dlocki_option_cut(&rest, &name, &value)) {
+    while (rest.from < rest.to) {
+        dlocki_part value = dlocki_part_next(&rest, '&');
+        const dlocki_part name = dlocki_part_next(&value, '=');
         if (!dlocki_url_option(url, name, value, error)) {
             return false;
         }

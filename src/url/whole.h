@@ -89,9 +89,8 @@ static bool dlocki_url_fill(dlocki_part rest, dlocki_url *url, dlock_error *erro
         return false;
     }
     if (url->is_sentinel && dlocki_find(rest, '#', false) != rest.to) {   /* "#name" */
-        fragment.from = dlocki_find(rest, '#', false) + 1;
-        fragment.to = rest.to;
-        rest.to = fragment.from - 1;
+        fragment = rest;
+        rest = dlocki_part_next(&fragment, '#');
     }
     if (dlocki_find(rest, '#', false) != rest.to) {
         return dlocki_say(error, DLOCK_ARGUMENT, 0,
