@@ -10,12 +10,17 @@
 #include "net/replicas.h"
 #include "net/hang_ups.h"
 
+/* Writes a command that is not about a lock, as dlocki_put_query does, and returns its flight. */
+static dlocki_flight *dlocki_put_request(dlocki_link *link, int kind, const char *name,
+                                         const char *argument)
+{
+    dlocki_put_query(&link->out, name, argument, argument != NULL ? strlen(argument) : 0);
+    return dlocki_flight_add(link, kind);
+}
+
 static void dlocki_put_role(dlocki_link *link)
 {
-    dlocki_put_frame(&link->out, '*', 2);
-    dlocki_put_text(&link->out, "INFO");
-    dlocki_put_text(&link->out, "replication");
-    dlocki_flight_add(link, DLOCKI_COMMAND_ROLE);
+    dlocki_put_request(link, DLOCKI_COMMAND_ROLE, "INFO", "replication");
 }
 
 static void dlocki_put_ping(dlocki_link *link)
@@ -26,18 +31,12 @@ static void dlocki_put_ping(dlocki_link *link)
 }
 
 /* Asks the server about itself. No command about a lock is sent until dlocki_link_admit. */
-static void dlocki_put_greeting(dlocki_link *link, int kind, const char *command,
-                                const char *subcommand)
+static void dlocki_put_greeting(dlocki_link *link, int kind, const char *command)
 {
     dlocki_text *greeting = &link->node->greeting;
     greeting->length = 0;
     greeting->bytes[0] = 0;
-    dlocki_put_frame(&link->out, '*', subcommand != NULL ? 2 : 1);
-    dlocki_put_text(&link->out, command);
-    if (subcommand != NULL) {
-        dlocki_put_text(&link->out, subcommand);
-    }
-    dlocki_flight_add(link, kind)->copy = greeting;
+    dlocki_put_request(link, kind, command, NULL)->copy = greeting;
     link->barrier = true;
     link->unchecked = true;
 }
@@ -56,17 +55,6 @@ static void dlocki_link_admit(dlocki_link *link)
 static bool dlocki_link_has_room(dlocki_link *link)
 {
     return link->flight_count < DLOCKI_FLIGHT_MAX && dlocki_out_reserve(&link->out);
-}
-
-static void dlocki_put_subscribe(dlocki_link *link)
-{
-    dlocki_put_frame(&link->out, '*', 2);
-    dlocki_put_text(&link->out, "SUBSCRIBE");
-    dlocki_put_frame(&link->out, '$', 22);
-    dlocki_put(&link->out, "dlock:", 6);
-    dlocki_put(&link->out, link->node->factory->id, 16);
-    dlocki_put_end(&link->out, 0);
-    dlocki_flight_add(link, DLOCKI_COMMAND_SUBSCRIBE);
 }
 
 /* Runs before each connection, because passwords change and tokens expire within minutes. */
@@ -94,15 +82,6 @@ static void dlocki_put_auth(dlocki_link *link, const char *username, size_t user
     dlocki_flight_add(link, DLOCKI_COMMAND_AUTH);
 }
 
-static void dlocki_put_name(dlocki_link *link, const char *name)
-{
-    dlocki_put_frame(&link->out, '*', 3);
-    dlocki_put_text(&link->out, "CLIENT");
-    dlocki_put_text(&link->out, "SETNAME");
-    dlocki_put_text(&link->out, name);
-    dlocki_flight_add(link, DLOCKI_COMMAND_SETNAME);
-}
-
 /* Pub/sub ignores databases, so the inbox needs no SELECT. */
 static void dlocki_put_handshake(dlocki_link *link)
 {
@@ -122,7 +101,7 @@ static void dlocki_put_handshake(dlocki_link *link)
         dlocki_flight_add(link, DLOCKI_COMMAND_SELECT);
     }
     if (dlocki_sends_name(link->node)) {
-        dlocki_put_name(link, factory->client_name);
+        dlocki_put_request(link, DLOCKI_COMMAND_SETNAME, "CLIENT SETNAME", factory->client_name);
     }
 }
 
@@ -134,7 +113,8 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *lin
     if (dlocki_link_has_room(link)) {
         link->is_named = true;
         if (node->factory->own_name[0] != 0 && !node->name_unsafe && !node->factory->closing) {
-            dlocki_put_name(link, node->factory->own_name);
+            dlocki_put_request(link, DLOCKI_COMMAND_SETNAME, "CLIENT SETNAME",
+                               node->factory->own_name);
         }
     }
 }
@@ -164,8 +144,10 @@ static void dlocki_commands_greet(dlocki_link *link)
 
 static void dlocki_inbox_greet(dlocki_link *inbox)
 {
+    char channel[sizeof "dlock:" + 16];
+    (void)snprintf(channel, sizeof channel, "dlock:%s", inbox->node->factory->id);
     dlocki_put_handshake(inbox);
-    dlocki_put_subscribe(inbox);
+    dlocki_put_request(inbox, DLOCKI_COMMAND_SUBSCRIBE, "SUBSCRIBE", channel);
 }
 
 /* Shortens the timeout of a flight whose reply is useless after `useful_ms`. It still gets two

@@ -429,19 +429,17 @@ static void dlocki_put_plain(dlocki_out *out, const dlocki_command *command)
     }
 }
 
-/* The name of the command has one word or two. */
-static void dlocki_put_query(dlocki_out *out, const dlocki_command *command)
+/* Writes a command of one word or two, and then its argument unless that is NULL. */
+static void dlocki_put_query(dlocki_out *out, const char *name, const char *argument, size_t length)
 {
-    const char *name = command->query->command;
     const char *blank = strchr(name, ' ');
-    bool has_argument = command->key_length > 0 && !command->query->by_key;
-    dlocki_put_frame(out, '*', 1u + (blank != NULL) + has_argument);
+    dlocki_put_frame(out, '*', 1u + (blank != NULL) + (argument != NULL));
     dlocki_put_bulk(out, name, strcspn(name, " "));
     if (blank != NULL) {
         dlocki_put_text(out, blank + 1);
     }
-    if (has_argument) {
-        dlocki_put_bulk(out, command->key, command->key_length);
+    if (argument != NULL) {
+        dlocki_put_bulk(out, argument, length);
     }
 }
 
@@ -513,7 +511,9 @@ static bool dlocki_put_command(dlocki_out *out, const dlocki_command *command)
         }
         break;
     case DLOCKI_COMMAND_QUERY:
-        dlocki_put_query(out, command);
+        dlocki_put_query(out, command->query->command,
+                         command->key_length > 0 && !command->query->by_key ? command->key : NULL,
+                         command->key_length);
         break;
     case DLOCKI_COMMAND_LIST:
         dlocki_put_query_script(out, command);

@@ -151,7 +151,7 @@ static void dlocki_cluster_greeted(dlocki_node *node)
     if (!has_map && peer.mode == 0 && expected.modes == DLOCKI_MODE_CLUSTER &&
         !node->member->asked_mode && !node->link.proven && dlocki_link_has_room(&node->link)) {
         node->member->asked_mode = true;
-        dlocki_put_greeting(&node->link, DLOCKI_COMMAND_MAP, "HELLO", "2");
+        dlocki_put_greeting(&node->link, DLOCKI_COMMAND_MAP, "HELLO 2");
         return;
     }
     node->stranger.is_spare = has_map && dlocki_is_spare(node);
@@ -185,7 +185,7 @@ static void dlocki_cluster_greet(dlocki_link *link)
 {
     link->node->trusted_until = 0;
     link->node->member->asked_mode = false;
-    dlocki_put_greeting(link, DLOCKI_COMMAND_MAP, "CLUSTER", "SLOTS");
+    dlocki_put_greeting(link, DLOCKI_COMMAND_MAP, "CLUSTER SLOTS");
 }
 
 /* A node that has served no lock for a while may have left the cluster: ask before an acquire. */

@@ -44,7 +44,7 @@ static dlocki_part dlocki_info_value(const char *info, const char *name)
 /* Redis 6.2 cannot be asked for two sections at once. */
 static void dlocki_peer_ask(dlocki_link *link)
 {
-    dlocki_put_greeting(link, DLOCKI_COMMAND_SELF, "INFO", NULL);
+    dlocki_put_greeting(link, DLOCKI_COMMAND_SELF, "INFO");
 }
 
 /* Is an acquire about to use a connection whose check is out of date? */
