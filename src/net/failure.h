@@ -178,6 +178,14 @@ static void dlocki_link_fail(dlocki_link *link, int event, const dlock_error *wh
     dlocki_link_end(link, DLOCKI_END_FAILED, event, why);
 }
 
+/* Closes a connection on which an invalid or unexpected reply has come. */
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_link_reject(dlocki_link *link)
+{
+    dlock_error why;
+    dlocki_say_link(link, &why, DLOCK_PROTOCOL, 0, dlocki_says_garbage);
+    dlocki_link_fail(link, DLOCKI_EVENT_GARBAGE, &why);
+}
+
 /* Closes a connection. Unsent commands wait for the next one, which is begun at once. */
 static void dlocki_link_replace(dlocki_link *link, const dlock_error *why)
 {

@@ -62,42 +62,36 @@ static void dlocki_on_inbox_reply(dlocki_link *inbox)
     dlock_factory *factory = node->factory;
     int asked = inbox->flight_count > 0 ? inbox->flights[inbox->flight_first].kind : -1;
     dlocki_message message = dlocki_judge_inbox(&inbox->reply, factory->id);
-    dlock_error why;
-    bool fits = message.kind >= DLOCKI_MESSAGE_GRANT && node->subscription != 0;
     DLOCK_ASSERT(node->subscription == 0 || node->subscription == inbox->generation);
     inbox->heard_at = factory->now;
-    if (fits) {
+    if (message.kind >= DLOCKI_MESSAGE_GRANT && node->subscription != 0) {
         if (message.kind == DLOCKI_MESSAGE_HINT) {
             dlocki_inbox_hint(node, &message);
         } else if (message.kind != DLOCKI_MESSAGE_HEARSAY) {
             dlocki_inbox_message(node, &message);
         }
-        return;
-    }
-    if (asked >= 0 && inbox->reply.type != REDIS_REPLY_ARRAY) {   /* the handshake, or an error */
+    } else if (asked >= 0 && inbox->reply.type != REDIS_REPLY_ARRAY) {
+        /* A reply to the handshake, or an error. */
         dlocki_verdict verdict = dlocki_judge(asked, false, 0, &inbox->reply);
-        fits = verdict.kind != DLOCKI_VERDICT_GARBAGE;
-        if (fits) {
-            dlocki_flight_land(inbox);
-            dlocki_handshake_replied(inbox, asked, &verdict);
-            if (inbox->refused) {
-                why = inbox->refusal;
-                dlocki_link_fail(inbox, DLOCKI_EVENT_UNCONNECTED, &why);
-            }
+        if (verdict.kind == DLOCKI_VERDICT_GARBAGE) {
+            dlocki_link_reject(inbox);
+            return;
         }
-    } else if ((asked == DLOCKI_COMMAND_SUBSCRIBE && message.kind == DLOCKI_MESSAGE_SUBSCRIBED) ||
-               (asked == DLOCKI_COMMAND_PING && message.kind == DLOCKI_MESSAGE_PONG)) {
-        fits = true;
         dlocki_flight_land(inbox);
-        if (asked == DLOCKI_COMMAND_SUBSCRIBE) {
-            inbox->subscribed_at = factory->now;
-            node->before_inbox = node->link.flight_count;
-            node->subscription = inbox->generation;
-            dlocki_feed_pending(node, DLOCKI_EVENT_SUBSCRIBED, true, NULL);
+        dlocki_handshake_replied(inbox, asked, &verdict);
+        if (inbox->refused) {
+            const dlock_error why = inbox->refusal;
+            dlocki_link_fail(inbox, DLOCKI_EVENT_UNCONNECTED, &why);
         }
-    }
-    if (!fits) {
-        dlocki_say_server(node, &why, DLOCK_PROTOCOL, 0, dlocki_says_garbage);
-        dlocki_link_fail(inbox, DLOCKI_EVENT_GARBAGE, &why);
+    } else if (asked == DLOCKI_COMMAND_SUBSCRIBE && message.kind == DLOCKI_MESSAGE_SUBSCRIBED) {
+        dlocki_flight_land(inbox);
+        inbox->subscribed_at = factory->now;
+        node->before_inbox = node->link.flight_count;
+        node->subscription = inbox->generation;
+        dlocki_feed_pending(node, DLOCKI_EVENT_SUBSCRIBED, true, NULL);
+    } else if (asked == DLOCKI_COMMAND_PING && message.kind == DLOCKI_MESSAGE_PONG) {
+        dlocki_flight_land(inbox);
+    } else {
+        dlocki_link_reject(inbox);
     }
 }

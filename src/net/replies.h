@@ -358,9 +358,7 @@ static void dlocki_on_reply(dlocki_link *link)
         link->sent >= (link->flight_count > 1 ? dlocki_flight_at(link, 1)->begins : link->queued);
     if (link->flight_count == 0 || (link->flight_count == 1 && more) || !left ||
         verdict.kind == DLOCKI_VERDICT_GARBAGE) {
-        dlock_error why;
-        dlocki_say_server(node, &why, DLOCK_PROTOCOL, 0, dlocki_says_garbage);
-        dlocki_link_fail(link, DLOCKI_EVENT_GARBAGE, &why);
+        dlocki_link_reject(link);
         return;
     }
     if (verdict.cause == DLOCKI_CAUSE_LOST_BACKEND && flight.lock != NULL) {
