@@ -26,10 +26,6 @@ function array_of(file) {
     return "dlocki_lua_" name_of(file)
 }
 
-function include_of(file) {
-    return "DLOCKI_INCLUDE_" toupper(name_of(file))
-}
-
 # A constant may be defined as another one. Adds the name to line["constants"].
 function value_of(name, line,    value, hops) {
     for (value = name; (value in constants) && hops++ < 10;) value = constants[value]
@@ -109,16 +105,15 @@ function included_by(line,    words, quoted) {
     return quoted[2]
 }
 
-# Translates a file that another one includes. Returns the macro for the two bytes that stand for
-# it: DLOCKI_INCLUDE_MARK, and its number in dlocki_lua_included.
+# Translates a file that another one includes. Returns the two bytes that stand for it in C:
+# DLOCKI_INCLUDE_MARK, and its number in dlocki_lua_included. A comment names its array.
 function inclusion(file) {
     translate(file)
     if (!(file in number_of)) {
         if (includes == 255) fail("more than 255 files are included")
         included[number_of[file] = ++includes] = file
-        printf "#define %s DLOCKI_INCLUDE_MARK \"\\%03o\"\n", include_of(file), includes
     }
-    return include_of(file)
+    return sprintf("DLOCKI_INCLUDE_MARK \"\\%03o\"  /* %s */", number_of[file], array_of(file))
 }
 
 # Prints the array of a file, after those of the files that it includes, and sets sent[file].

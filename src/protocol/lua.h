@@ -75,7 +75,6 @@ static const char dlocki_lua_prelude[] =
     "local KEYS, ARGV, redis = KEYS, ARGV, redis\n"  /* globals are slower */
     "local lock_key, queue_key, fence_key = KEYS[1], KEYS[2], KEYS[3]\n"
     "local call, try = redis.call, redis.pcall\n";
-#define DLOCKI_INCLUDE_PRELUDE DLOCKI_INCLUDE_MARK "\001"
 
 /* src/scripts/shared/read_clock.lua */
 static const char dlocki_lua_read_clock[] =
@@ -87,7 +86,6 @@ static const char dlocki_lua_read_clock[] =
       "local micros = time[2] .. ''\n"  /* Dragonfly replies with numbers */
       "return time[1] .. (#micros == 6 and micros or string.sub('00000' .. micros, -6))\n"
     "end\n";
-#define DLOCKI_INCLUDE_READ_CLOCK DLOCKI_INCLUDE_MARK "\002"
 
 /* src/scripts/shared/parse_ticket.lua */
 static const char dlocki_lua_parse_ticket[] =
@@ -104,7 +102,6 @@ static const char dlocki_lua_parse_ticket[] =
       "local limit = string.match(kind, '^s(%d*)')\n"
       "return owner, expiry, limit and kind, limit\n"
     "end\n";
-#define DLOCKI_INCLUDE_PARSE_TICKET DLOCKI_INCLUDE_MARK "\003"
 
 /* src/scripts/shared/keep_fence.lua */
 static const char dlocki_lua_keep_fence[] =
@@ -120,7 +117,6 @@ static const char dlocki_lua_keep_fence[] =
       "if ahead then span = span + ahead end\n"
       "if left < span + 0 then try('PEXPIRE', fence_key, span) end\n"
     "end\n";
-#define DLOCKI_INCLUDE_KEEP_FENCE DLOCKI_INCLUDE_MARK "\004"
 
 /* src/scripts/shared/next_fence.lua */
 static const char dlocki_lua_next_fence[] =
@@ -128,7 +124,7 @@ static const char dlocki_lua_next_fence[] =
     /* lost. On failure it returns nil and the reply for the client. */
     /* The last two parameters are for keep_fence. */
     "local function next_fence(now, span, handed_lease)\n"
-      DLOCKI_INCLUDE_KEEP_FENCE
+      DLOCKI_INCLUDE_MARK "\004"  /* dlocki_lua_keep_fence */
       "local fence, ahead = now, nil\n"
       "local reply = try('ZADD', fence_key, 'GT', 'CH', now, 'f')\n"
       "if reply ~= 1 then\n"
@@ -142,7 +138,6 @@ static const char dlocki_lua_next_fence[] =
       "keep_fence(span, ahead, handed_lease)\n"
       "return fence\n"
     "end\n";
-#define DLOCKI_INCLUDE_NEXT_FENCE DLOCKI_INCLUDE_MARK "\005"
 
 /* src/scripts/shared/lowest_free_seat.lua */
 static const char dlocki_lua_lowest_free_seat[] =
@@ -158,7 +153,6 @@ static const char dlocki_lua_lowest_free_seat[] =
       "end\n"
       "return low\n"
     "end\n";
-#define DLOCKI_INCLUDE_LOWEST_FREE_SEAT DLOCKI_INCLUDE_MARK "\006"
 
 /* src/scripts/shared/add_sharer.lua */
 static const char dlocki_lua_add_sharer[] =
@@ -179,7 +173,7 @@ static const char dlocki_lua_add_sharer[] =
       "local seat, score = (-1), -now - lease * 1000\n"  /* NO_SEAT */
       "if type(reply) ~= 'table' then\n"
         "if max_seat then\n"
-          DLOCKI_INCLUDE_LOWEST_FREE_SEAT
+          DLOCKI_INCLUDE_MARK "\006"  /* dlocki_lua_lowest_free_seat */
           "seat = lowest_free_seat(max_seat)\n"
           "local seat_score = seat - 1048576\n"  /* DLOCKI_SEATS */
           "reply = try('ZADD', fence_key, score, owner, seat_score, string.sub(owner, 5))\n"
@@ -193,14 +187,13 @@ static const char dlocki_lua_add_sharer[] =
       "end\n"
 
       "if count > 0 and call('PTTL', lock_key) < lease + 0 then\n"
-        DLOCKI_INCLUDE_KEEP_FENCE
+        DLOCKI_INCLUDE_MARK "\004"  /* dlocki_lua_keep_fence */
         "call('PEXPIRE', lock_key, lease)\n"
         /* it lists the sharers */
         "keep_fence(lease + 75000)\n"  /* DLOCKI_FENCE_BRIEF_MS */
       "end\n"
       "return seat\n"
     "end\n";
-#define DLOCKI_INCLUDE_ADD_SHARER DLOCKI_INCLUDE_MARK "\007"
 
 /* src/scripts/shared/grant_share.lua */
 static const char dlocki_lua_grant_share[] =
@@ -208,7 +201,7 @@ static const char dlocki_lua_grant_share[] =
     /* Returns the seat or NO_SEAT; or nil, and an error reply if a write failed. */
     "local function grant_share(owner, lease, kind, inbox, message, now, fence, sharers,\n"
       "is_free)\n"
-      DLOCKI_INCLUDE_ADD_SHARER
+      DLOCKI_INCLUDE_MARK "\007"  /* dlocki_lua_add_sharer */
       "local count = sharers.count\n"
       "local max_seat = kind ~= 's' and (count > 0 and sharers.freed_seat or count)\n"
       "local seat, failure = add_sharer(owner, lease, now, fence, count, max_seat, is_free)\n"
@@ -232,7 +225,6 @@ static const char dlocki_lua_grant_share[] =
         "try('PEXPIREAT', lock_key, math.ceil(longest / 1000))\n"
       "end\n"
     "end\n";
-#define DLOCKI_INCLUDE_GRANT_SHARE DLOCKI_INCLUDE_MARK "\010"
 
 /* src/scripts/shared/grant.lua */
 static const char dlocki_lua_grant[] =
@@ -245,7 +237,7 @@ static const char dlocki_lua_grant[] =
       "if sharers and sharers.count > 0 then\n"
         "fence = sharers.fence\n"
       "elseif kind ~= 'n' then\n"
-        DLOCKI_INCLUDE_NEXT_FENCE
+        DLOCKI_INCLUDE_MARK "\005"  /* dlocki_lua_next_fence */
         "fence, failure = next_fence(now, lease + 75000, lease)\n"  /* DLOCKI_FENCE_BRIEF_MS */
       "end\n"
       "if not fence then return nil, failure end\n"
@@ -259,7 +251,7 @@ static const char dlocki_lua_grant[] =
 
       "local message = 'g ' .. owner .. ' ' .. fence .. ' ' .. now\n"
       "if sharers then\n"
-        DLOCKI_INCLUDE_GRANT_SHARE
+        DLOCKI_INCLUDE_MARK "\010"  /* dlocki_lua_grant_share */
         "return grant_share(owner, lease, kind, inbox, message, now, fence, sharers, is_free)\n"
       "end\n"
       "local reply = is_free and try('SET', lock_key, owner, 'PX', lease, 'NX') or\n"
@@ -270,7 +262,6 @@ static const char dlocki_lua_grant[] =
       "if heard == 1 or type(heard) == 'number' then return (-1) end\n"  /* NO_SEAT */
       "call('DEL', lock_key)\n"  /* the waiter cannot be notified, so undo the grant */
     "end\n";
-#define DLOCKI_INCLUDE_GRANT DLOCKI_INCLUDE_MARK "\011"
 
 /* src/scripts/shared/fits.lua */
 static const char dlocki_lua_fits[] =
@@ -279,7 +270,6 @@ static const char dlocki_lua_fits[] =
     "local function fits(count, limit)\n"
       "return count == 0 or limit and (limit == '' or count < limit + 0)\n"
     "end\n";
-#define DLOCKI_INCLUDE_FITS DLOCKI_INCLUDE_MARK "\012"
 
 /* src/scripts/shared/put_back.lua */
 static const char dlocki_lua_put_back[] =
@@ -292,7 +282,6 @@ static const char dlocki_lua_put_back[] =
         "try('PEXPIRE', queue_key, '600000')\n"  /* DLOCKI_QUEUE_MS */
       "end\n"
     "end\n";
-#define DLOCKI_INCLUDE_PUT_BACK DLOCKI_INCLUDE_MARK "\013"
 
 /* src/scripts/shared/serve_queue.lua */
 static const char dlocki_lua_serve_queue[] =
@@ -314,8 +303,8 @@ static const char dlocki_lua_serve_queue[] =
     /*            or another client has taken the free lock */
     /*   more     `max_pops` tickets were popped, and others may remain */
     "local function serve_queue(popped, max_pops, now, sharers, caller, is_free)\n"
-      DLOCKI_INCLUDE_PARSE_TICKET
-      DLOCKI_INCLUDE_GRANT
+      DLOCKI_INCLUDE_MARK "\003"  /* dlocki_lua_parse_ticket */
+      DLOCKI_INCLUDE_MARK "\011"  /* dlocki_lua_grant */
       "local count, served = sharers and sharers.count or 0, 0\n"
       "for pops = 1, max_pops do\n"
         "if pops > 1 then popped = try('ZPOPMIN', queue_key) end\n"
@@ -338,7 +327,7 @@ static const char dlocki_lua_serve_queue[] =
 
         "if waits then\n"
           "if count > 0 then\n"
-            DLOCKI_INCLUDE_FITS
+            DLOCKI_INCLUDE_MARK "\012"  /* dlocki_lua_fits */
             "if not stop and not fits(count, limit) then\n"
               "stop = 'full'\n"
             "elseif served == 100 then\n"  /* DLOCKI_SERVE_MAX */
@@ -356,7 +345,7 @@ static const char dlocki_lua_serve_queue[] =
               "now, limit and sharers, is_free)\n"
           "end\n"
           "if not seat then\n"
-            DLOCKI_INCLUDE_PUT_BACK
+            DLOCKI_INCLUDE_MARK "\013"  /* dlocki_lua_put_back */
             "put_back(ticket, score)\n"
             "if stop == 'batch' then try('PUBLISH', inbox, 'h ' .. lock_key) end\n"
             "return stop or 'refused', count, inbox, failure\n"
@@ -368,7 +357,6 @@ static const char dlocki_lua_serve_queue[] =
       "end\n"
       "return 'more', count\n"
     "end\n";
-#define DLOCKI_INCLUDE_SERVE_QUEUE DLOCKI_INCLUDE_MARK "\014"
 
 /* src/scripts/shared/reply_busy.lua */
 static const char dlocki_lua_reply_busy[] =
@@ -424,16 +412,15 @@ static const char dlocki_lua_reply_busy[] =
         "call('PEXPIRE', queue_key, '600000')\n"  /* DLOCKI_QUEUE_MS */
       "end\n"
       "if fence_span then\n"  /* the ticket has no room for it, so the hand-off cannot set it */
-        DLOCKI_INCLUDE_KEEP_FENCE
+        DLOCKI_INCLUDE_MARK "\004"  /* dlocki_lua_keep_fence */
         "keep_fence(fence_span)\n"
       "end\n"
       "return {0, lease, time, score == now and time or score + 0, place, flags}\n"  /* BUSY */
     "end\n";
-#define DLOCKI_INCLUDE_REPLY_BUSY DLOCKI_INCLUDE_MARK "\015"
 
 /* src/scripts/acquire.lua */
 static const char dlocki_lua_acquire[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Acquires the lock alone, or queues for it. KEYS: lock, queue, fence; label if ARGV[7] */
     /* has one for a grant. Replies: */
     /*   fence                         granted for a full lease. Cheaper than a table, and */
@@ -450,7 +437,7 @@ static const char dlocki_lua_acquire[] =
     "local fenced = ARGV[5] ~= '0'\n"
     "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */
 
-    DLOCKI_INCLUDE_READ_CLOCK
+    DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
     "local now, no_clock = read_clock()\n"
     "if not now and old_score ~= '-1' then return no_clock end\n"  /* NEEDS_NO_CLOCK */
     "local time = now or 1\n"  /* UNKNOWN_TIME */
@@ -464,7 +451,7 @@ static const char dlocki_lua_acquire[] =
 
     /* The lock has expired while clients were waiting. They come first. */
     "if popped and popped[1] then\n"
-      DLOCKI_INCLUDE_SERVE_QUEUE
+      DLOCKI_INCLUDE_MARK "\014"  /* dlocki_lua_serve_queue */
       /* DLOCKI_DEAD_ASK */
       "local stop, count = serve_queue(popped, 128, now, nil, owner, true)\n"
       "if stop == 'taken' or count > 0 then\n"
@@ -479,7 +466,7 @@ static const char dlocki_lua_acquire[] =
     "if not busy then\n"  /* the lock is free, or the caller holds it already */
       "local fence, failure = 0, nil\n"
       "if fenced then\n"
-        DLOCKI_INCLUDE_NEXT_FENCE
+        DLOCKI_INCLUDE_MARK "\005"  /* dlocki_lua_next_fence */
         "fence = holder and call('ZSCORE', fence_key, 'f')\n"
         "if fence then\n"
           "fence = math.floor(fence)\n"
@@ -500,7 +487,7 @@ static const char dlocki_lua_acquire[] =
       "holder = call('GET', lock_key)\n"  /* another client was faster */
     "end\n"
 
-    DLOCKI_INCLUDE_REPLY_BUSY
+    DLOCKI_INCLUDE_MARK "\015"  /* dlocki_lua_reply_busy */
     "local lease = call('PTTL', lock_key)\n"
     "return reply_busy(owner, expiry, kind, old_score, time, holder, lease, fence_span)\n";
 
@@ -511,7 +498,6 @@ static const char dlocki_lua_common_fence[] =
       "return type(value) == 'string' and\n"
         "string.match(value, '^dl1%-00000000000000000*([1-9]%d*)$')\n"
     "end\n";
-#define DLOCKI_INCLUDE_COMMON_FENCE DLOCKI_INCLUDE_MARK "\016"
 
 /* src/scripts/shared/seat_of.lua */
 static const char dlocki_lua_seat_of[] =
@@ -520,7 +506,6 @@ static const char dlocki_lua_seat_of[] =
       "local score = call('ZSCORE', fence_key, string.sub(owner, 5))\n"
       "return score and math.floor(score) + 1048576 or (-1)\n"  /* DLOCKI_SEATS, NO_SEAT */
     "end\n";
-#define DLOCKI_INCLUDE_SEAT_OF DLOCKI_INCLUDE_MARK "\017"
 
 /* src/scripts/shared/is_unknown.lua */
 static const char dlocki_lua_is_unknown[] =
@@ -528,11 +513,10 @@ static const char dlocki_lua_is_unknown[] =
     "local function is_unknown(holder)\n"
       "return type(holder) == 'table' and not string.find(holder.err, 'WRONGTYPE')\n"
     "end\n";
-#define DLOCKI_INCLUDE_IS_UNKNOWN DLOCKI_INCLUDE_MARK "\020"
 
 /* src/scripts/extend.lua */
 static const char dlocki_lua_extend[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Makes the lease at least `expiry`, or exactly that. Never recreates the lock. */
     /* KEYS: lock; queue and fence if the fence key is used; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember */
@@ -545,7 +529,7 @@ static const char dlocki_lua_extend[] =
 
     "local holder = try('GET', lock_key)\n"
     "if holder ~= owner then\n"
-      DLOCKI_INCLUDE_IS_UNKNOWN
+      DLOCKI_INCLUDE_MARK "\020"  /* dlocki_lua_is_unknown */
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
@@ -567,7 +551,7 @@ static const char dlocki_lua_extend[] =
 
     "local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]\n"
     "if quorum_fence and quorum_fence ~= '0' then\n"
-      DLOCKI_INCLUDE_READ_CLOCK
+      DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
       "local ahead = math.max(0, math.ceil((quorum_fence - now) / 1000))\n"
@@ -575,13 +559,13 @@ static const char dlocki_lua_extend[] =
       "fence_span = fence_span + ahead\n"
     "end\n"
     "if fence_span then\n"
-      DLOCKI_INCLUDE_KEEP_FENCE
+      DLOCKI_INCLUDE_MARK "\004"  /* dlocki_lua_keep_fence */
       "keep_fence(fence_span)\n"
     "end\n"
 
     "local ends = quorum_fence and tonumber(try('ZSCORE', fence_key, 'b'))\n"
     "if not ends then return 1 end\n"
-    DLOCKI_INCLUDE_READ_CLOCK
+    DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
     "local now, no_clock = read_clock()\n"
     "if not now then return no_clock end\n"
     "local ends_in = math.floor(ends) - math.floor(now / 1000)\n"
@@ -590,7 +574,6 @@ static const char dlocki_lua_extend[] =
     "local ran = call('ZSCORE', fence_key, 't') == sum and call('ZSCORE', fence_key, 'r')\n"
     /* MARKED */
     "return {4, math.floor(sum), ends_in, ran and math.floor(now / 1000 - ran) or 0}\n";
-#define DLOCKI_INCLUDE_EXTEND DLOCKI_INCLUDE_MARK "\021"
 
 /* src/scripts/shared/label_seat.lua */
 static const char dlocki_lua_label_seat[] =
@@ -600,11 +583,10 @@ static const char dlocki_lua_label_seat[] =
       "if type(try('GET', label_key)) == 'string' then try('DEL', label_key) end\n"
       "try('HSET', label_key, seat, owner .. ' ' .. label)\n"
     "end\n";
-#define DLOCKI_INCLUDE_LABEL_SEAT DLOCKI_INCLUDE_MARK "\022"
 
 /* src/scripts/prolong.lua */
 static const char dlocki_lua_prolong[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Extend for a sharer. KEYS: lock, queue, fence; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of */
     /* the fence key. Replies as extend does. */
@@ -613,9 +595,9 @@ static const char dlocki_lua_prolong[] =
     "local expected_seat = ARGV[5] and tonumber(ARGV[5])\n"
     "local label_key = KEYS[4]\n"
 
-    DLOCKI_INCLUDE_READ_CLOCK
-    DLOCKI_INCLUDE_COMMON_FENCE
-    DLOCKI_INCLUDE_SEAT_OF
+    DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
+    DLOCKI_INCLUDE_MARK "\016"  /* dlocki_lua_common_fence */
+    DLOCKI_INCLUDE_MARK "\017"  /* dlocki_lua_seat_of */
 
     "local now, no_clock = read_clock()\n"
     "if not now then return no_clock end\n"
@@ -623,7 +605,7 @@ static const char dlocki_lua_prolong[] =
 
     "local holder = try('GET', lock_key)\n"
     "if not common_fence(holder) then\n"
-      DLOCKI_INCLUDE_IS_UNKNOWN
+      DLOCKI_INCLUDE_MARK "\020"  /* dlocki_lua_is_unknown */
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
@@ -634,7 +616,7 @@ static const char dlocki_lua_prolong[] =
 
     "local new_end = now + expiry * 1000\n"
     "if exactly or new_end > old_end then\n"
-      DLOCKI_INCLUDE_KEEP_FENCE
+      DLOCKI_INCLUDE_MARK "\004"  /* dlocki_lua_keep_fence */
       /* Removes nothing: a server that is out of memory allows it, and then also the ZADD. */
       "call('ZREM', fence_key, '')\n"
       "call('ZADD', fence_key, -new_end, owner)\n"
@@ -645,31 +627,30 @@ static const char dlocki_lua_prolong[] =
     "call('PEXPIREAT', lock_key, expires_at)\n"
 
     "if label_key and seat >= 0 then\n"
-      DLOCKI_INCLUDE_LABEL_SEAT
+      DLOCKI_INCLUDE_MARK "\022"  /* dlocki_lua_label_seat */
       "label_seat(label_key, seat, owner, label)\n"
       "try('PEXPIREAT', label_key, expires_at)\n"
     "end\n"
     "return 1\n";
-#define DLOCKI_INCLUDE_PROLONG DLOCKI_INCLUDE_MARK "\023"
 
 /* src/scripts/adopt.lua */
 static const char dlocki_lua_adopt[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Extends a given owner's lease, and replies as join does for a grant; 0: not held. */
     /* It cannot acquire a free lock, so it is harmless if it is repeated or arrives late. */
     /* KEYS: lock, queue, fence; label if there is one. */
     /* ARGV: owner, expiry, label, kind; with a fence also '' and the expiry of its key. */
-    DLOCKI_INCLUDE_READ_CLOCK
-    DLOCKI_INCLUDE_COMMON_FENCE
-    DLOCKI_INCLUDE_SEAT_OF
-    DLOCKI_INCLUDE_NEXT_FENCE
+    DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
+    DLOCKI_INCLUDE_MARK "\016"  /* dlocki_lua_common_fence */
+    DLOCKI_INCLUDE_MARK "\017"  /* dlocki_lua_seat_of */
+    DLOCKI_INCLUDE_MARK "\005"  /* dlocki_lua_next_fence */
 
     /* Each runs that script, with the keys and arguments of this one. */
     "local function extend()\n"
-      DLOCKI_INCLUDE_EXTEND
+      DLOCKI_INCLUDE_MARK "\021"  /* dlocki_lua_extend */
     "end\n"
     "local function prolong()\n"
-      DLOCKI_INCLUDE_PROLONG
+      DLOCKI_INCLUDE_MARK "\023"  /* dlocki_lua_prolong */
     "end\n"
 
     "local owner, kind, fence_span = ARGV[1], ARGV[4], ARGV[6]\n"
@@ -700,7 +681,6 @@ static const char dlocki_lua_finish_release[] =
       "if count > before then return 4 end\n"  /* HANDED_OVER */
       "return stop == 'refused' and 8 or 0\n"  /* NOT_NOTIFIED */
     "end\n";
-#define DLOCKI_INCLUDE_FINISH_RELEASE DLOCKI_INCLUDE_MARK "\024"
 
 /* src/scripts/shared/may_call.lua */
 static const char dlocki_lua_may_call[] =
@@ -711,14 +691,13 @@ static const char dlocki_lua_may_call[] =
       "local exists, may = pcall(redis.acl_check_cmd, ...)\n"
       "return exists and may\n"
     "end\n";
-#define DLOCKI_INCLUDE_MAY_CALL DLOCKI_INCLUDE_MARK "\025"
 
 /* src/scripts/shared/replica_error.lua */
 static const char dlocki_lua_replica_error[] =
     /* Returns an error reply on a replica, which may lack a lock that is held. */
     /* Without INFO, a replica shows by rejecting a write. This one changes nothing. */
     "local function replica_error()\n"
-      DLOCKI_INCLUDE_MAY_CALL
+      DLOCKI_INCLUDE_MARK "\025"  /* dlocki_lua_may_call */
       "local role = may_call(false, 'INFO', 'replication') and try('INFO', 'replication')\n"
       "if type(role) ~= 'string' then\n"
         "role = may_call(true, 'ZREM', queue_key, '') and try('ZREM', queue_key, '')\n"
@@ -727,7 +706,6 @@ static const char dlocki_lua_replica_error[] =
       "return (string.find(role, 'role:slave') or string.find(role, 'READONLY')) and\n"
         "{err = 'READONLY This server is a replica.'}\n"
     "end\n";
-#define DLOCKI_INCLUDE_REPLICA_ERROR DLOCKI_INCLUDE_MARK "\026"
 
 /* src/scripts/shared/leave_mark.lua */
 static const char dlocki_lua_leave_mark[] =
@@ -749,14 +727,13 @@ static const char dlocki_lua_leave_mark[] =
       "try('ZREM', fence_key, '')\n"
       "local added = try('ZADD', fence_key, ends, 'b', sum, 's', now_ms, 'r', sum, 't')\n"
       "if type(added) == 'table' then return added end\n"
-      DLOCKI_INCLUDE_KEEP_FENCE
+      DLOCKI_INCLUDE_MARK "\004"  /* dlocki_lua_keep_fence */
       "keep_fence(ends - now_ms + 86400000)\n"  /* DLOCKI_MARK_MS */
     "end\n";
-#define DLOCKI_INCLUDE_LEAVE_MARK DLOCKI_INCLUDE_MARK "\027"
 
 /* src/scripts/break.lua */
 static const char dlocki_lua_break[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Releases the lock, whoever holds it, and notifies the holders. One script does it all, */
     /* so they cannot change midway. KEYS: lock, queue, fence. */
     /* Replies as release does; or NOT_A_LOCK if the key may be data, unless ARGV[3] is set. */
@@ -764,12 +741,12 @@ static const char dlocki_lua_break[] =
     /* lock is still released, but the reply is that error. */
     "local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]\n"
 
-    DLOCKI_INCLUDE_READ_CLOCK
-    DLOCKI_INCLUDE_COMMON_FENCE
-    DLOCKI_INCLUDE_SERVE_QUEUE
-    DLOCKI_INCLUDE_FINISH_RELEASE
-    DLOCKI_INCLUDE_REPLICA_ERROR
-    DLOCKI_INCLUDE_LEAVE_MARK
+    DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
+    DLOCKI_INCLUDE_MARK "\016"  /* dlocki_lua_common_fence */
+    DLOCKI_INCLUDE_MARK "\014"  /* dlocki_lua_serve_queue */
+    DLOCKI_INCLUDE_MARK "\024"  /* dlocki_lua_finish_release */
+    DLOCKI_INCLUDE_MARK "\026"  /* dlocki_lua_replica_error */
+    DLOCKI_INCLUDE_MARK "\027"  /* dlocki_lua_leave_mark */
 
     /* A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes. */
     "local function looks_like_lock(value)\n"
@@ -822,21 +799,20 @@ static const char dlocki_lua_label_of[] =
       "if string.sub(stored, 1, #holder + 1) ~= holder .. ' ' then return '' end\n"
       "return string.sub(stored, #holder + 2, #holder + 1 + 64)\n"  /* TEXT_MAX */
     "end\n";
-#define DLOCKI_INCLUDE_LABEL_OF DLOCKI_INCLUDE_MARK "\030"
 
 /* src/scripts/inspect.lua */
 static const char dlocki_lua_inspect[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Reads the lock's state. KEYS: lock, queue, fence, label. Replies: */
     /*   {lease, fence, waiters, holder, label}  the lease may be NO_KEY or NO_EXPIRY */
     /*   {..., holders}        a shared lock; 1 if this user may not count them */
     /*   {..., holders, seat}  the holder of `from_seat` or the next one; NO_KEY: none */
     "local from_seat, label_key = ARGV[1], KEYS[4]\n"
 
-    DLOCKI_INCLUDE_COMMON_FENCE
-    DLOCKI_INCLUDE_LABEL_OF
-    DLOCKI_INCLUDE_MAY_CALL
-    DLOCKI_INCLUDE_REPLICA_ERROR
+    DLOCKI_INCLUDE_MARK "\016"  /* dlocki_lua_common_fence */
+    DLOCKI_INCLUDE_MARK "\030"  /* dlocki_lua_label_of */
+    DLOCKI_INCLUDE_MARK "\025"  /* dlocki_lua_may_call */
+    DLOCKI_INCLUDE_MARK "\026"  /* dlocki_lua_replica_error */
 
     "local no_master = replica_error()\n"
     "if no_master then return no_master end\n"
@@ -863,7 +839,7 @@ static const char dlocki_lua_inspect[] =
     "local stored_label = not fence and try('GET', label_key)\n"
     "local holders, seat\n"
     "if fence then\n"
-      DLOCKI_INCLUDE_READ_CLOCK
+      DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
       "holder, holders = '', may_call(true, 'ZCOUNT', fence_key, '0', '0') and\n"
@@ -879,11 +855,10 @@ static const char dlocki_lua_inspect[] =
     "if fence < 1 or fence >= 9007199254740992 then fence = 0 end\n"  /* DLOCKI_EXACT */
     "local waiters = tonumber(try('ZCARD', queue_key)) or 0\n"
     "return {lease, fence, waiters, holder, label_of(holder, stored_label), holders, seat}\n";
-#define DLOCKI_INCLUDE_INSPECT DLOCKI_INCLUDE_MARK "\031"
 
 /* src/scripts/clients.lua */
 static const char dlocki_lua_clients[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Describes a lock, its sharers and its waiters. KEYS: lock, queue, fence, label. */
     /* ARGV: the first seat to list, and the most sharers and waiters, in one string. */
     /* Replies with lines: */
@@ -895,15 +870,15 @@ static const char dlocki_lua_clients[] =
     /* The sharers and waiters that this user may not read are left out. */
     "local first_seat, most = string.match(ARGV[1], '(%d+) (%d+)')\n"
     "local function inspect(ARGV)\n"  /* luacheck: no unused args */
-      DLOCKI_INCLUDE_INSPECT
+      DLOCKI_INCLUDE_MARK "\031"  /* dlocki_lua_inspect */
     "end\n"
     "local lock = inspect({})\n"
     "if lock.err then return lock end\n"
 
-    DLOCKI_INCLUDE_READ_CLOCK
-    DLOCKI_INCLUDE_PARSE_TICKET
-    DLOCKI_INCLUDE_LABEL_OF
-    DLOCKI_INCLUDE_MAY_CALL
+    DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
+    DLOCKI_INCLUDE_MARK "\003"  /* dlocki_lua_parse_ticket */
+    DLOCKI_INCLUDE_MARK "\030"  /* dlocki_lua_label_of */
+    DLOCKI_INCLUDE_MARK "\025"  /* dlocki_lua_may_call */
 
     "local lines = {}\n"
     "local function add(format, ...)\n"
@@ -978,11 +953,10 @@ static const char dlocki_lua_count_sharers[] =
       "if type(count) == 'table' then return nil, count end\n"
       "return count\n"
     "end\n";
-#define DLOCKI_INCLUDE_COUNT_SHARERS DLOCKI_INCLUDE_MARK "\032"
 
 /* src/scripts/join.lua */
 static const char dlocki_lua_join[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Acquire for a sharer. KEYS: lock, queue, fence; label if ARGV[7] has one for a seat. */
     /* Replies as acquire does, but always with a fence. A grant has the seat as its fifth */
     /* value, and a plain fence means seat 0 or none. If the lock is busy, `lease` is the one */
@@ -993,11 +967,11 @@ static const char dlocki_lua_join[] =
     "local limit = ARGV[5] or ''\n"  /* of holders; '': any number */
     "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */
 
-    DLOCKI_INCLUDE_READ_CLOCK
-    DLOCKI_INCLUDE_COMMON_FENCE
-    DLOCKI_INCLUDE_FITS
-    DLOCKI_INCLUDE_NEXT_FENCE
-    DLOCKI_INCLUDE_ADD_SHARER
+    DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
+    DLOCKI_INCLUDE_MARK "\016"  /* dlocki_lua_common_fence */
+    DLOCKI_INCLUDE_MARK "\012"  /* dlocki_lua_fits */
+    DLOCKI_INCLUDE_MARK "\005"  /* dlocki_lua_next_fence */
+    DLOCKI_INCLUDE_MARK "\007"  /* dlocki_lua_add_sharer */
 
     "local now, failure = read_clock()\n"
     "if not now then return failure end\n"
@@ -1014,14 +988,14 @@ static const char dlocki_lua_join[] =
       "local scores = call('ZMSCORE', fence_key, 'f', owner)\n"
       "local left = scores[2] and math.floor((-scores[2] - now) / 1000)\n"
       "if left and left >= 0 then\n"  /* granted earlier */
-        DLOCKI_INCLUDE_SEAT_OF
+        DLOCKI_INCLUDE_MARK "\017"  /* dlocki_lua_seat_of */
         "return {1, fence + 0, left, now + 0, seat_of(owner)}\n"  /* GRANTED */
       "end\n"
       /* Without f, the list of sharers was lost. A reader with no queue ahead needs no */
       /* exact count. One in 16 counts anyway, so that dead readers are removed. */
       "count = scores[1] and 1 or 0\n"
       "if count > 0 and (queued or limit ~= '' or string.sub(owner, -1) == '0') then\n"
-        DLOCKI_INCLUDE_COUNT_SHARERS
+        DLOCKI_INCLUDE_MARK "\032"  /* dlocki_lua_count_sharers */
         "count, failure = count_sharers(now)\n"
         "if not count then return failure end\n"
       "end\n"
@@ -1030,7 +1004,7 @@ static const char dlocki_lua_join[] =
     /* Waiters come first. If the caller's ticket has vanished, it is put back meanwhile, */
     /* so that it is not overtaken. */
     "if may_join and queued then\n"
-      DLOCKI_INCLUDE_SERVE_QUEUE
+      DLOCKI_INCLUDE_MARK "\014"  /* dlocki_lua_serve_queue */
       "local ticket = owner .. ' ' .. expiry .. ' s' .. limit\n"
       "local restored = kind ~= '' and old_score and\n"
         "try('ZADD', queue_key, 'LT', old_score, ticket) == 1\n"
@@ -1063,11 +1037,11 @@ static const char dlocki_lua_join[] =
       /* the winner may share the lock */
       "if not seat then return refusal or {2} end\n"  /* ASK_AGAIN */
       "if fence_span and count > 0 then\n"  /* the first sharer may have set a shorter one */
-        DLOCKI_INCLUDE_KEEP_FENCE
+        DLOCKI_INCLUDE_MARK "\004"  /* dlocki_lua_keep_fence */
         "keep_fence(fence_span)\n"
       "end\n"
       "if KEYS[4] then\n"
-        DLOCKI_INCLUDE_LABEL_SEAT
+        DLOCKI_INCLUDE_MARK "\022"  /* dlocki_lua_label_seat */
         "label_seat(KEYS[4], seat, owner, ARGV[7])\n"
         "try('PEXPIRE', KEYS[4], call('PTTL', lock_key))\n"
       "end\n"
@@ -1076,7 +1050,7 @@ static const char dlocki_lua_join[] =
       "return {1, fence, expiry + 0, now + 0, seat}\n"  /* GRANTED */
     "end\n"
 
-    DLOCKI_INCLUDE_REPLY_BUSY
+    DLOCKI_INCLUDE_MARK "\015"  /* dlocki_lua_reply_busy */
     "local shortest = count > 0 and\n"
       "call('ZRANGE', fence_key, count - 1, count - 1, 'WITHSCORES')[2]\n"
     "local lease = shortest and math.max(0, math.ceil((-shortest - now) / 1000)) or\n"
@@ -1085,7 +1059,7 @@ static const char dlocki_lua_join[] =
 
 /* src/scripts/once.lua */
 static const char dlocki_lua_once[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Extends an exclusive lock, and then counts an attempt at a job, or records it as done. */
     /* KEYS: lock, queue, fence, the running job, the job's record; label if there is one. */
     /* ARGV: as for extend, but the fourth is 'begin MS' or 'finish MS': how long to remember. */
@@ -1099,7 +1073,7 @@ static const char dlocki_lua_once[] =
     "end\n"
 
     "local function extend()\n"
-      DLOCKI_INCLUDE_EXTEND
+      DLOCKI_INCLUDE_MARK "\021"  /* dlocki_lua_extend */
     "end\n"
     "local held = extend()\n"
     "if held ~= 1 then return held end\n"
@@ -1129,7 +1103,7 @@ static const char dlocki_lua_trim_fence[] =
     /* only `keep` more. It is left alone if it holds more than the fence, or if another */
     /* client has asked for a longer time. A failure must not stop the release. */
     "local function trim_fence(keep)\n"
-      DLOCKI_INCLUDE_READ_CLOCK
+      DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
       "local now, fence = read_clock(), tonumber(try('ZSCORE', fence_key, 'f'))\n"
       "local lease = tonumber(try('PTTL', lock_key))\n"
       "if not (now and fence and lease) or try('ZCARD', fence_key) ~= 1 then return end\n"
@@ -1139,11 +1113,10 @@ static const char dlocki_lua_trim_fence[] =
         "try('PEXPIRE', fence_key, span)\n"
       "end\n"
     "end\n";
-#define DLOCKI_INCLUDE_TRIM_FENCE DLOCKI_INCLUDE_MARK "\033"
 
 /* src/scripts/release.lua */
 static const char dlocki_lua_release[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Gives up the caller's lock and ticket. KEYS: lock, queue, fence; label if it has one. */
     /* Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED. */
     /* Fails if the lock cannot be read, or if the owner did not hold it and the ticket */
@@ -1160,8 +1133,8 @@ static const char dlocki_lua_release[] =
     "if holder == owner then\n"
       "flags = flags + 1\n"  /* WAS_HELD */
     "else\n"
-      DLOCKI_INCLUDE_IS_UNKNOWN
-      DLOCKI_INCLUDE_COMMON_FENCE
+      DLOCKI_INCLUDE_MARK "\020"  /* dlocki_lua_is_unknown */
+      DLOCKI_INCLUDE_MARK "\016"  /* dlocki_lua_common_fence */
       "if is_unknown(holder) then return holder end\n"
       "local not_held = type(removed) == 'table' and removed or flags\n"
       "fence = common_fence(holder)\n"
@@ -1173,7 +1146,7 @@ static const char dlocki_lua_release[] =
         "call('ZRANGE', fence_key, '0', '0')[1] ~= owner\n"
       "local seat = (-1)\n"  /* NO_SEAT */
       "if may_have_queue and may_have_seat then\n"
-        DLOCKI_INCLUDE_SEAT_OF
+        DLOCKI_INCLUDE_MARK "\017"  /* dlocki_lua_seat_of */
         "seat = seat_of(owner)\n"
       "end\n"
       "local held = call('ZREM', fence_key, owner, string.sub(owner, 5)) > 0\n"
@@ -1202,28 +1175,28 @@ static const char dlocki_lua_release[] =
     "if not popped or not popped[1] then\n"
       "if others_hold then return flags end\n"
       "if fence_keep then\n"
-        DLOCKI_INCLUDE_TRIM_FENCE
+        DLOCKI_INCLUDE_MARK "\033"  /* dlocki_lua_trim_fence */
         "trim_fence(fence_keep)\n"
       "end\n"
       "call('DEL', lock_key)\n"
       "return flags\n"
     "end\n"
 
-    DLOCKI_INCLUDE_READ_CLOCK
+    DLOCKI_INCLUDE_MARK "\002"  /* dlocki_lua_read_clock */
     "local now = read_clock()\n"
     "local before, sharers = 0, nil\n"
     "if others_hold then\n"
-      DLOCKI_INCLUDE_COUNT_SHARERS
+      DLOCKI_INCLUDE_MARK "\032"  /* dlocki_lua_count_sharers */
       "before = now and count_sharers(now)\n"
       "if not before then now, before = nil, 1 end\n"  /* keep the lock, and grant nothing */
       "sharers = {count = before, fence = fence, freed_seat = freed_seat}\n"
     "end\n"
 
-    DLOCKI_INCLUDE_SERVE_QUEUE
+    DLOCKI_INCLUDE_MARK "\014"  /* dlocki_lua_serve_queue */
     /* DLOCKI_DEAD_RELEASE */
     "local stop, count, inbox = serve_queue(popped, 1024, now, sharers)\n"
     "if stop == 'taken' then return flags + 4 end\n"  /* HANDED_OVER */
-    DLOCKI_INCLUDE_FINISH_RELEASE
+    DLOCKI_INCLUDE_MARK "\024"  /* dlocki_lua_finish_release */
     "return flags + finish_release(stop, before, count, inbox)\n";
 
 /* src/scripts/shared/lock_test.lua */
@@ -1232,7 +1205,7 @@ static const char dlocki_lua_lock_test[] =
     /* function also takes keys of other types. Reading a value counts as a use of its key, and */
     /* misleads eviction. So unless `is_untouched`, tests that do not count come first. */
     "local function lock_test(is_untouched)\n"
-      DLOCKI_INCLUDE_MAY_CALL
+      DLOCKI_INCLUDE_MARK "\025"  /* dlocki_lua_may_call */
       "local function expires(key) return call('PTTL', key) >= 0 end\n"
       "local function has_owner(key)\n"
         "local value = call('GETRANGE', key, '0', '36') or ''\n"  /* DLOCKI_OWNER_LENGTH */
@@ -1268,11 +1241,10 @@ static const char dlocki_lua_lock_test[] =
         "return has_owner(key)\n"
       "end, takes_any_type\n"
     "end\n";
-#define DLOCKI_INCLUDE_LOCK_TEST DLOCKI_INCLUDE_MARK "\034"
 
 /* src/scripts/scan.lua */
 static const char dlocki_lua_scan[] =
-    DLOCKI_INCLUDE_PRELUDE
+    DLOCKI_INCLUDE_MARK "\001"  /* dlocki_lua_prelude */
     /* Searches a part of the server's keys for held locks. It has no KEYS, because it finds */
     /* them. ARGV: a literal prefix joined to a pattern, and these words in one string: */
     /*   the lengths of the longest key and of the prefix; the number of a cluster's masters, */
@@ -1281,8 +1253,8 @@ static const char dlocki_lua_scan[] =
     /* Replies {both cursors, 'k' .. key, ...} without the prefix, and with percent codes for */
     /* control bytes and '%'; or with one word: offer, denied, long or moving. */
     /* Only the keys that this user may not use are left out. Any other error is a failure. */
-    DLOCKI_INCLUDE_MAY_CALL
-    DLOCKI_INCLUDE_LOCK_TEST
+    DLOCKI_INCLUDE_MARK "\025"  /* dlocki_lua_may_call */
+    DLOCKI_INCLUDE_MARK "\034"  /* dlocki_lua_lock_test */
     "local longest, prefix_length, masters, way, cursor, helper_cursor =\n"
       "string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%S+) (%S+)')\n"
     "local prefix = string.sub(ARGV[1], 1, prefix_length)\n"
