@@ -12,10 +12,6 @@
 static void dlocki_url_trim(dlocki_part *text)
 {
     static const char *const around[][2] = {
-        {" ", NULL},
-        {"\t", NULL},
-        {"\r", NULL},
-        {"\n", NULL},
         {"\xef\xbb\xbf", NULL},   /* the byte-order mark */
         {"\xc2\xa0", NULL},       /* no-break space */
         {"\xe2\x80\x8b", NULL},   /* zero-width space */
@@ -31,9 +27,10 @@ static void dlocki_url_trim(dlocki_part *text)
     while (i < sizeof around / sizeof around[0]) {
         const char *before = around[i][0];
         const char *behind = around[i][1];
-        bool found = behind != NULL
-                         ? dlocki_strip(text, before, behind)
-                         : dlocki_strip(text, before, "") || dlocki_strip(text, "", before);
+        bool found;
+        *text = dlocki_unpadded(*text);
+        found = behind != NULL ? dlocki_strip(text, before, behind)
+                               : dlocki_strip(text, before, "") || dlocki_strip(text, "", before);
         i = found ? 0 : i + 1;
     }
 }
