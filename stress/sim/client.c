@@ -1,8 +1,10 @@
 /* What the programs do: take locks, hold them, extend them, give them back, in all the ways that
  * dlock.h has. Each client has a stack of its own, so that blocking calls can be what they are: its
  * kernel lets the world go on while it waits. */
+#undef _FORTIFY_SOURCE   /* it forbids a jump to another stack */
 #include "stress/sim/world.h"
 
+#include <setjmp.h>
 #include <string.h>
 #include <ucontext.h>
 
@@ -12,8 +14,11 @@ enum { STACK_SIZE = 256 * 1024, SLOW_MS = 3000 };
  * than a life has steps. */
 #define LONG_WORK (1000 * SECOND)
 
-static ucontext_t scheduler;
+/* swapcontext makes a system call, so only the first switch to a client's stack uses it. */
 static ucontext_t contexts[CLIENTS];
+static bool has_run[CLIENTS];
+static jmp_buf scheduler;
+static jmp_buf yields[CLIENTS];
 static _Alignas(16) char stacks[CLIENTS][STACK_SIZE];
 static struct client *entering;
 
@@ -552,6 +557,7 @@ void client_begin(struct world *world, int number)
     context->uc_stack.ss_size = STACK_SIZE;
     context->uc_link = NULL;
     makecontext(context, client_enter_stack, 0);
+    has_run[number] = false;
     tell(world, "client %d begins, with %d locks at a time, and %s%s%s", number, client->hand_count,
          client->blocks ? "blocks" : "has a loop",
          client->no_epoch ? "; it may not read epochs" : "",
@@ -573,15 +579,24 @@ void client_kill(struct client *client)
 
 void client_run(struct client *client)
 {
+    static ucontext_t unused;
     entering = client;
     client->lag_us = pick(client->world, 100);
     client_enter(client);
-    (void)swapcontext(&scheduler, &contexts[client->number]);
+    if (_setjmp(scheduler) == 0) {
+        if (has_run[client->number]) {
+            _longjmp(yields[client->number], 1);
+        }
+        has_run[client->number] = true;
+        (void)swapcontext(&unused, &contexts[client->number]);
+    }
     client_enter(NULL);
     client_look(client);
 }
 
 void client_yield(struct client *client)
 {
-    (void)swapcontext(&contexts[client->number], &scheduler);
+    if (_setjmp(yields[client->number]) == 0) {
+        _longjmp(scheduler, 1);
+    }
 }
