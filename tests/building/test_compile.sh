@@ -74,7 +74,7 @@ suite() {
     works "$cxx: using namespace dlock brings no new name" using_namespace.cc
 
     flags='-fno-exceptions -fno-rtti'
-    works "$cxx: $flags" no_exceptions.cc
+    works "$cxx: $flags" unit_with.cc no_exceptions.cc
     works "$cxx: $flags, the C++ layer" unit_with.cc layer.cc
 
     flags=-DDLOCK_NO_THREADS

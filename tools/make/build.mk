@@ -41,6 +41,9 @@ check-fuzz_LINKER = $(check-asan_LINKER)
 hiredis_FLAGS := $(debug_FLAGS) -Ibuild/matrix/hiredis/usr/include
 hiredis_LIBS = $(wildcard build/matrix/hiredis/usr/lib/*/libhiredis.so)
 
+# With huge pages for glibc's malloc, clang-tidy and clang++ take a tenth less time.
+build/% lint/%: export GLIBC_TUNABLES ?= glibc.malloc.hugetlb=1
+
 # --- programs ----------------------------------------------------------------------------------
 
 # $(call WITH_USES,names): these names, and all that they use, directly or not.

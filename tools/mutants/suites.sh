@@ -17,8 +17,8 @@ known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
         sentinels sim_shared sim_cluster sim_quorum sim_healing sim_planned \
         "$here"/tests/live/*.c cxx lua54 unload kqueue replay mutex compile standards guest; do
-        suite=$(basename "$file" .c)
-        echo "${suite#test_}"
+        suite=${file##*/test_}
+        echo "${suite%.c}"
     done
 }
 
@@ -73,8 +73,8 @@ link() {
     program=$1
     shift
     # shellcheck disable=SC2086 # libraries are words
-    compile -o "$program" "$@" "$work"/*.o "${model:-$work/model/5.1.o}" -lcmocka $hiredis_libs \
-        $tls_libs $lua_libs -lm -lpthread
+    compile -o "$program" "$@" "$work"/*.o "${model:-$work/model/5.1.o}" -Wl,--as-needed \
+        -lcmocka $hiredis_libs $tls_libs $lua_libs -lm -lpthread
 }
 
 # build_shared PART: in the planted copy, compiles one of the things that most suites link.

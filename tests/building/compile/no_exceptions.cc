@@ -1,6 +1,5 @@
 /* The guard for programs that are built without exceptions and without RTTI: all of it but lock(),
  * which throws. */
-#define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
 #include "calls.h"
