@@ -5,7 +5,7 @@
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
 unset MAKEFLAGS MAKELEVEL GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE
-export CFLAGS=-O0 # the command is built twice
+export CFLAGS='-O0 -g0' # the command is built twice
 version=$(sed 's/.* - v//; s/ .*//; q' dlock.h)
 
 # does WHAT COMMANDS: they succeed, one after the other.

@@ -49,6 +49,7 @@ static void *take(struct pool *pool, size_t size)
     block = pool->free[size_log];
     if (block != NULL) {
         pool->free[size_log] = block->next;
+        __builtin_prefetch(block->next);   /* Lua's garbage is larger than the cache */
     } else {
         size_t whole = (size_t)1 << size_log;
         if (whole > pool->left) {
