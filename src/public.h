@@ -122,7 +122,7 @@ enum dlock_code { DLOCK_CODES(DLOCK_CODE) };
  * any, and never contains a password, an owner, or text that a server sent. */
 typedef struct dlock_error {
     int code;       /* enum dlock_code                                          */
-    int node;       /* index of the server, from 0; -1 = not about one server   */
+    int node;       /* index of the server (a quorum's URL); -1 = not about one */
     int os_errno;   /* the system's errno; 0 = none                             */
     char text[256];
 } dlock_error;
