@@ -87,6 +87,12 @@ static void dlocki_end(void *context, int fd)
     (void)shutdown(fd, SHUT_RDWR);
 }
 
+#define DLOCKI_CONTEXT_SIZE 0
+#define DLOCKI_WAKES_LAG false
+#define dlocki_context_open NULL
+#define dlocki_context_close NULL
+#endif
+
 static const dlocki_kernel dlocki_system = {
     dlocki_now,
     dlocki_random,
@@ -115,9 +121,8 @@ static const dlocki_kernel dlocki_system = {
     dlocki_lookup_collect,
     dlocki_lookup_drop,
     dlocki_identify,
-    0,
-    NULL,
-    NULL,
-    false,
+    DLOCKI_CONTEXT_SIZE,
+    dlocki_context_open,
+    dlocki_context_close,
+    DLOCKI_WAKES_LAG,
 };
-#endif

@@ -273,12 +273,6 @@ static void dlocki_abort(void *context, int fd)
 #endif
 }
 
-static int dlocki_wake_fd(void *context)
-{
-    (void)context;
-    return -ENOSYS;
-}
-
 static int dlocki_set_open(void *context)
 {
     const unsigned plugs = dlocki_plug();
@@ -345,5 +339,13 @@ static int dlocki_wake_pair(void *context, int fds[2])
     dlocki_socket_prepare(fds[0]);
     dlocki_socket_prepare(fds[1]);
     return 0;
+}
+#endif
+
+#if defined(DLOCKI_BSD) || defined(_WIN32)   /* only Linux has eventfd */
+static int dlocki_wake_fd(void *context)
+{
+    (void)context;
+    return -ENOSYS;
 }
 #endif

@@ -1,15 +1,14 @@
-/* The table of system calls on Windows, which has no fork(). */
+/* The remaining entries for the table of system calls on Windows, which has no fork(). */
 #pragma once
 #include "base/config.h"
 #include "base/kernel.h"
 #include "base/threads.h"
 #include "base/system.h"
-#include "base/lookups.h"
 #include "windows/sockets.h"
 #include "windows/polls.h"
 #include "windows/set.h"
 
-static bool dlocki_windows_open(void *context)
+static bool dlocki_context_open(void *context)
 {
     dlocki_windows *windows = (dlocki_windows *)context;
     dlocki_mutex_open(&windows->polls.mutex);
@@ -17,7 +16,7 @@ static bool dlocki_windows_open(void *context)
     return dlocki_network_begin();
 }
 
-static void dlocki_windows_close(void *context)
+static void dlocki_context_close(void *context)
 {
     (void)context;
     dlocki_network_end();
@@ -35,36 +34,10 @@ static void dlocki_close_fd(void *context, int fd)
     dlocki_mutex_unlock(&windows->polls.mutex);
 }
 
-static const dlocki_kernel dlocki_system = {
-    dlocki_now,
-    dlocki_random,
-    dlocki_pid,
-    dlocki_wake_fd,
-    dlocki_resolve,
-    dlocki_connect,
-    dlocki_connected,
-    dlocki_send,
-    dlocki_receive,
-    dlocki_close_fd,
-    dlocki_wait_fds,
-    dlocki_set_open,
-    dlocki_set_watch,
-    NULL,   /* timer_open */
-    dlocki_timer_set,
-    NULL,   /* end, mark_open and mark_close are for fork() */
-    NULL,
-    NULL,
-    1,
-    dlocki_abort,
-    dlocki_wake_pair,
-    dlocki_set_refresh,
-    NULL,   /* is_inherited */
-    dlocki_lookup_begin,
-    dlocki_lookup_collect,
-    dlocki_lookup_drop,
-    dlocki_identify,
-    sizeof(dlocki_windows),
-    dlocki_windows_open,
-    dlocki_windows_close,
-    true,   /* wakes_lag */
-};
+#define DLOCKI_CONTEXT_SIZE sizeof(dlocki_windows)
+#define DLOCKI_WAKES_LAG true
+#define dlocki_timer_open NULL
+#define dlocki_end NULL   /* these four are for fork() */
+#define dlocki_mark_open NULL
+#define dlocki_mark_close NULL
+#define dlocki_fd_is_inherited NULL

@@ -139,12 +139,6 @@ static int dlocki_wait_fds(void *context, dlocki_pollfd *fds, int count, int tim
 
 /* --- wakers: TCP on loopback, because a firewall that drops UDP would lose wake-ups silently */
 
-static int dlocki_wake_fd(void *context)
-{
-    (void)context;
-    return -ENOSYS;
-}
-
 static bool dlocki_pair_await(void *context, int fd, short events, int64_t until)
 {
     dlocki_pollfd entry = {0, 0, 0};
