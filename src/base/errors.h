@@ -30,10 +30,8 @@ static void dlocki_make_printable(char *c)
     }
 }
 
-static bool dlocki_say(dlock_error *error, int code, int os_errno, const char *format, ...)
-    DLOCKI_ATTRIBUTE((format(DLOCKI_PRINTF, 4, 5)));
-
 /* Fills in an error. Always returns false, for use in a return statement. */
+DLOCKI_ATTRIBUTE((format(DLOCKI_PRINTF, 4, 5)))
 static bool dlocki_say(dlock_error *error, int code, int os_errno, const char *format, ...)
 {
     va_list arguments;
@@ -67,9 +65,7 @@ static void dlocki_say_ok(dlock_error *error)
 }
 
 /* Appends to the text of an error, and truncates it if necessary. */
-static void dlocki_append(dlock_error *error, const char *format, ...)
-    DLOCKI_ATTRIBUTE((format(DLOCKI_PRINTF, 2, 3)));
-
+DLOCKI_ATTRIBUTE((format(DLOCKI_PRINTF, 2, 3)))
 static void dlocki_append(dlock_error *error, const char *format, ...)
 {
     size_t used = strlen(error->text);

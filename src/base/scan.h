@@ -52,15 +52,19 @@ static inline void dlocki_hex(const unsigned char *bytes, char ten, char *to)
     }
 }
 
+/* ASCII only, whatever the locale is. */
+static char dlocki_lower(char c)
+{
+    return c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
+}
+
 static int dlocki_hex_value(char c)
 {
+    const char low = dlocki_lower(c);
     if (c >= '0' && c <= '9') {
         return c - '0';
     }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+    return low >= 'a' && low <= 'f' ? low - 'a' + 10 : -1;
 }
 
 /* Does the part contain a %XX escape? */
@@ -144,12 +148,6 @@ static const char *dlocki_seek(dlocki_part part, const char *wanted)
         part.from++;
     }
     return part.from;
-}
-
-/* ASCII only, whatever the locale is. */
-static char dlocki_lower(char c)
-{
-    return c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
 }
 
 /* Skips leading letters, digits and characters in `others`. */

@@ -4,6 +4,52 @@
 #pragma once
 #include "base/config.h"
 
+/* dlock's own threads block all signals, except while they run the program's code. */
+#if defined(DLOCK_NO_THREADS) || defined(_WIN32)
+typedef int dlocki_signals;
+#define dlocki_signals_read(mask) ((void)(mask))
+#define dlocki_signals_block(kept) ((void)(kept))
+#define dlocki_signals_restore(mask) ((void)(mask))
+#else
+typedef sigset_t dlocki_signals;
+#define dlocki_signals_read(mask) (void)pthread_sigmask(SIG_BLOCK, NULL, mask)
+
+static void dlocki_signals_block(dlocki_signals *kept)
+{
+    sigset_t all;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, kept);
+}
+
+#ifdef __clang__
+#pragma clang diagnostic push
+#pragma clang diagnostic ignored "-Wdisabled-macro-expansion"   /* glibc's sa_handler */
+#endif
+static bool dlocki_has_no_handler(int number)
+{
+    struct sigaction action;
+    return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_DFL;
+}
+#ifdef __clang__
+#pragma clang diagnostic pop
+#endif
+
+/* Without a handler, these signals are pending only if every thread blocks them. So the program has
+ * blocked them since this thread started, as for sigwait(), and unblocking would end it. */
+static void dlocki_signals_restore(dlocki_signals *mask)
+{
+    static const int fatal[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM};
+    sigset_t pending;
+    size_t i = sigpending(&pending) == 0 ? sizeof fatal / sizeof *fatal : 0;
+    while (i-- > 0) {
+        if (sigismember(&pending, fatal[i]) == 1 && dlocki_has_no_handler(fatal[i])) {
+            (void)sigaddset(mask, fatal[i]);
+        }
+    }
+    (void)pthread_sigmask(SIG_SETMASK, mask, NULL);
+}
+#endif
+
 #ifdef DLOCK_NO_THREADS
 typedef int dlocki_mutex;
 typedef int dlocki_condition;
@@ -50,11 +96,9 @@ typedef pthread_t dlocki_thread;
 /* The new thread blocks all signals, so that they go to the program's own threads. */
 static int dlocki_thread_open(void *argument, dlocki_thread *thread, void *(*run)(void *))
 {
-    sigset_t all;
     sigset_t kept;
     int failed;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &kept);
+    dlocki_signals_block(&kept);
     failed = pthread_create(thread, NULL, run, argument);
     (void)pthread_sigmask(SIG_SETMASK, &kept, NULL);
     return failed;
@@ -128,52 +172,6 @@ typedef sem_t dlocki_semaphore;
     } while (sem_wait(semaphore) != 0)   /* EINTR */
 #define dlocki_semaphore_post(semaphore) (void)sem_post(semaphore)
 #endif
-#endif
-
-/* dlock's own threads block all signals, except while they run the program's code. */
-#if defined(DLOCK_NO_THREADS) || defined(_WIN32)
-typedef int dlocki_signals;
-#define dlocki_signals_read(mask) ((void)(mask))
-#define dlocki_signals_block(kept) ((void)(kept))
-#define dlocki_signals_restore(mask) ((void)(mask))
-#else
-typedef sigset_t dlocki_signals;
-#define dlocki_signals_read(mask) (void)pthread_sigmask(SIG_BLOCK, NULL, mask)
-
-static void dlocki_signals_block(dlocki_signals *kept)
-{
-    sigset_t all;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, kept);
-}
-
-#ifdef __clang__
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-Wdisabled-macro-expansion"   /* glibc's sa_handler */
-#endif
-static bool dlocki_has_no_handler(int number)
-{
-    struct sigaction action;
-    return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_DFL;
-}
-#ifdef __clang__
-#pragma clang diagnostic pop
-#endif
-
-/* Without a handler, these signals are pending only if every thread blocks them. So the program has
- * blocked them since this thread started, as for sigwait(), and unblocking would end it. */
-static void dlocki_signals_restore(dlocki_signals *mask)
-{
-    static const int fatal[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM};
-    sigset_t pending;
-    size_t i = sigpending(&pending) == 0 ? sizeof fatal / sizeof *fatal : 0;
-    while (i-- > 0) {
-        if (sigismember(&pending, fatal[i]) == 1 && dlocki_has_no_handler(fatal[i])) {
-            (void)sigaddset(mask, fatal[i]);
-        }
-    }
-    (void)pthread_sigmask(SIG_SETMASK, mask, NULL);
-}
 #endif
 
 #ifdef DLOCKI_MSVC

@@ -141,9 +141,7 @@ static int dlocki_wait_fds(void *context, dlocki_pollfd *fds, int count, int tim
 
 static bool dlocki_pair_await(void *context, int fd, short events, int64_t until)
 {
-    dlocki_pollfd entry = {0, 0, 0};
-    entry.fd = fd;
-    entry.events = events;
+    dlocki_pollfd entry = {fd, events, 0};
     while (dlocki_wait_fds(context, &entry, 1, DLOCKI_WAIT_MAX_MS) == 0 &&
            dlocki_now(context) < until) {
     }
