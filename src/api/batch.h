@@ -118,18 +118,6 @@ static void dlocki_batch_call(dlock_factory *factory, const dlocki_batch *batch,
     }
 }
 
-/* The factory of a handle's lock, only to be compared; NULL = none. */
-static const dlock_factory *dlocki_factory_of(const dlock_lock *handle)
-{
-    const dlock_factory *factory = NULL;
-    dlocki_visit visit;
-    if (dlocki_visit_begin(handle, &visit) == DLOCKI_NAMES_RECORD) {
-        factory = visit.gate->life->factory;
-        dlocki_gate_leave(visit.gate);
-    }
-    return factory;
-}
-
 static bool dlocki_key_precedes(const dlocki_record *one, const dlocki_record *other)
 {
     int order =

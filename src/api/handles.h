@@ -107,6 +107,18 @@ static inline int dlocki_visit_begin(const dlock_lock *handle, dlocki_visit *vis
     return dlocki_gate_visit(gate, epoch);
 }
 
+/* The factory of a handle's lock, only to be compared; NULL = none. */
+static const dlock_factory *dlocki_factory_of(const dlock_lock *handle)
+{
+    const dlock_factory *factory = NULL;
+    dlocki_visit visit;
+    if (dlocki_visit_begin(handle, &visit) == DLOCKI_NAMES_RECORD) {
+        factory = visit.gate->life->factory;
+        dlocki_gate_leave(visit.gate);
+    }
+    return factory;
+}
+
 /* Is on_lost running for the handle's lock, or for one that on_lost has taken out of the handle? */
 static bool dlocki_is_told(const dlock_factory *factory, const dlock_lock *handle)
 {
@@ -302,15 +314,13 @@ DLOCK_DEF void dlock_forget(dlock_lock *lock)
  * has no seal, and so counts as empty. */
 static const char *dlocki_target_clear(dlock_lock *to, const dlock_lock *from)
 {
-    dlocki_visit visit;
     if (to == NULL) {
         return "The target of the move is NULL.";
     }
     (void)dlocki_on_lost_await_at(&to->_teller, to);
-    if (to == from || dlocki_visit_begin(to, &visit) != DLOCKI_NAMES_RECORD) {
+    if (to == from || dlocki_factory_of(to) == NULL) {
         return NULL;
     }
-    dlocki_gate_leave(visit.gate);
     if (dlocki_load(&to->_claim) != DLOCKI_CLAIM_FREE) {
         return "The target of the move has a pending call.";
     }

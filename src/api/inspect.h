@@ -12,13 +12,15 @@
 #include "api/verbs.h"
 
 /* Runs an inspect, a break or a query on a temporary handle. */
-static bool dlocki_perform_alone(dlocki_request request, size_t key_length, dlock_error *error)
+static bool dlocki_perform_alone(dlock_factory *factory, const char *key, size_t key_length,
+                                 int call, const dlocki_subject *subject, dlock_error *error)
 {
     dlock_lock lock = DLOCK_INIT;
     dlock_options options = DLOCK_INIT;
+    dlocki_request request = dlocki_key_request(call, factory, key, &options);
     bool answer;
     options.key_length = key_length;
-    request.options = &options;
+    request.subject = subject;
     answer = dlocki_perform(&lock, &request);
     if (dlocki_is_inherited(&lock._factory)) {
         return dlocki_say_argument(error, DLOCKI_SAYS_FORKED);
@@ -33,18 +35,15 @@ static bool dlocki_perform_alone(dlocki_request request, size_t key_length, dloc
 static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_length, int call,
                             dlocki_query *query, dlock_error *error)
 {
-    dlocki_request request = dlocki_key_request(call, factory, key, NULL);
     dlocki_subject subject = DLOCK_INIT;
     subject.query = query;
-    request.subject = &subject;
-    return dlocki_perform_alone(request, key_length, error);
+    return dlocki_perform_alone(factory, key, key_length, call, &subject, error);
 }
 
 /* `seat` -1: the whole lock. `cause` is as in a subject. */
 static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_length, int32_t seat,
                            dlock_info *info, dlock_error *error, int *cause)
 {
-    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, NULL);
     dlocki_subject subject = DLOCK_INIT;
     dlock_info seen;
     dlock_error unwanted;
@@ -53,8 +52,7 @@ static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_l
     subject.info = &seen;
     subject.seat = seat;
     subject.cause = cause;
-    request.subject = &subject;
-    held = dlocki_perform_alone(request, key_length, why);
+    held = dlocki_perform_alone(factory, key, key_length, DLOCKI_EVENT_INSPECT, &subject, why);
     if (info != NULL && why->code == DLOCK_OK) {
         *info = seen;
     }
@@ -83,11 +81,9 @@ DLOCK_DEF bool dlock_break(dlock_factory *factory, const char *key, size_t key_l
 DLOCK_DEF bool dlock_break_force(dlock_factory *factory, const char *key, size_t key_length,
                                  dlock_error *error)
 {
-    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_BREAK, factory, key, NULL);
     dlocki_subject subject = DLOCK_INIT;
     subject.forces = true;
-    request.subject = &subject;
-    return dlocki_perform_alone(request, key_length, error);
+    return dlocki_perform_alone(factory, key, key_length, DLOCKI_EVENT_BREAK, &subject, error);
 }
 
 DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,

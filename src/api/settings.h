@@ -12,12 +12,9 @@
 
 static bool dlocki_config_check(const dlock_config *config, dlock_error *error)
 {
-    const char *secrets[4];
+    const char *const secrets[] = {config->username, config->password, config->sentinel_username,
+                                   config->sentinel_password};
     size_t i;
-    secrets[0] = config->username;
-    secrets[1] = config->password;
-    secrets[2] = config->sentinel_username;
-    secrets[3] = config->sentinel_password;
     if (config->connect_timeout_ms < 0 || config->command_timeout_ms < 0 ||
         config->replicas_timeout_ms < 0) {
         return dlocki_say_argument(error, "A timeout in the config is negative.");

@@ -222,7 +222,7 @@ public:
     }
     template <class Coroutine> bool await_suspend(Coroutine coroutine)
     {
-        set_next(resumer<Coroutine>{coroutine});
+        set_next([coroutine](detail::holding &) mutable { coroutine.resume(); });
         const std::shared_ptr<detail::call> it = call_;   /* another thread may resume at once */
         return detail::call::subscribe(it);
     }
@@ -243,10 +243,6 @@ private:
     struct fulfiller {
         std::promise<T> promise;
         void operator()(detail::holding &held) { promise.set_value(detail::outcome<T>::of(held)); }
-    };
-    template <class Coroutine> struct resumer {
-        Coroutine coroutine;
-        void operator()(detail::holding &) { coroutine.resume(); }
     };
 
     pending() : call_(std::make_shared<detail::call>())
