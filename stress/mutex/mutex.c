@@ -192,6 +192,7 @@ static struct run {
     struct fleet fleet;
     struct nodes nodes;
     enum origin origin;
+    bool one_server;
     bool replicated;        /* every replica knows of each lock */
     struct nemesis *nemesis;
     struct lookout *lookout;
@@ -360,12 +361,11 @@ static bool prepare_server(void)
 
 static enum origin origin_of_server(void)
 {
-    return settings.sentinel             ? ORIGIN_FLEET
-           : settings.cluster            ? ORIGIN_CLUSTER
-           : settings.quorum > 0         ? ORIGIN_QUORUM
-           : settings.url == NULL        ? ORIGIN_SERVER
-           : link_is_plain(settings.url) ? ORIGIN_URL
-                                         : ORIGIN_SEALED;
+    return settings.sentinel      ? ORIGIN_FLEET
+           : settings.cluster     ? ORIGIN_CLUSTER
+           : settings.quorum > 0  ? ORIGIN_QUORUM
+           : settings.url == NULL ? ORIGIN_SERVER
+                                  : ORIGIN_URL;
 }
 
 static enum setup setup_of_servers(void)
@@ -389,6 +389,13 @@ static bool prepare_users_servers(void)
         complain("cannot observe the servers: %s", strerror(errno));
     }
     return run.lookout != NULL;
+}
+
+static bool enter_proxy(int self, struct work *work)
+{
+    (void)self;
+    nemesis_divert(run.nemesis, work);
+    return true;
 }
 
 static bool prepare_nemesis(void)
@@ -417,7 +424,7 @@ static bool prepare_nemesis(void)
         complain("%s", why);
         return false;
     }
-    run.work.url = nemesis_url(run.nemesis);
+    run.crew.enter = enter_proxy;
     return true;
 }
 
@@ -458,6 +465,7 @@ static bool prepare(void)
         return false;
     }
     run.has_keys = true;
+    run.one_server = link_is_single(run.work.url);
     run.work.url_prefix = link_prefix(run.work.url);
     run.work.counter_url =
         settings.demo || setup_of_servers() == SETUP_QUORUM ? NULL : run.work.url;
@@ -590,9 +598,6 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
         return false;
     }
     memcpy(verdict->chosen, run.faults, sizeof verdict->chosen);
-    for (int fault = 0; fault < FAULT_COUNT; fault++) {
-        verdict->impossible[fault] = !nemesis_can(fault, run.origin);
-    }
     memcpy(verdict->limits, run.sightings.limits, sizeof run.sightings.limits);
     verdict->limits[LOOKOUT_LIMITS] = run.refusal;
     for (int i = 0; i < run.crew.trouble_count; i++) {
@@ -662,8 +667,7 @@ static int say_verdict(void)
         .setup = setup_of_servers(),
         .replicated = run.replicated || run.sightings.replicated,
         .awaits_replicas = settings.replicas > 0 || run.sightings.awaits_replicas,
-        .one_server = run.origin == ORIGIN_SERVER ||
-                      (run.origin == ORIGIN_URL && !run.sightings.several_masters),
+        .one_server = run.one_server && !run.sightings.several_masters,
         .ledger = ledgers[0],
         .fenced_ledger = ledgers[1],
         .lost_acquires = run.history.lost_acquires,

@@ -1,6 +1,8 @@
 #include "stress/mutex/nemesis.h"
 
 #include "stress/mutex/maintenance.h"
+#include "stress/mutex/missing.h"
+#include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/link.h"
 #include "stress/shared/servers/proxy.h"
 #include "stress/shared/workers/witness.h"
@@ -9,7 +11,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
 
@@ -21,6 +22,8 @@ enum {
     RECOVERY = 2,             /* a pause grows by so many times the stall before it       */
     LONG_ONE_IN = 4,          /* of the faults that stall all workers                     */
     AIM_MS = 300,             /* the time to wait for an exposed process, or for a reply  */
+    MISSING_AIM_MS = 1500,    /* the same, while the fault's situation is missing          */
+    OPENING_MAX_MS = 7000,    /* fleet and nodes wait no longer for missing situations    */
     EXPOSED_MS = 5,
     UNAIMED_ONE_IN = 6,
     HAND_OFF_MS = 30,         /* a waiter's turn comes by then                            */
@@ -57,8 +60,7 @@ enum {
     LOSS_WEIGHT = 3,          /* a lost reply blocks no key, but a delayed grant does     */
     MOVE_WEIGHT = 6,          /* the other faults of a cluster take much longer           */
     STAND_TRIES = 200,        /* of 50 us, until a process stands still                   */
-    TEXT_MAX = 256,
-    URL_MAX = 32768           /* user and password, percent-coded, take up to 24576       */
+    TEXT_MAX = 256
 };
 
 /* ----------------------------------------------------------------------------------- the list */
@@ -66,7 +68,6 @@ enum {
 /* What a fault needs beside processes of our own. */
 enum need {
     NEEDS_NOTHING,
-    NEEDS_PROXY,
     NEEDS_CONSENT,
     NEEDS_SERVER,
     NEEDS_REPLICAS,
@@ -80,9 +81,6 @@ static const struct {
     const char *missing;   /* for the error         */
 } needs[] = {
     [NEEDS_NOTHING] = {~0, "", NULL},
-    [NEEDS_PROXY] =
-        {1 << ORIGIN_URL | 1 << ORIGIN_SERVER, "",
-         "a direct connection to one server, without TLS, sentinels, cluster or quorum"},
     [NEEDS_CONSENT] = {~0, "; with --url only if named", NULL},
     [NEEDS_SERVER] = {1 << ORIGIN_SERVER | 1 << ORIGIN_QUORUM, "; private server only",
                       "a server of our own, without --url, --sentinel or --cluster"},
@@ -113,14 +111,6 @@ static enum need need_of(int fault)
     case FAULT_FLUSHALL:
     case FAULT_CLIENT_PAUSE:
         return NEEDS_CONSENT;   /* others who use that server would notice */
-    case FAULT_PROXY_DELAY:
-    case FAULT_PROXY_CUT:
-    case FAULT_PROXY_DRIP:
-    case FAULT_PROXY_SWALLOW:
-    case FAULT_LOSE_ACQUIRE:
-    case FAULT_LOSE_RELEASE:
-    case FAULT_DELAY_GRANT:
-        return NEEDS_PROXY;
     case FAULT_FAILOVER:
     case FAULT_KILL_MASTER:
     case FAULT_STOP_MASTER:
@@ -149,11 +139,6 @@ static const char *lacks(int fault, enum origin origin)
 {
     enum need need = need_of(fault);
     return (needs[need].origins & 1 << origin) != 0 ? NULL : needs[need].missing;
-}
-
-bool nemesis_can(int fault, enum origin origin)
-{
-    return lacks(fault, origin) == NULL;
 }
 
 /* With several servers FLUSHALL has to be named, so that it hides no lock lost by another fault. */
@@ -239,6 +224,7 @@ struct lane {
     int process;      /* whom it strikes           */
     pid_t pid;
     bool waits;       /* something is done by now, and has to come to its end by itself   */
+    bool provokes;    /* the fault was chosen because its situation is missing            */
     uint64_t struck;  /* by the proxy, before                                             */
     uint64_t dice;
 };
@@ -249,6 +235,7 @@ struct nemesis {
     struct proxy proxy;
     struct strike strike;
     struct maintenance maintenance;
+    struct missing missing;
     redisContext *link;
     uint64_t link_dice;
     int deck[FAULT_COUNT];    /* how often each fault may still be chosen in this round */
@@ -259,7 +246,6 @@ struct nemesis {
     int64_t began;            /* 0 = not yet */
     bool calm;
     char trouble[TEXT_MAX];   /* "" = none */
-    char url[URL_MAX];
 };
 
 __attribute__((format(printf, 2, 3))) static void give_up(struct nemesis *nemesis,
@@ -705,7 +691,7 @@ static bool reply_begins(struct nemesis *nemesis, struct lane *lane)
         order = (struct proxy_order){.fault = PROXY_DELAY, .aim = PROXY_GRANT};
         order.most_us = late_us < GRANT_MAX_US ? late_us : GRANT_MAX_US;
     } else if (lane->wanted == FAULT_LOSE_ACQUIRE) {
-        order.aim = nemesis->turns[lane->wanted] % 2 == 0 ? PROXY_GRANT : PROXY_ACQUIRE;
+        order.aim = PROXY_GRANT;
     }
     lane->lingers = order.most_us;
     lane->active = true;
@@ -973,12 +959,37 @@ static void choose_fault(struct nemesis *nemesis, struct lane *lane, int kind)
     lane->aim_until = aims ? now_us() + AIM_MS * 1000 : 0;
 }
 
+/* An outage of a master or of several servers takes seconds, in which no situation can be provoked.
+ * So the situations come first, for up to a third of the run. */
+static bool is_opening(const struct nemesis *nemesis)
+{
+    int64_t lasted_ms = (now_us() - nemesis->began) / 1000;
+    return nemesis->missing.any && lasted_ms < OPENING_MAX_MS &&
+           lasted_ms < nemesis->options.lasts_ms / 3;
+}
+
+/* After the opening, every second fault comes from the deck: the situation may be impossible. */
+static bool choose_missing(struct nemesis *nemesis, struct lane *lane, int kind)
+{
+    bool may = !lane->provokes || is_opening(nemesis);
+    lane->provokes = false;
+    for (int fault = 0; may && !lane->provokes && fault < FAULT_COUNT; fault++) {
+        if (nemesis->missing.wanted[fault] && lane_of(nemesis, fault) == kind) {
+            lane->provokes = true;
+            lane->wanted = fault;
+            lane->aim_until = now_us() + MISSING_AIM_MS * 1000;
+            nemesis->turns[fault]++;
+        }
+    }
+    return lane->provokes;
+}
+
 static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
 {
     static bool (*const begins[LANES])(struct nemesis *, struct lane *) = {
         stop_begins,  stop_begins,  kill_begins,  server_begins,
         proxy_begins, reply_begins, fleet_begins, nodes_begins};
-    if (lane->wanted < 0) {
+    if (lane->wanted < 0 && !choose_missing(nemesis, lane, kind)) {
         choose_fault(nemesis, lane, kind);
     }
     bool planned = lane->wanted == FAULT_FAILOVER || lane->wanted == FAULT_ROLLING_RESTART;
@@ -1013,7 +1024,7 @@ static void look_after(struct nemesis *nemesis)
     if (server != NULL && !down && server_ended(server)) {
         give_up(nemesis, "%.200s", server->why);
     }
-    if (nemesis->proxy.directory[0] != '\0' && proxy_ended(&nemesis->proxy)) {
+    if (nemesis->proxy.counts != NULL && proxy_ended(&nemesis->proxy)) {
         give_up(nemesis, "%.200s", nemesis->proxy.why);
     }
 }
@@ -1036,9 +1047,15 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
     nemesis->began = nemesis->began != 0 ? nemesis->began : now;
     look_after(nemesis);
     watch_fleet(nemesis, now);
-    bool quiet = !nemesis_is_busy(nemesis, now);
+    bool busy = nemesis_is_busy(nemesis, now);
+    if (busy) {
+        struct history history = {.began = nemesis->began};
+        nemesis_count(nemesis, &history);
+        missing_update(&nemesis->missing, &nemesis->options, history);
+    }
     for (int kind = 0; kind < LANES; kind++) {
         struct lane *lane = &nemesis->lanes[kind];
+        bool quiet = !busy || (kind >= LANE_FLEET && is_opening(nemesis));
         if (lane->active && now >= lane->until) {
             end(nemesis, lane, kind);
         } else if (!lane->active && !quiet && now >= lane->next &&
@@ -1055,7 +1072,7 @@ const char *nemesis_trouble(const struct nemesis *nemesis)
 
 void nemesis_count(const struct nemesis *nemesis, struct history *history)
 {
-    history->lost_acquires = proxy_lost(&nemesis->proxy, PROXY_ACQUIRE);
+    history->lost_acquires = proxy_lost(&nemesis->proxy, PROXY_GRANT);
     history->lost_releases = proxy_lost(&nemesis->proxy, PROXY_RELEASE);
 }
 
@@ -1091,33 +1108,6 @@ void nemesis_calm(struct nemesis *nemesis)
 
 /* --------------------------------------------------------------------------------------- life */
 
-/* In front of whatever a connection of our own leads to. */
-static bool start_proxy(struct nemesis *nemesis, char *why, size_t room)
-{
-    struct sockaddr_storage address = {.ss_family = AF_UNSPEC};
-    socklen_t length = sizeof address;
-    redisContext *link = link_open(nemesis->options.url, LINK_MS, why, room);
-    if (link == NULL) {
-        return false;
-    }
-    if (link->connection_type == REDIS_CONN_UNIX) {
-        struct sockaddr_un *path = (struct sockaddr_un *)&address;
-        path->sun_family = AF_UNIX;
-        snprintf(path->sun_path, sizeof path->sun_path, "%s", link->unix_sock.path);
-        length = sizeof *path;
-    } else {
-        getpeername(link->fd, (struct sockaddr *)&address, &length);
-    }
-    redisFree(link);
-    bool good = proxy_open(&nemesis->proxy, (struct sockaddr *)&address, length);
-    if (good) {
-        link_stand_in(nemesis->options.url, nemesis->proxy.url, nemesis->url, sizeof nemesis->url);
-    } else {
-        snprintf(why, room, "%s", nemesis->proxy.why);
-    }
-    return good;
-}
-
 struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, size_t room)
 {
     struct nemesis *nemesis = calloc(1, sizeof *nemesis);
@@ -1127,7 +1117,6 @@ struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, s
     }
     nemesis->options = *options;
     nemesis->master = options->fleet != NULL ? fleet_master(options->fleet) : 0;
-    snprintf(nemesis->url, sizeof nemesis->url, "%s", options->url);
     for (int kind = 0; kind < LANES; kind++) {
         uint64_t dice = options->seed + (uint64_t)kind;
         nemesis->lanes[kind] = (struct lane){.wanted = -1, .dice = draw(&dice, UINT64_MAX)};
@@ -1138,16 +1127,20 @@ struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, s
     nemesis->maintenance =
         (struct maintenance){.options = &nemesis->options, .dice = options->seed + LANES};
     bool proxied = total_weight(nemesis, LANE_PROXY) + total_weight(nemesis, LANE_REPLIES) > 0;
-    if (proxied && !start_proxy(nemesis, why, room)) {
+    if (proxied && !proxy_open(&nemesis->proxy, options->url)) {
+        snprintf(why, room, "%s", nemesis->proxy.why);
         nemesis_close(nemesis);
         return NULL;
     }
     return nemesis;
 }
 
-const char *nemesis_url(const struct nemesis *nemesis)
+void nemesis_divert(const struct nemesis *nemesis, struct work *work)
 {
-    return nemesis->url;
+    if (nemesis->proxy.counts != NULL) {
+        work->any_certificate = link_uses_tls(work->url);
+        detour_use(nemesis->proxy.door);
+    }
 }
 
 void nemesis_close(struct nemesis *nemesis)

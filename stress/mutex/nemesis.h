@@ -5,7 +5,9 @@
  * single replies, and the servers of Sentinel, a cluster or a quorum. A lane uses each of its
  * faults before it repeats one. Bugs show when a fault begins or ends, so most faults are short,
  * and the workers get time to run after each. Now and then there is none for a while, so that it
- * can be seen whether all is well then. */
+ * can be seen whether all is well then.
+ *
+ * While a dangerous situation is missing, the lanes prefer the fault that provokes it. */
 #ifndef NEMESIS_H
 #define NEMESIS_H
 
@@ -18,7 +20,6 @@
 /* Where the servers come from. */
 enum origin {
     ORIGIN_URL,      /* somebody else's                                                     */
-    ORIGIN_SEALED,   /* the same, with TLS or several servers: no proxy can stand in for it */
     ORIGIN_SERVER,   /* one of our own                                                      */
     ORIGIN_FLEET,    /* our own, with sentinels                                             */
     ORIGIN_CLUSTER,  /* our own cluster                                                     */
@@ -31,8 +32,6 @@ enum origin {
 bool nemesis_choose(const char *list, enum origin origin, bool chosen[FAULT_COUNT], char *why,
                     size_t room);
 
-bool nemesis_can(int fault, enum origin origin);
-
 /* What can be named, one a line. */
 void nemesis_list(FILE *out);
 
@@ -43,7 +42,7 @@ struct nemesis_options {
     struct server *server;       /* ORIGIN_SERVER; else NULL                                   */
     struct fleet *fleet;         /* ORIGIN_FLEET; else NULL                                    */
     struct nodes *nodes;         /* ORIGIN_CLUSTER and ORIGIN_QUORUM; else NULL                */
-    const struct work *work;     /* may be NULL without `nodes`                                */
+    const struct work *work;     /* may be NULL without `nodes`: no situation is provoked then */
     bool replicated;             /* as in struct history                                       */
     int64_t lasts_ms;            /* the run: no master is replaced near its end                */
     struct place *places;        /* `processes` of them, shared with those                     */
@@ -59,8 +58,8 @@ struct nemesis;
  * to. SIGPIPE has to be ignored: connections to the server break. */
 struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, size_t room);
 
-/* Where the processes shall connect: the proxy, or the server itself. */
-const char *nemesis_url(const struct nemesis *nemesis);
+/* In a new process: leads its connections through the proxy, if a fault needs that. */
+void nemesis_divert(const struct nemesis *nemesis, struct work *work);
 
 /* Begins what is due, ends what is over; `now` in microseconds. Called every few milliseconds. */
 void nemesis_step(struct nemesis *nemesis, int64_t now);

@@ -41,7 +41,7 @@ static bool stream_read(struct stream *stream)
     if (stream->length > 0) {
         return true;
     }
-    ssize_t got = recv(stream->from, stream->bytes, RELAY_ROOM, 0);
+    ssize_t got = recv(stream->from, stream->bytes, RELAY_READ, 0);
     stream->start = 0;
     stream->length = got > 0 ? (size_t)got : 0;
     return got > 0 || (got < 0 && (errno == EAGAIN || errno == EINTR));
@@ -168,48 +168,50 @@ static void pair_go_on(struct relay *relay, struct pair *pair, bool of_server, u
     }
 }
 
-static int connect_server(struct relay *relay, bool *connecting)
+static int connect_server(const struct relay *relay)
 {
     int on = 1;
     int fd = socket(relay->server.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd >= 0 && relay->server.ss_family != AF_UNIX) {
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     }
-    bool good =
-        fd >= 0 && connect(fd, (const struct sockaddr *)&relay->server, relay->server_length) == 0;
-    *connecting = !good && fd >= 0 && errno == EINPROGRESS;
-    if (fd >= 0 && !good && !*connecting) {
+    if (fd >= 0 &&
+        connect(fd, (const struct sockaddr *)&relay->server, relay->server_length) != 0 &&
+        errno != EINPROGRESS) {
         close(fd);
         fd = -1;
     }
     return fd;
 }
 
-/* A client for whom there is no server, or no room, is hung up on. */
 void relay_accept(struct relay *relay)
 {
-    bool connecting = false;
     int client = accept4(relay->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (client >= 0 && relay->admits != NULL && !relay->admits(relay->owner)) {
-        close(client);
-        return;
+    if (client >= 0) {
+        bool admitted = relay->admits == NULL || relay->admits(relay->owner);
+        relay_adopt(relay, client, admitted ? connect_server(relay) : -1);
     }
+}
+
+/* A client for whom there is no server, or no room, is hung up on. */
+void relay_adopt(struct relay *relay, int client, int server)
+{
     struct pair *pair = relay->pairs;
     while (pair < relay->pairs + relay->room && pair->used) {
         pair++;
     }
-    int server =
-        client >= 0 && pair < relay->pairs + relay->room ? connect_server(relay, &connecting) : -1;
-    if (server < 0) {
-        if (client >= 0) {
-            close(client);
+    if (server < 0 || pair == relay->pairs + relay->room) {
+        close(client);
+        if (server >= 0) {
+            close(server);
         }
         return;
     }
+    relay->reached += pair == relay->pairs + relay->reached;
     uint64_t tag = 2 * (uint64_t)(pair - relay->pairs);
     memset(pair, 0, offsetof(struct pair, up));
     pair->used = true;
-    pair->connecting = connecting;
+    pair->connecting = true;   /* until epoll says otherwise */
     pair->up.from = pair->down.to = client;
     pair->up.to = pair->down.from = server;
     pair->up.length = pair->down.length = 0;
@@ -226,7 +228,7 @@ void relay_accept(struct relay *relay)
 static int do_what_is_due(struct relay *relay, int limit_ms)
 {
     int64_t next = relay->now + limit_ms * INT64_C(1000);
-    for (struct pair *pair = relay->pairs; pair < relay->pairs + relay->room; pair++) {
+    for (struct pair *pair = relay->pairs; pair < relay->pairs + relay->reached; pair++) {
         bool waits = pair->used && pair->down.length > 0 && pair->down.due > 0;
         if (waits && pair->down.due <= relay->now) {
             pair_go_on(relay, pair, false, 0);
@@ -242,7 +244,7 @@ static int do_what_is_due(struct relay *relay, int limit_ms)
 bool relay_open(struct relay *relay)
 {
     relay->epoll = epoll_create1(EPOLL_CLOEXEC);
-    if (relay->epoll >= 0) {
+    if (relay->epoll >= 0 && relay->listener >= 0) {
         watch(relay, EPOLL_CTL_ADD, relay->listener, EPOLLIN, TAG_LISTENER);
     }
     return relay->epoll >= 0;

@@ -8,7 +8,10 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-enum { RELAY_ROOM = 16384 };
+enum {
+    RELAY_READ = 16384,   /* at a time                                        */
+    RELAY_ROOM = 40960    /* a hook may add to that, up to a whole TLS record */
+};
 
 /* The bytes that one side has sent and the other has not taken yet. */
 struct stream {
@@ -36,7 +39,7 @@ struct pair {
 
 struct relay {
     /* Set by the owner. */
-    int listener;
+    int listener;   /* -1 if the owner calls relay_adopt */
     struct sockaddr_storage server;
     socklen_t server_length;
     struct pair *pairs;
@@ -56,6 +59,7 @@ struct relay {
     int epoll;   /* readable when relay_run has work */
     int64_t now;
     uint32_t connections;
+    int reached;   /* no pair from this index on was ever used */
 };
 
 /* The monotonic clock of `now` and `due`. */
@@ -70,6 +74,9 @@ int relay_run(struct relay *relay, int limit_ms);
 
 /* Accepts one client, and copies no bytes. The listener must be readable. */
 void relay_accept(struct relay *relay);
+
+/* Takes over two non-blocking sockets. The server's may still be connecting, or be -1. */
+void relay_adopt(struct relay *relay, int client, int server);
 
 /* Delivers a delayed reply now. */
 void relay_flush(struct relay *relay, struct pair *pair);

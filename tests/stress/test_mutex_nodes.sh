@@ -35,7 +35,7 @@ passes() {
 
 for arguments in '--cluster --sentinel' "--quorum 3 --url unix://$work/no.sock" '--quorum 1' \
     '--quorum 10' '--quorum 3 --holders 2' '--faults move-slot' '--cluster --faults stop-server' \
-    '--quorum 3 --faults failover' '--cluster --faults proxy-cut'; do
+    '--quorum 3 --faults failover'; do
     # shellcheck disable=SC2086 # several words are meant
     run 20 "$mutex" $arguments
     check "$arguments: status 2" is "$status" 2

@@ -18,7 +18,7 @@ json() { grep -qE "\"$1\": *$2(,|\$)" "$work/json"; }
 
 closed=127.0.0.1:$closed_port
 for arguments in "--sentinel --url redis://$closed" '--sentinel --faults stop-server' \
-    '--sentinel --faults proxy-cut' '--faults kill-master' '--replicas 1' \
+    '--faults kill-master' '--replicas 1' \
     "--url redis+sentinel://$closed/name" "--url redis+sentinel://$closed"; do
     # shellcheck disable=SC2086 # several words are meant
     run 20 "$mutex" $arguments

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include "dlock.h"
 #include "src/protocol/lua.h"
+#include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/link.h"
 #include "stress/mutex/nemesis.h"
 #include "stress/shared/servers/proxy.h"
@@ -24,7 +25,6 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -94,6 +94,7 @@ static void end_child(int process)
 static int teardown(void **state)
 {
     (void)state;
+    detour_use(-1);
     nemesis_close(world.nemesis);
     for (int process = 0; process < PLACES; process++) {
         end_child(process);
@@ -229,7 +230,6 @@ static void expect(const char *command, const char *answer)
 enum { REFUSED = -1 };
 enum { FLEET = ((1 << FAULT_MOVE_SLOT) - (1 << FAULT_FAILOVER)) | 1 << FAULT_ROLLING_RESTART };
 enum { ALL = (1 << FAULT_FAILOVER) - 1 };
-enum { PROXY = (1 << FAULT_FAILOVER) - (1 << FAULT_PROXY_DELAY) };
 enum { CONSENT = 1 << FAULT_SCRIPT_FLUSH | 1 << FAULT_FLUSHALL | 1 << FAULT_CLIENT_PAUSE };
 enum { SERVER = 1 << FAULT_STOP_SERVER | 1 << FAULT_RESTART_SERVER | 1 << FAULT_LOSE_SERVER };
 enum { CLUSTER = (FLEET & ~(1 << FAULT_KILL_SENTINEL)) | 1 << FAULT_MOVE_SLOT };
@@ -244,10 +244,9 @@ static void lists_are_read(void **state)
     } cases[] = {
         {"all", ORIGIN_SERVER, ALL},
         {"all", ORIGIN_URL, ALL & ~CONSENT & ~SERVER},
-        {"all", ORIGIN_SEALED, ALL & ~CONSENT & ~SERVER & ~PROXY},
-        {"all", ORIGIN_FLEET, (ALL & ~SERVER & ~PROXY & ~(1 << FAULT_FLUSHALL)) | FLEET},
-        {"all", ORIGIN_CLUSTER, (ALL & ~SERVER & ~PROXY & ~(1 << FAULT_FLUSHALL)) | CLUSTER},
-        {"all", ORIGIN_QUORUM, ALL & ~PROXY & ~(1 << FAULT_FLUSHALL)},
+        {"all", ORIGIN_FLEET, (ALL & ~SERVER & ~(1 << FAULT_FLUSHALL)) | FLEET},
+        {"all", ORIGIN_CLUSTER, (ALL & ~SERVER & ~(1 << FAULT_FLUSHALL)) | CLUSTER},
+        {"all", ORIGIN_QUORUM, ALL & ~(1 << FAULT_FLUSHALL)},
         {"move-slot", ORIGIN_FLEET, REFUSED},
         {"none", ORIGIN_SERVER, 0},
         {"stop-holder", ORIGIN_SERVER, 1 << FAULT_STOP_HOLDER},
@@ -262,12 +261,11 @@ static void lists_are_read(void **state)
         {"none,flushall,none", ORIGIN_SERVER, 0},
         {"-stop-server", ORIGIN_URL, ALL & ~CONSENT & ~SERVER},
         {"stop-server", ORIGIN_URL, REFUSED},
-        {"lose-server", ORIGIN_SEALED, REFUSED},
+        {"lose-server", ORIGIN_URL, REFUSED},
         {"restart-server", ORIGIN_FLEET, REFUSED},
-        {"proxy-cut", ORIGIN_FLEET, REFUSED},
-        {"proxy-cut", ORIGIN_SEALED, REFUSED},
+        {"proxy-cut", ORIGIN_FLEET, 1 << FAULT_PROXY_CUT},
         {"kill-master", ORIGIN_SERVER, REFUSED},
-        {"failover", ORIGIN_SEALED, REFUSED},
+        {"failover", ORIGIN_URL, REFUSED},
         {"rolling-restart", ORIGIN_QUORUM, REFUSED},
         {"", ORIGIN_SERVER, REFUSED},
         {"stop-holder,", ORIGIN_SERVER, REFUSED},
@@ -825,7 +823,6 @@ static void without_faults_nothing_happens(void **state)
     (void)state;
     one_of_each();
     open_nemesis("none", NULL, 1);
-    assert_string_equal(nemesis_url(world.nemesis), world.server.url);
     for (int i = 0; i < 1000; i++) {
         step();
     }
@@ -834,7 +831,16 @@ static void without_faults_nothing_happens(void **state)
 
 /* ---------------------------------------------------------------------- the nemesis's proxy */
 
-/* Each fault of the proxy reaches those who connect where the nemesis says. */
+static dlock_factory *open_diverted(const char *url, const dlock_config *config)
+{
+    nemesis_divert(world.nemesis, &(struct work){.url = url});
+    return dlock_open(url, config, NULL);
+}
+
+static const dlock_config patient = {.connect_timeout_ms = LIMIT_MS,
+                                     .command_timeout_ms = LIMIT_MS};
+
+/* Each fault of the proxy reaches the library in a process that was diverted. */
 static void the_proxy_strikes_through_the_nemesis(void **state)
 {
     static const struct {
@@ -848,28 +854,21 @@ static void the_proxy_strikes_through_the_nemesis(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         uint32_t before = notes_taken();
         open_nemesis(cases[i].name, NULL, 1);
-        assert_string_not_equal(nemesis_url(world.nemesis), world.server.url);
-        redisContext *link = join(nemesis_url(world.nemesis));
+        const dlock_config hasty = {.command_timeout_ms = 20};
+        dlock_factory *factory = open_diverted(world.server.url, &hasty);
         int64_t limit = now_us() + LIMIT_MS * INT64_C(1000);
         while (notes_taken() == before) {
             assert_true(now_us() < limit);
-            struct timeval moment = {0, 2000};
-            if (link->err != 0) {
-                redisFree(link);
-                link = join(nemesis_url(world.nemesis));
-            }
-            redisSetTimeout(link, moment);
-            freeReplyObject(redisCommand(link, "PING"));
+            (void)dlock_server_command(factory, "TIME", NULL, NULL, 0, NULL);
             step();
         }
         assert_int_equal(world.notes[before].fault, cases[i].fault);
-        redisFree(link);
+        dlock_close(factory);
         nemesis_calm(world.nemesis);
-        link = join(nemesis_url(world.nemesis));
-        char text[64];
-        ask(link, text, "PING");
-        assert_string_equal(text, "PONG");
-        redisFree(link);
+        factory = open_diverted(world.server.url, &patient);
+        assert_true(dlock_server_command(factory, "TIME", NULL, NULL, 0, NULL));
+        dlock_close(factory);
+        detour_use(-1);
         nemesis_close(world.nemesis);
         world.nemesis = NULL;
     }
@@ -886,59 +885,26 @@ static void a_proxy_that_meets_nobody_has_done_nothing(void **state)
     assert_int_equal(notes_taken(), 0);
 }
 
-/* User, password and database are those of the URL that it stands in for. */
-static void somebody_elses_server_is_reached_by_the_proxy(void **state)
-{
-    char command[64];
-    char urls[5][4 * SERVER_PATH_MAX];
-    (void)state;
-    int port = port_find();
-    snprintf(command, sizeof command, "CONFIG SET port %d", port);
-    expect(command, "OK");
-    expect("ACL SETUSER an@user on >pass:word@/ ~* &* +@all", "OK");
-    const char *socket_path = world.server.url + strlen("unix://");
-    snprintf(urls[0], sizeof urls[0], "redis://127.0.0.1:%d/3", port);
-    snprintf(urls[1], sizeof urls[1], "redis://an%%40user:pass%%3Aword%%40%%2F@localhost:%d/3",
-             port);
-    snprintf(urls[2], sizeof urls[2], "unix://an%%40user:pass%%3Aword%%40%%2F@%.700s?db=3",
-             socket_path);
-    /* As people bring them. */
-    snprintf(urls[3], sizeof urls[3], " \"REDIS://an@user:pass:word@/@127.0.0.1:%d?db=3\"\n", port);
-    snprintf(urls[4], sizeof urls[4], "localhost:%d?db=3&password=pass:word%%40/&user=an%%40user",
-             port);
-    for (int i = 0; i < 5; i++) {
-        char text[64];
-        char set[32];
-        open_nemesis("proxy-delay", urls[i], 1);
-        redisContext *through = join(nemesis_url(world.nemesis));
-        snprintf(set, sizeof set, "SET url %d", i);
-        ask(through, text, set);
-        assert_string_equal(text, "OK");
-        ask(through, text, "ACL WHOAMI");
-        assert_string_equal(text, i == 0 ? "default" : "an@user");
-        redisFree(through);
-        redisContext *direct = join(world.server.url);
-        ask(direct, text, "SELECT 3");
-        ask(direct, text, "GET url");
-        assert_int_equal(atoi(text), i);
-        redisFree(direct);
-        nemesis_close(world.nemesis);
-        world.nemesis = NULL;
-    }
-}
-
 /* -------------------------------------------------------------------------- the proxy itself */
 
 static struct proxy proxy;
 
 static int proxy_setup(void **state)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    if (setup(state) != 0) {
+    if (setup(state) != 0 || !proxy_open(&proxy, world.server.url)) {
         return -1;
     }
-    memcpy(address.sun_path, world.server.socket, strlen(world.server.socket) + 1);
-    return proxy_open(&proxy, (struct sockaddr *)&address, sizeof address) ? 0 : -1;
+    detour_use(proxy.door);
+    return 0;
+}
+
+static redisContext *join_proxy(void)
+{
+    const struct timeval patience = {LINK_MS / 1000, 0};
+    redisContext *link = join(world.server.url);
+    assert_true(detour_give(proxy.door, link->fd));
+    assert_int_equal(redisSetTimeout(link, patience), REDIS_OK);
+    return link;
 }
 
 static int proxy_teardown(void **state)
@@ -987,7 +953,7 @@ static void the_proxy_changes_nothing_by_itself(void **state)
     for (int i = 0; i < SIZE; i++) {
         big[i] = (char)(i * 7 + i / 251);
     }
-    redisContext *link = join(proxy.url);
+    redisContext *link = join_proxy();
     for (int round = 0; round < 3; round++) {
         freeReplyObject(redisCommand(link, "SET big %b", big, (size_t)SIZE));
         redisReply *reply = redisCommand(link, "GET big");
@@ -1014,7 +980,7 @@ static void delayed_replies_come_late_and_whole(void **state)
 {
     char text[64];
     (void)state;
-    redisContext *link = join(proxy.url);
+    redisContext *link = join_proxy();
     order(PROXY_DELAY, 1000, 60000, 90000);
     for (int i = 0; i < 3; i++) {
         int64_t asked = now_us();
@@ -1042,7 +1008,7 @@ static void a_cut_leaves_a_part_of_the_reply(void **state)
         char text[64];
         size_t length = 0;
         ssize_t got;
-        redisContext *link = join(proxy.url);
+        redisContext *link = join_proxy();
         proxy_give(&proxy, &what);
         while (!proxy_obeys(&proxy)) {
             pause_us(200);
@@ -1067,7 +1033,7 @@ static void dripping_replies_come_a_byte_at_a_time(void **state)
 {
     char text[64];
     (void)state;
-    redisContext *link = join(proxy.url);
+    redisContext *link = join_proxy();
     order(PROXY_DRIP, 1000, 10000, 10000);
     int64_t asked = now_us();
     say(link, "ECHO hello\r\n");
@@ -1087,8 +1053,8 @@ static void swallowed_requests_are_executed(void **state)
 {
     char text[64];
     (void)state;
-    redisContext *link = join(proxy.url);
-    redisContext *idle = join(proxy.url);
+    redisContext *link = join_proxy();
+    redisContext *idle = join_proxy();
     order(PROXY_SWALLOW, 1000, 0, 0);
     say(link, "INCR count\r\n");
     assert_int_equal(hear(link, text, sizeof text, 150), -1);
@@ -1111,11 +1077,11 @@ static void some_connections_are_struck_and_others_not(void **state)
     int struck = 0;
     (void)state;
     for (int i = 0; i < LINKS / 2; i++) {
-        links[i] = join(proxy.url);
+        links[i] = join_proxy();
     }
     order(PROXY_CUT, 500, 0, 0);
     for (int i = LINKS / 2; i < LINKS; i++) {
-        links[i] = join(proxy.url);
+        links[i] = join_proxy();
     }
     for (int half = 0; half < 2; half++) {
         int before = struck;
@@ -1130,12 +1096,9 @@ static void some_connections_are_struck_and_others_not(void **state)
     assert_int_equal(proxy_struck(&proxy, PROXY_CUT), struck);
 }
 
-static const dlock_config patient = {.connect_timeout_ms = LIMIT_MS,
-                                     .command_timeout_ms = LIMIT_MS};
-
 static void an_aimed_order_drops_one_reply_of_its_kind(void **state)
 {
-    dlock_factory *factory = dlock_open(proxy.url, &patient, NULL);
+    dlock_factory *factory = dlock_open(world.server.url, &patient, NULL);
     dlock_lock lock = DLOCK_INIT;
     (void)state;
     give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_RELEASE});
@@ -1143,33 +1106,124 @@ static void an_aimed_order_drops_one_reply_of_its_kind(void **state)
     assert_int_equal(proxy_hits(&proxy), 0);
     (void)dlock_release(&lock);
     assert_int_equal(proxy_lost(&proxy, PROXY_RELEASE), 1);
-    assert_int_equal(proxy_lost(&proxy, PROXY_ACQUIRE), 0);
+    assert_int_equal(proxy_lost(&proxy, PROXY_GRANT), 0);
     expect("EXISTS k", "0");
 
     give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_GRANT});
     expect("SET busy other", "OK");
     assert_false(dlock_acquire(factory, &lock, "busy", NULL));
-    assert_int_equal(proxy_lost(&proxy, PROXY_ACQUIRE), 0);
+    assert_int_equal(proxy_lost(&proxy, PROXY_GRANT), 0);
     assert_true(dlock_acquire(factory, &lock, "k", &(dlock_options){.wait_ms = LIMIT_MS}));
-    assert_int_equal(proxy_lost(&proxy, PROXY_ACQUIRE), 1);
+    assert_int_equal(proxy_lost(&proxy, PROXY_GRANT), 1);
     assert_int_equal(proxy_hits(&proxy), 2);
     dlock_close(factory);
 }
 
-/* A factory sends CLIENT SETNAME or PING ahead of a script, without waiting for the reply. */
-static void an_aimed_order_finds_a_grant_after_a_status(void **state)
+/* Only the reply to the script says whether a lock was granted or released. */
+static void only_replies_that_did_something_count_as_lost(void **state)
 {
-    redisContext *link = join(proxy.url);
-    void *reply = NULL;
+    dlock_factory *factory = dlock_open(world.server.url, &patient, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    char text[64];
     (void)state;
-    give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_GRANT});
-    redisAppendCommand(link, "PING");
-    redisAppendCommand(link, "EVAL %s 0 %s", "return 1", DLOCKI_LUA_ACQUIRE_SHA1);
-    for (int i = 0; i < 2 && redisGetReply(link, &reply) == REDIS_OK; i++) {
-        freeReplyObject(reply);
+    assert_true(dlock_acquire(factory, &lock, "k", NULL) && dlock_release(&lock));
+    dlock_close(factory);
+    redisContext *link = join_proxy();
+    const struct {
+        const char *script;
+        char owner;
+        uint64_t grants;
+        uint64_t releases;
+    } steps[] = {{DLOCKI_LUA_RELEASE_SHA1, 'a', 0, 0},
+                 {DLOCKI_LUA_ACQUIRE_SHA1, 'a', 1, 0},
+                 {DLOCKI_LUA_ACQUIRE_SHA1, 'b', 1, 0},
+                 {DLOCKI_LUA_RELEASE_SHA1, 'b', 1, 0},
+                 {DLOCKI_LUA_RELEASE_SHA1, 'a', 1, 1}};
+    ask(link, text, "PING");
+    order(PROXY_SWALLOW, 1000, 0, 0);
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        int done = 0;
+        (void)snprintf(text, sizeof text, "dl1-%031d%c", 0, steps[i].owner);
+        redisAppendCommand(link, "INCR number");   /* its reply looks like a grant */
+        redisAppendCommand(link, "EVALSHA %s 3 k q f %s 60000", steps[i].script, text);
+        uint64_t before = proxy_struck(&proxy, PROXY_SWALLOW);
+        assert_int_equal(redisBufferWrite(link, &done), REDIS_OK);
+        for (int64_t limit = now_us() + LIMIT_MS * INT64_C(1000);
+             proxy_struck(&proxy, PROXY_SWALLOW) == before; pause_us(200)) {
+            assert_true(now_us() < limit);
+        }
+        give((struct proxy_order){.aim = PROXY_GRANT});   /* the proxy has counted by then */
+        assert_int_equal(proxy_lost(&proxy, PROXY_GRANT), steps[i].grants);
+        assert_int_equal(proxy_lost(&proxy, PROXY_RELEASE), steps[i].releases);
     }
-    assert_int_equal(proxy_lost(&proxy, PROXY_ACQUIRE), 1);
     redisFree(link);
+}
+
+/* A minority's lost reply is masked by the other servers. */
+static void a_quorum_loses_a_grant_only_with_a_majority(void **state)
+{
+    static struct nodes nodes;
+    char url[NODES_URL_MAX + 16];
+    char text[64];
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    assert_true(nodes_open(&nodes, &(struct nodes_plan){.servers = 3}));
+    (void)snprintf(url, sizeof url, "%s?abstain_ms=0", nodes.url);
+    proxy_close(&proxy);
+    assert_true(proxy_open(&proxy, url));
+    detour_use(proxy.door);
+    dlock_factory *factory = dlock_open(url, &patient, NULL);
+    for (int busy = 2; busy >= 0; busy -= 2) {
+        /* On a slow machine, the servers may not answer within the time for one call. */
+        for (int i = 0; i == 0 || (busy == 0 && proxy_lost(&proxy, PROXY_GRANT) == 0); i++) {
+            assert_true(i < 100);
+            (void)snprintf(text, sizeof text, "k%d-%d", busy, i);
+            for (int node = 0; node < busy; node++) {
+                assert_true(nodes_ask(&nodes, node, NULL, 0, "SET %s other", text));
+            }
+            give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_GRANT});
+            if (dlock_acquire(factory, &lock, text, NULL)) {
+                (void)dlock_release(&lock);
+            }
+        }
+        give((struct proxy_order){.aim = PROXY_GRANT});
+        assert_int_equal(proxy_lost(&proxy, PROXY_GRANT) > 0, busy == 0);
+    }
+    dlock_close(factory);
+    nodes_close(&nodes);
+}
+
+static void what_a_sentinel_sends_is_spared(void **state)
+{
+    char text[64];
+    redisContext *link = join_proxy();
+    (void)state;
+    order(PROXY_SWALLOW, 1000, 0, 0);
+    ask(link, text, "SENTINEL MASTER name");
+    ask(link, text, "PING");
+    assert_string_equal(text, "PONG");
+    redisFree(link);
+}
+
+static void a_dead_server_still_refuses_connections(void **state)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t length = sizeof address;
+    int error = 0;
+    int closed = socket(AF_INET, SOCK_STREAM, 0);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    (void)state;
+    assert_int_equal(bind(closed, (struct sockaddr *)&address, length), 0);
+    assert_int_equal(getsockname(closed, (struct sockaddr *)&address, &length), 0);
+    assert_int_equal(detour_connect(fd, (struct sockaddr *)&address, length), -1);
+    length = sizeof error;
+    error = errno;
+    if (error == EINPROGRESS) {
+        assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &length), 0);
+    }
+    assert_int_equal(error, ECONNREFUSED);
+    close(fd);
+    close(closed);
 }
 
 static void note_answer(dlock_lock *lock, bool answer, void *user)
@@ -1187,7 +1241,7 @@ static void run_for(dlock_factory *factory, int wait_ms)
 
 static void a_held_grant_outlasts_other_orders(void **state)
 {
-    dlock_factory *factory = dlock_open(proxy.url, &patient, NULL);
+    dlock_factory *factory = dlock_open(world.server.url, &patient, NULL);
     dlock_lock lock = DLOCK_INIT;
     int answer = -1;
     (void)state;
@@ -1232,7 +1286,7 @@ static void what_nobody_reads_is_not_kept_in_the_proxy(void **state)
     freeReplyObject(redisCommand(direct, "SET big %b", big, (size_t)SIZE));
     redisFree(direct);
     free(big);
-    redisContext *link = join(proxy.url);
+    redisContext *link = join_proxy();
     long before_kb = resident_kb(proxy.pid);
     for (int i = 0; i < ASKED; i++) {
         say(link, "GET big\r\n");
@@ -1254,14 +1308,10 @@ static void without_a_server_the_proxy_hangs_up(void **state)
 {
     char text[64];
     (void)state;
-    redisContext *before = join(proxy.url);
+    redisContext *before = join_proxy();
     server_crash(&world.server);
     assert_int_equal(hear(before, text, sizeof text, LIMIT_MS), 0);
-    redisContext *after = redisConnectUnix(proxy.socket);
-    assert_non_null(after);
-    assert_int_equal(hear(after, text, sizeof text, LIMIT_MS), 0);
     redisFree(before);
-    redisFree(after);
 }
 
 /* What the server says last is told, although it has hung up, and late, if late is the order. */
@@ -1273,7 +1323,7 @@ static void the_last_words_of_the_server_are_told(void **state)
         char text[64];
         size_t length = 0;
         ssize_t got;
-        redisContext *link = join(proxy.url);
+        redisContext *link = join_proxy();
         order(faults[i], 1000, 20000, 20000);
         say(link, "PING\r\nQUIT\r\n");
         while ((got = hear(link, text + length, sizeof text - length, LIMIT_MS)) > 0) {
@@ -1291,7 +1341,7 @@ static void the_last_words_of_a_client_are_told(void **state)
 {
     (void)state;
     for (int i = 0; i < 50; i++) {
-        redisContext *link = join(proxy.url);
+        redisContext *link = join_proxy();
         say(link, "INCR count\r\n");
         redisFree(link);
     }
@@ -1310,7 +1360,7 @@ static void connections_come_and_go(void **state)
     (void)state;
     order(PROXY_CUT, 300, 0, 0);
     for (int i = 0; i < 2000; i++) {
-        redisContext *link = join(proxy.url);
+        redisContext *link = join_proxy();
         if (i % 3 != 0) {
             freeReplyObject(redisCommand(link, "PING"));
         }
@@ -1322,7 +1372,7 @@ static void connections_come_and_go(void **state)
         pause_us(1000);
     }
     order(PROXY_PASS, 0, 0, 0);
-    redisContext *link = join(proxy.url);
+    redisContext *link = join_proxy();
     char text[64];
     ask(link, text, "PING");
     redisFree(link);
@@ -1343,8 +1393,8 @@ static void the_proxy_sleeps_while_nothing_happens(void **state)
 {
     char text[64];
     (void)state;
-    redisContext *link = join(proxy.url);
-    redisContext *gone = join(proxy.url);
+    redisContext *link = join_proxy();
+    redisContext *gone = join_proxy();
     order(PROXY_DELAY, 1000, 600000000, 600000000);
     say(link, "PING\r\n");
     say(gone, "QUIT\r\n");
@@ -1381,17 +1431,13 @@ static bool exists(const char *path)
 static void nothing_is_left(void **state)
 {
     char directory[SERVER_PATH_MAX];
-    char socket_directory[SERVER_PATH_MAX];
     (void)state;
     int before = entries_of("/proc/self/fd");
     assert_int_equal(setup(state), 0);
     memcpy(directory, world.server.directory, sizeof directory);
     one_of_each();
     open_nemesis("all", NULL, 4);
-    snprintf(socket_directory, sizeof socket_directory, "%s",
-             nemesis_url(world.nemesis) + strlen("unix://"));
-    *strrchr(socket_directory, '/') = '\0';
-    assert_true(exists(directory) && exists(socket_directory));
+    assert_true(exists(directory));
     for (int i = 0; i < 2000; i++) {
         int process;
         step();
@@ -1402,7 +1448,6 @@ static void nothing_is_left(void **state)
     }
     assert_int_equal(teardown(state), 0);
     assert_false(exists(directory));
-    assert_false(exists(socket_directory));
     assert_int_equal(entries_of("/proc/self/fd"), before);
 }
 
@@ -1417,13 +1462,11 @@ static _Noreturn void start_and_be_killed(int out)
 {
     static struct proxy inner;
     struct server server;
-    struct told told;
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct told told = {0};
     if (!server_open(&server)) {
         _exit(1);
     }
-    memcpy(address.sun_path, server.socket, strlen(server.socket) + 1);
-    if (!proxy_open(&inner, (struct sockaddr *)&address, sizeof address)) {
+    if (!proxy_open(&inner, server.url)) {
         _exit(1);
     }
     pid_t heir = fork();
@@ -1432,7 +1475,6 @@ static _Noreturn void start_and_be_killed(int out)
         _exit(1);
     }
     told.pid = inner.pid;
-    memcpy(told.directory, inner.directory, sizeof told.directory);
     (void)!write(out, &told, sizeof told);
     told.pid = server.pid;
     memcpy(told.directory, server.directory, sizeof told.directory);
@@ -1465,7 +1507,6 @@ static void what_is_killed_takes_all_with_it(void **state)
             assert_true(now_us() < limit);
             pause_us(1000);
         }
-        assert_true(i == 1 || !exists(told.directory));
         scratch_close(told.directory);   /* a server that is killed cannot tidy up */
     }
     assert_int_equal(read(ends[0], &heir, sizeof heir), sizeof heir);
@@ -1606,7 +1647,6 @@ int main(void)
         WITH_SERVER(without_faults_nothing_happens),
         WITH_SERVER(the_proxy_strikes_through_the_nemesis),
         WITH_SERVER(a_proxy_that_meets_nobody_has_done_nothing),
-        WITH_SERVER(somebody_elses_server_is_reached_by_the_proxy),
         WITH_PROXY(the_proxy_changes_nothing_by_itself),
         WITH_PROXY(delayed_replies_come_late_and_whole),
         WITH_PROXY(a_cut_leaves_a_part_of_the_reply),
@@ -1614,7 +1654,10 @@ int main(void)
         WITH_PROXY(swallowed_requests_are_executed),
         WITH_PROXY(some_connections_are_struck_and_others_not),
         WITH_PROXY(an_aimed_order_drops_one_reply_of_its_kind),
-        WITH_PROXY(an_aimed_order_finds_a_grant_after_a_status),
+        WITH_PROXY(only_replies_that_did_something_count_as_lost),
+        WITH_PROXY(a_quorum_loses_a_grant_only_with_a_majority),
+        WITH_PROXY(what_a_sentinel_sends_is_spared),
+        WITH_PROXY(a_dead_server_still_refuses_connections),
         WITH_PROXY(a_held_grant_outlasts_other_orders),
         WITH_PROXY(what_nobody_reads_is_not_kept_in_the_proxy),
         WITH_PROXY(without_a_server_the_proxy_hangs_up),

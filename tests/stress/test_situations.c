@@ -68,7 +68,7 @@ static void the_report_says_what_was_not_exercised_and_has_no_zero_rows(void **s
         "NOT exercised, so this run proves nothing about these cases\n"
         "  a holder outlived its lease         needs the fault stop-holder\n"
         "  the fence rejected a stale write    needs the fault stop-holder\n"
-        "  the reply to an acquire was lost    needs a single server without TLS\n"
+        "  the reply to an acquire was lost    needs the fault lose-acquire\n"
         "  a hand-off reached a dead waiter    needs a longer run with kill-waiter\n\n"
         "faults that were chosen, but did NOT happen in this run\n"
         "  kill-waiter\n\n"
@@ -84,7 +84,6 @@ static void the_report_says_what_was_not_exercised_and_has_no_zero_rows(void **s
     paper.history.lost_releases = 3;
     (void)judged();
     paper.verdict.chosen[FAULT_KILL_WAITER] = paper.verdict.chosen[FAULT_PROXY_CUT] = true;
-    paper.verdict.impossible[FAULT_LOSE_ACQUIRE] = true;
     FILE *out = open_memstream(&text, &length);
     verdict_print(out, &paper.verdict);
     assert_int_equal(fclose(out), 0);

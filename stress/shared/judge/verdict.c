@@ -138,10 +138,8 @@ const char *situation_means(int situation)
 void situation_needs(const struct verdict *verdict, int situation, char *text, size_t room)
 {
     int fault = situations[situation].fault;
-    if (verdict->impossible[fault]) {
-        snprintf(text, room, "needs a single server without TLS");
-    } else if (verdict->processes < 2 &&
-               (situation == SITUATION_STALE_WRITE || situation == SITUATION_DEAD_WAITER)) {
+    if (verdict->processes < 2 &&
+        (situation == SITUATION_STALE_WRITE || situation == SITUATION_DEAD_WAITER)) {
         snprintf(text, room, "needs at least 2 processes");
     } else {
         snprintf(text, room, "needs %s %s",

@@ -156,9 +156,8 @@ struct verdict {
 
     /* Left empty by `judge`. Who asks judge_idle, too, puts the answer here for the picture. */
     struct idleness idleness;
-    /* Also left empty: the faults that the run was asked to inject, and those that it cannot. */
+    /* Also left empty: the faults that the run was asked to inject. */
     bool chosen[FAULT_COUNT];
-    bool impossible[FAULT_COUNT];
     /* And what the user's servers did not let the test do or see: sentences, or NULL. */
     const char *limits[VERDICT_LIMITS];
 };

@@ -2,7 +2,10 @@
 #define _GNU_SOURCE   /* memmem */
 #define DLOCK_TLS
 #define DLOCK_IMPLEMENTATION
+#include "stress/shared/servers/detour.h"
+#define connect(fd, address, length) detour_connect(fd, address, length)
 #include "dlock.h"
+#undef connect
 
 #include "stress/shared/servers/link.h"
 #include "tests/support/scripts.h"
@@ -368,7 +371,7 @@ void link_key(const char *prefix, const char *name, const char *part, char key[L
     }
 }
 
-/* ------------------------------------------------------------------------------------ stand-ins */
+/* ---------------------------------------------------------------------------------- kinds of URL */
 
 static bool link_enters_cluster(const char *text)
 {
@@ -380,43 +383,40 @@ static bool link_enters_cluster(const char *text)
     return told && strstr(reply, "cluster_enabled:1") != NULL;
 }
 
-bool link_is_plain(const char *text)
+bool link_is_single(const char *text)
 {
     dlocki_url url = {0};
-    bool plain =
-        dlocki_url_parse(text, &url, NULL) && !url.is_tls && !url.is_sentinel && !url.is_cluster;
+    bool single = dlocki_url_parse(text, &url, NULL) && !url.is_sentinel && !url.is_cluster;
     dlocki_wipe(&url, sizeof url);
-    return plain && !link_is_quorum(text) && !link_enters_cluster(text);
+    return single && !link_is_quorum(text) && !link_enters_cluster(text);
 }
 
-static char *link_code(char *to, const char *bytes, size_t count)
+bool link_uses_tls(const char *text)
 {
-    for (size_t i = 0; i < count; i++) {
-        to += sprintf(to, "%%%02X", (unsigned char)bytes[i]);
-    }
-    return to;
+    dlock_factory *factory = dlock_open(text, NULL, NULL);
+    bool uses = factory != NULL && factory->tls != NULL;
+    dlock_close(factory);
+    return uses;
 }
 
-void link_stand_in(const char *text, const char *socket, char *to, size_t room)
+SSL *link_tls_session(const char *text, const char *host)
 {
-    const char *path = socket + strlen("unix://");
-    dlocki_url url = {0};
-    to[0] = '\0';
-    if (dlocki_url_parse(text, &url, NULL) &&
-        3 * (url.username_length + url.password_length + DLOCK_KEY_MAX) + strlen(path) + 64 <
-            room) {
-        to += sprintf(to, "unix://");
-        to = link_code(to, url.username, url.username_length);
-        if (url.has_password) {
-            *to++ = ':';
-            to = link_code(to, url.password, url.password_length);
-        }
-        bool nobody = to[-1] == '/';
-        to += sprintf(to, "%s%s?db=%d%s", nobody ? "" : "@", path, (int)url.database,
-                      url.prefix[0] != '\0' ? "&prefix=" : "");
-        link_code(to, url.prefix, strlen(url.prefix));
+    static dlock_factory *factory;
+    factory = factory != NULL ? factory : dlock_open(text, NULL, NULL);
+    if (factory == NULL || factory->tls == NULL) {
+        return NULL;
     }
-    dlocki_wipe(&url, sizeof url);
+    dlocki_tls *shared = factory->tls;
+    const char *name = factory->url.tls[DLOCKI_TLS_SERVER_NAME];
+    dlocki_tls_refresh(shared);
+    SSL *tls = SSL_new(shared->context);
+    if (tls == NULL || !dlocki_identity_use(&shared->identity, tls) ||
+        !dlocki_tls_expect(tls, name[0] != '\0' ? name : host)) {
+        SSL_free(tls);
+        return NULL;
+    }
+    SSL_set_connect_state(tls);
+    return tls;
 }
 
 /* ------------------------------------------------------------------------------------- requests */

@@ -44,9 +44,15 @@ int link_slot(const char *key);
 /* Calls `visit` with each URL of a quorum, or once with any other URL. */
 void link_each_url(const char *url, void (*visit)(const char *url));
 
-/* Does it lead straight to one server, so that a socket can stand in for that? Asks the server,
- * because a redis:// URL can lead into a cluster. */
-bool link_is_plain(const char *url);
+/* Does it name one server? Asks the server, because a redis:// URL can lead into a cluster. */
+bool link_is_single(const char *url);
+
+bool link_uses_tls(const char *url);
+
+/* A client's TLS session that presents and checks certificates as the library does for this URL.
+ * `host` is expected unless the URL has a tls_server_name. NULL on failure. A process may call it
+ * for only one URL. */
+struct ssl_st *link_tls_session(const char *url, const char *host);
 
 /* DLOCK_IF_HELD. It is here because the tests plant their bugs only in this copy of the library. */
 extern const char link_if_held[];
@@ -59,10 +65,6 @@ enum { LINK_KEY_MAX = 2048 };
 /* The key of a lock as the server stores it. With a `part` such as "fence", it is the name of that
  * helper key instead, which has the same slot in a cluster. */
 void link_key(const char *prefix, const char *name, const char *part, char key[LINK_KEY_MAX]);
-
-/* The URL of a socket, "unix://" and a path, that stands in for the server of `url`: with its user,
- * password, database and prefix. "" if it is none, or does not fit. */
-void link_stand_in(const char *url, const char *socket, char *to, size_t room);
 
 /* Do these bytes of a client run one of the library's acquire scripts, or its release script? */
 bool link_acquires(const char *bytes, size_t length);

@@ -1,7 +1,8 @@
 #define _GNU_SOURCE
 #include "stress/shared/servers/proxy.h"
+#include "stress/shared/servers/bridge.h"
+#include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/link.h"
-#include "tests/servers/relay.h"
 #include "tests/support/random.h"
 
 #include <errno.h>
@@ -12,13 +13,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/un.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 enum {
-    PAIRS_MAX = 512,        /* connections at once; others are closed when they come     */
-    BACKLOG = 128,
+    PAIRS_MAX = 4096,       /* connections at once; others are closed when they come     */
+    LOSSES_MAX = 256,       /* the latest lost replies that are remembered               */
+    CALL_MS = 100,          /* the servers of a quorum answer one call within this time  */
     LOOK_MS = 1000          /* at least so often: does the parent live?                  */
 };
 
@@ -39,17 +41,38 @@ uint64_t draw(uint64_t *state, uint64_t below)
 
 /* ------------------------------------------------------------------------ the process: faults */
 
+/* What the proxy knows about a pair. */
+struct line {
+    struct exchange exchange;
+    struct bridge bridge;
+    bool has_asked;
+    bool held;   /* the last reply was delayed by an aimed order */
+};
+
 static struct {
     struct relay relay;
+    struct line *lines;
+    const char *url;
+    int majority;                 /* of a quorum's servers; else 1 */
     int orders;
+    int door;
     struct proxy_counts *counts;
     struct proxy_order order;
     struct proxy_order aimed;
+    struct {
+        struct proxy_order order;
+        struct deed deed;
+        int64_t until;
+    } hit;                        /* the call that an aimed order has hit last */
+    struct deed losses[LOSSES_MAX];
+    size_t loss_count;
     uint64_t dice;
-    struct pair pairs[PAIRS_MAX];
-    unsigned awaits[PAIRS_MAX];   /* a bit for each aim that the next reply may be */
-    bool held[PAIRS_MAX];         /* the last reply was delayed by `aimed`          */
 } self;
+
+static struct line *line_of(const struct pair *pair)
+{
+    return &self.lines[pair - self.relay.pairs];
+}
 
 static void struck(enum proxy_fault fault)
 {
@@ -62,67 +85,88 @@ static int64_t span_us(void)
     return self.order.least_us + (int64_t)draw(&self.dice, (uint64_t)(width > 0 ? width : 0) + 1);
 }
 
+/* A planned failover keeps every lock only if the sentinels' warnings reach the workers. */
 static enum proxy_fault fault_of(const struct pair *pair)
 {
-    return pair->chosen ? (enum proxy_fault)self.order.fault : PROXY_PASS;
+    bool spared = !pair->chosen || line_of(pair)->exchange.is_sentinel;
+    return spared ? PROXY_PASS : (enum proxy_fault)self.order.fault;
 }
 
-static void choose(void *owner, struct pair *pair)
+static void choose(struct pair *pair)
 {
-    (void)owner;
     pair->chosen = (int)draw(&self.dice, 1000) < self.order.share;
 }
 
-static void note_open(void *owner, struct pair *pair)
+static void on_open(void *owner, struct pair *pair)
 {
-    self.awaits[pair - self.pairs] = 0;
-    choose(owner, pair);
-}
-
-static void note_request(void *owner, struct pair *pair)
-{
-    const char *bytes = pair->up.bytes + pair->up.start;
+    struct line *line = line_of(pair);
     (void)owner;
-    self.awaits[pair - self.pairs] |=
-        (link_acquires(bytes, pair->up.length) ? 1U << PROXY_ACQUIRE : 0) |
-        (link_releases(bytes, pair->up.length) ? 1U << PROXY_RELEASE : 0);
+    exchange_close(&line->exchange);
+    bridge_close(&line->bridge);
+    *line = (struct line){0};
+    exchange_open(&line->exchange);
+    choose(pair);
 }
 
-/* Returns a bit for each aim that this reply is. After an error the request has had no effect. The
- * usual grant is a bare number, its fence. A status such as +OK is the reply to an earlier command,
- * because no script of a lock returns one. */
-static unsigned aims_of_reply(const struct pair *pair)
+static void on_request(void *owner, struct pair *pair)
 {
-    const char *reply = pair->down.bytes + pair->down.start;
-    const char *end = reply + pair->down.length;
-    while (reply < end && *reply == '+') {
-        const char *line_end = memchr(reply, '\n', (size_t)(end - reply));
-        reply = line_end != NULL ? line_end + 1 : end;
+    struct line *line = line_of(pair);
+    (void)owner;
+    if (!line->has_asked) {
+        bridge_open(&line->bridge, pair);
+        line->has_asked = true;
     }
-    if (reply == end) {
-        return 0;
+    if (line->bridge.inner != NULL) {
+        bridge_request(&line->bridge, pair, &line->exchange, self.url);
+    } else {
+        exchange_request(&line->exchange, pair->up.bytes + pair->up.start, pair->up.length);
     }
-    char type = *reply;
-    unsigned aims = type == '-' ? 0 : self.awaits[pair - self.pairs];
-    self.awaits[pair - self.pairs] = 0;
-    return aims == 1U << PROXY_ACQUIRE && type == ':' ? aims | 1U << PROXY_GRANT : aims;
+}
+
+/* Has another server of the quorum answered this call already? */
+static bool is_answered(const struct pair *pair, const struct deed *deed)
+{
+    for (int i = 0; self.majority > 1 && i < self.relay.reached; i++) {
+        if (&self.relay.pairs[i] != pair && deed_equals(&self.lines[i].exchange.last, deed)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A quorum masks the fault of a minority. So an aimed order hits the first reply to a call, and
+ * then the replies of the other servers. */
+static bool is_aimed_at(const struct pair *pair, const struct deed *deed)
+{
+    if (deed->aim == PROXY_ANY || pair->swallowed) {
+        return false;
+    }
+    if (self.aimed.fault != PROXY_PASS && self.aimed.aim == (int)deed->aim &&
+        !is_answered(pair, deed)) {
+        self.hit.order = self.aimed;
+        self.hit.deed = *deed;
+        self.hit.until = self.relay.now + CALL_MS * INT64_C(1000);
+        self.aimed.fault = PROXY_PASS;
+        atomic_fetch_add(&self.counts->hits, 1);
+        return true;
+    }
+    return self.majority > 1 && self.relay.now < self.hit.until &&
+           deed_equals(&self.hit.deed, deed);
 }
 
 static void strike_aimed(struct pair *pair)
 {
-    if (self.aimed.fault == PROXY_DELAY) {
-        pair->down.due = self.relay.now + self.aimed.most_us;
-        self.held[pair - self.pairs] = true;
+    if (self.hit.order.fault == PROXY_DELAY) {
+        pair->down.due = self.relay.now + self.hit.order.most_us;
+        line_of(pair)->held = true;
     } else {
         pair->down.length = 0;
         pair->cut = true;
     }
-    self.aimed.fault = PROXY_PASS;
-    atomic_fetch_add(&self.counts->hits, 1);
 }
 
-/* What has just come from the server meets its fate. */
-static void strike(struct pair *pair)
+/* What has just come from the server meets its fate. Returns whether its end is lost. */
+static bool strike(struct pair *pair)
 {
     struct stream *down = &pair->down;
     enum proxy_fault fault = pair->swallowed ? PROXY_SWALLOW : fault_of(pair);
@@ -133,7 +177,7 @@ static void strike(struct pair *pair)
         break;
     case PROXY_CUT:
         if (down->length < 2) {
-            return;   /* it has no middle */
+            return false;   /* it has no middle */
         }
         down->length = 1 + (size_t)draw(&self.dice, down->length - 1);
         pair->cut = true;
@@ -143,23 +187,48 @@ static void strike(struct pair *pair)
         pair->swallowed = true;
         break;
     default:
-        return;
+        return false;
     }
     struck(fault);
+    return fault == PROXY_CUT || fault == PROXY_SWALLOW;
+}
+
+/* A call counts once, when a majority has executed it and all their replies are lost. No server is
+ * counted twice: it releases an owner's lock only once, and a lost grant retires its owner. */
+static void count_loss(const struct deed *deed)
+{
+    int servers = 0;
+    self.losses[self.loss_count++ % LOSSES_MAX] = *deed;
+    for (size_t i = 0; i < LOSSES_MAX; i++) {
+        servers += deed_equals(&self.losses[i], deed);
+    }
+    atomic_fetch_add(&self.counts->lost[deed->aim], servers == self.majority);
 }
 
 static void on_reply(void *owner, struct pair *pair)
 {
-    unsigned aims = aims_of_reply(pair);
+    struct line *line = line_of(pair);
+    struct exchange *exchange = &line->exchange;
+    bool end_is_lost = false;
     (void)owner;
-    self.held[pair - self.pairs] = false;
-    if (self.aimed.fault != PROXY_PASS && (aims & 1U << self.aimed.aim) != 0 && !pair->swallowed) {
+    line->held = false;
+    exchange->news.aim = PROXY_ANY;
+    if (line->bridge.inner != NULL) {
+        bridge_reply(&line->bridge, pair, exchange);
+    } else {
+        exchange_reply(exchange, pair->down.bytes + pair->down.start, pair->down.length);
+    }
+    if (pair->down.length == 0) {
+        return;   /* only the bridge had a use for it */
+    }
+    if (is_aimed_at(pair, &exchange->news)) {
         strike_aimed(pair);
     } else {
-        strike(pair);
+        end_is_lost = strike(pair);
     }
-    for (int aim = 0; aim < PROXY_AIMS && (pair->cut || pair->swallowed); aim++) {
-        atomic_fetch_add(&self.counts->lost[aim], aims >> aim & 1);
+    if (exchange->news.aim != PROXY_ANY &&
+        (pair->down.length == 0 || (end_is_lost && exchange_ends_with_news(exchange)))) {
+        count_loss(&exchange->news);
     }
 }
 
@@ -174,12 +243,13 @@ static int64_t drip_us(void *owner, const struct pair *pair)
 /* What was held back comes now; what has lost something ends. */
 static void begin_anew(void)
 {
-    for (struct pair *pair = self.pairs; pair < self.pairs + PAIRS_MAX; pair++) {
+    for (int i = 0; i < self.relay.reached; i++) {
+        struct pair *pair = &self.relay.pairs[i];
         if (pair->used && pair->swallowed) {
             relay_disconnect(&self.relay, pair);
         } else if (pair->used) {
             pair->chosen = false;
-            if (!self.held[pair - self.pairs]) {
+            if (!self.lines[i].held) {
                 relay_flush(&self.relay, pair);
             }
         }
@@ -195,8 +265,8 @@ static void obey(const struct proxy_order *order)
     begin_anew();
     self.order = *order;
     self.dice = order->seed;
-    for (struct pair *pair = self.pairs; pair < self.pairs + PAIRS_MAX; pair++) {
-        choose(NULL, pair);
+    for (int i = 0; i < self.relay.reached; i++) {
+        choose(&self.relay.pairs[i]);
     }
 }
 
@@ -215,91 +285,93 @@ static bool read_orders(void)
 
 static void serve(pid_t parent)
 {
-    struct pollfd fds[] = {{self.orders, POLLIN, 0}, {self.relay.epoll, POLLIN, 0}};
+    struct pollfd fds[] = {
+        {self.orders, POLLIN, 0}, {self.door, POLLIN, 0}, {self.relay.epoll, POLLIN, 0}};
     while (getppid() == parent && (fds[0].revents == 0 || read_orders())) {
+        int client;
+        int server;
+        if (fds[1].revents != 0 && detour_take(self.door, &client, &server)) {
+            relay_adopt(&self.relay, client, server);
+        }
         int wait_ms = relay_run(&self.relay, LOOK_MS);
         atomic_store(&self.counts->connections, self.relay.connections);
-        poll(fds, 2, wait_ms);
+        poll(fds, sizeof fds / sizeof *fds, wait_ms);
     }
 }
 
-/* In the child. It outlives its parent by the moment that it needs to remove its directory, or by
- * LOOK_MS where others have inherited the socket for orders, so that it stays open. */
-static _Noreturn void proxy_become(const struct proxy *proxy, pid_t parent)
+/* In the child. It outlives its parent by up to LOOK_MS where others have inherited the socket for
+ * orders, so that it stays open. */
+static _Noreturn void proxy_become(const struct proxy *proxy, const char *url, pid_t parent)
 {
     sigset_t none;
+    struct rlimit files;
     sigemptyset(&none);
     setsid();
     sigprocmask(SIG_SETMASK, &none, NULL);
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {   /* it has all connections of all workers */
+        files.rlim_cur = files.rlim_max;
+        setrlimit(RLIMIT_NOFILE, &files);
+    }
     self.counts = proxy->counts;
-    if (relay_open(&self.relay)) {
+    self.url = url;
+    self.majority = link_is_quorum(url) ? link_servers(url) / 2 + 1 : 1;
+    self.lines = calloc(PAIRS_MAX, sizeof *self.lines);
+    self.relay = (struct relay){
+        .listener = -1,
+        .pairs = calloc(PAIRS_MAX, sizeof(struct pair)),
+        .room = PAIRS_MAX,
+        .on_open = on_open,
+        .on_request = on_request,
+        .on_reply = on_reply,
+        .drip_us = drip_us,
+    };
+    if (self.lines != NULL && self.relay.pairs != NULL && relay_open(&self.relay)) {
         serve(parent);
     }
-    scratch_close(proxy->directory);
     _exit(EXIT_SUCCESS);
 }
 
 /* --------------------------------------------------------------------------------- the parent */
 
-static bool proxy_listen(struct proxy *proxy)
+static bool open_channel(int *parents, int *childs)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    if (!scratch_open("mutex-proxy", proxy->directory, proxy->socket, proxy->url, proxy->why)) {
-        return false;
-    }
-    memcpy(address.sun_path, proxy->socket, strlen(proxy->socket) + 1);
-    self.relay.listener = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    return self.relay.listener >= 0 &&
-           bind(self.relay.listener, (struct sockaddr *)&address, sizeof address) == 0 &&
-           listen(self.relay.listener, BACKLOG) == 0;
+    int ends[2] = {0, 0};
+    bool good = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0;
+    *parents = ends[0];
+    *childs = ends[1];
+    return good;
 }
 
-static bool proxy_fork(struct proxy *proxy)
+static void close_channels(int orders, int door)
 {
-    int ends[2];
+    if (orders > 0) {
+        close(orders);
+    }
+    if (door > 0) {
+        close(door);
+    }
+}
+
+bool proxy_open(struct proxy *proxy, const char *url)
+{
     pid_t parent = getpid();
-    proxy->counts = mmap(NULL, sizeof *proxy->counts, PROT_READ | PROT_WRITE,
-                         MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (proxy->counts == MAP_FAILED) {
-        proxy->counts = NULL;
-        return false;
+    void *counts = mmap(NULL, sizeof *proxy->counts, PROT_READ | PROT_WRITE,
+                        MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    *proxy = (struct proxy){.pid = -1, .counts = counts != MAP_FAILED ? counts : NULL};
+    self.orders = self.door = 0;
+    if (proxy->counts != NULL && open_channel(&proxy->orders, &self.orders) &&
+        open_channel(&proxy->door, &self.door)) {
+        proxy->pid = fork();
     }
-    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
-        return false;
-    }
-    self.orders = ends[1];
-    proxy->pid = fork();
     if (proxy->pid == 0) {
-        close(ends[0]);
-        proxy_become(proxy, parent);
+        close_channels(proxy->orders, proxy->door);
+        proxy_become(proxy, url, parent);
     }
-    close(ends[1]);
-    proxy->orders = ends[0];
-    return proxy->pid > 0;
-}
-
-bool proxy_open(struct proxy *proxy, const struct sockaddr *server, socklen_t length)
-{
-    memset(proxy, 0, sizeof *proxy);
-    self.relay = (struct relay){
-        .listener = -1,
-        .server_length = length,
-        .pairs = self.pairs,
-        .room = PAIRS_MAX,
-        .on_open = note_open,
-        .on_request = note_request,
-        .on_reply = on_reply,
-        .drip_us = drip_us,
-    };
-    memcpy(&self.relay.server, server, length);
-    bool good = proxy_listen(proxy) && proxy_fork(proxy);
-    if (!good && proxy->why[0] == '\0') {
+    if (proxy->pid < 0) {
         snprintf(proxy->why, sizeof proxy->why, "no proxy: %s", strerror(errno));
     }
-    if (self.relay.listener >= 0) {
-        close(self.relay.listener);
-    }
-    return good;
+    close_channels(self.orders, self.door);
+    return proxy->pid > 0;
 }
 
 void proxy_close(struct proxy *proxy)
@@ -308,13 +380,10 @@ void proxy_close(struct proxy *proxy)
         kill(proxy->pid, SIGKILL);
         waitpid(proxy->pid, NULL, 0);
     }
-    if (proxy->orders > 0) {
-        close(proxy->orders);
-    }
+    close_channels(proxy->orders, proxy->door);
     if (proxy->counts != NULL) {
         munmap(proxy->counts, sizeof *proxy->counts);
     }
-    scratch_close(proxy->directory);
     memset(proxy, 0, sizeof *proxy);
 }
 

@@ -1,12 +1,12 @@
-/* A process that stands between clients and a server, and does to what the server sends whatever it
- * is told. What clients send is passed on as it is. */
+/* A process that stands between clients and their servers, and does to what the servers send
+ * whatever it is told. What clients send is passed on as it is, and so is what sentinels send.
+ * detour.h leads a client's connections to it. */
 #ifndef PROXY_H
 #define PROXY_H
 
 #include "stress/shared/servers/server.h"
 
 #include <stdint.h>
-#include <sys/socket.h>
 
 enum proxy_fault {
     PROXY_PASS,      /* all is well                                                            */
@@ -21,15 +21,15 @@ enum proxy_fault {
 /* The replies that an order can aim at. */
 enum proxy_aim {
     PROXY_ANY,
-    PROXY_ACQUIRE,
-    PROXY_GRANT,     /* a reply to an acquire that grants the lock */
-    PROXY_RELEASE,
+    PROXY_GRANT,     /* to an acquire that has granted the lock */
+    PROXY_RELEASE,   /* to a release that has released it       */
     PROXY_AIMS
 };
 
-/* An order with an aim hits only the next such reply. PROXY_SWALLOW drops that reply and closes its
- * connection. PROXY_DELAY holds it back for `most_us`, whatever is ordered later. Orders with and
- * without an aim do not replace each other. */
+/* An order with an aim hits only the next such reply, and in a quorum that of each server.
+ * PROXY_SWALLOW drops that reply and closes its connection. PROXY_DELAY holds it back for
+ * `most_us`, whatever is ordered later. Orders with and without an aim do not replace each
+ * other. */
 struct proxy_order {
     int fault;          /* enum proxy_fault                                  */
     int aim;            /* enum proxy_aim                                    */
@@ -42,17 +42,15 @@ struct proxy_order {
 struct proxy {
     pid_t pid;                         /* 0 = none runs                                        */
     int orders;                        /* the socket for them                                  */
+    int door;                          /* the socket for connections; see detour.h             */
     uint32_t given;                    /* orders                                               */
     struct proxy_counts *counts;       /* shared with the process                              */
-    char directory[SERVER_PATH_MAX];
-    char socket[SERVER_PATH_MAX];
-    char url[3 * SERVER_PATH_MAX];     /* unix://... : what stands in for the server's         */
     char why[SERVER_PATH_MAX];
 };
 
-/* Starts it, before a server at this address. True: it listens. False: proxy->why. To be ended in
- * either case; it ends, and removes its directory, when this process ends in any way. */
-bool proxy_open(struct proxy *proxy, const struct sockaddr *server, socklen_t length);
+/* Starts it for the clients of this URL. False: proxy->why. To be ended in either case; it ends
+ * when this process ends in any way. */
+bool proxy_open(struct proxy *proxy, const char *url);
 
 /* Ends it: its connections, too. All zero is nothing. */
 void proxy_close(struct proxy *proxy);
@@ -69,10 +67,11 @@ bool proxy_ended(struct proxy *proxy);
 /* How often it did that: to a piece of what the server sent. */
 uint64_t proxy_struck(const struct proxy *proxy, enum proxy_fault fault);
 
-/* The number of replies that orders with an aim have hit. */
+/* The number of calls that orders with an aim have hit. */
 uint64_t proxy_hits(const struct proxy *proxy);
 
-/* The number of replies to PROXY_ACQUIRE or PROXY_RELEASE that any order has dropped or cut. */
+/* The number of such replies that any order has dropped or cut. In a quorum it counts the calls
+ * that have lost them from a majority of the servers. */
 uint64_t proxy_lost(const struct proxy *proxy, enum proxy_aim aim);
 
 /* How many connections there are now. */

@@ -509,8 +509,10 @@ static void one_round(dlock_factory *factory)
 
 static dlock_factory *open_factory(void)
 {
-    dlock_config config = {
-        .on_event = on_event, .client_name = me.work->prefix, .replicas = me.work->replicas};
+    dlock_config config = {.on_event = on_event,
+                           .client_name = me.work->prefix,
+                           .replicas = me.work->replicas,
+                           .tls_insecure = me.work->any_certificate};
     dlock_error error;
     dlock_factory *factory = dlock_open(me.work->url, &config, &error);
     if (factory == NULL) {

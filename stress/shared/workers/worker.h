@@ -9,7 +9,7 @@ enum { LIMITS_MAX = 8 };
 
 struct work {
     const char *url;
-    const char *counter_url;   /* the same server without a proxy; NULL = no guarded writes */
+    const char *counter_url;   /* for connections without the library; NULL = no guarded writes */
     const char *url_prefix;    /* its ?prefix=; needed only with `counter_url` */
     const char *prefix;   /* of the keys; and the name of every connection */
     int processes;
@@ -23,6 +23,7 @@ struct work {
                              `renews` */
     bool renews;
     bool anew;            /* each asking is the first of a factory */
+    bool any_certificate; /* the proxy checks those of the servers, and presents its own */
     int64_t wait_ms;      /* 0 = as long as it takes */
     int64_t stay_ms;      /* inside, before it reads and writes */
     uint64_t seed;

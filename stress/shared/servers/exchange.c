@@ -1,0 +1,112 @@
+#include "stress/shared/servers/exchange.h"
+
+#include "src/protocol/lua.h"
+#include "stress/shared/servers/link.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void exchange_open(struct exchange *exchange)
+{
+    *exchange = (struct exchange){.requests = redisReaderCreate(), .replies = redisReaderCreate()};
+    if (exchange->requests == NULL || exchange->replies == NULL) {
+        exchange_close(exchange);
+    }
+}
+
+void exchange_close(struct exchange *exchange)
+{
+    redisReaderFree(exchange->requests);
+    redisReaderFree(exchange->replies);
+    exchange->requests = exchange->replies = NULL;
+}
+
+bool deed_equals(const struct deed *one, const struct deed *other)
+{
+    return one->aim == other->aim && memcmp(one->owner, other->owner, EXCHANGE_OWNER) == 0;
+}
+
+/* A script's arguments are the number of keys, the keys, and then the owner. */
+static struct deed deed_of(const redisReply *request)
+{
+    struct deed deed = {.aim = PROXY_ANY};
+    redisReply **words = request->element;
+    if (request->elements < 4 || strncmp(words[0]->str, "EVAL", 4) != 0) {
+        return deed;
+    }
+    size_t at = 3 + strtoul(words[2]->str, NULL, 10);
+    if (at < request->elements && words[at]->len == EXCHANGE_OWNER) {
+        memcpy(deed.owner, words[at]->str, EXCHANGE_OWNER);
+        deed.aim = link_acquires(words[1]->str, words[1]->len)   ? PROXY_GRANT
+                   : link_releases(words[1]->str, words[1]->len) ? PROXY_RELEASE
+                                                                 : PROXY_ANY;
+    }
+    return deed;
+}
+
+/* A subscriber gets messages that are no replies, and runs no scripts. */
+static bool note_request(struct exchange *exchange, const redisReply *request)
+{
+    const char *command = request->elements > 0 ? request->element[0]->str : NULL;
+    if (command == NULL) {
+        return false;
+    }
+    struct deed deed = deed_of(request);
+    deed.number = ++exchange->asked;
+    exchange->awaited[deed.number % EXCHANGE_REQUESTS] = deed;
+    exchange->is_sentinel = strcmp(command, "SENTINEL") == 0;
+    return !exchange->is_sentinel && strcmp(command, "SUBSCRIBE") != 0;
+}
+
+/* The usual grant is a bare number, its fence. */
+static bool has_effect(enum proxy_aim aim, const redisReply *reply)
+{
+    if (reply->type == REDIS_REPLY_INTEGER) {
+        return aim == PROXY_GRANT || (reply->integer & DLOCKI_LUA_WAS_HELD) != 0;
+    }
+    return aim == PROXY_GRANT && reply->elements > 0 &&
+           reply->element[0]->integer == DLOCKI_LUA_GRANTED;
+}
+
+static bool note_reply(struct exchange *exchange, const redisReply *reply)
+{
+    const struct deed *deed = &exchange->awaited[++exchange->answered % EXCHANGE_REQUESTS];
+    if (deed->number == exchange->answered && deed->aim != PROXY_ANY) {
+        exchange->last = *deed;
+        if (has_effect(deed->aim, reply)) {
+            exchange->news = *deed;
+        }
+    }
+    return true;
+}
+
+static void follow(struct exchange *exchange, redisReader *reader, const char *bytes, size_t length,
+                   bool (*note)(struct exchange *, const redisReply *))
+{
+    void *item = NULL;
+    bool good = reader != NULL && redisReaderFeed(reader, bytes, length) == REDIS_OK;
+    while (good && (good = redisReaderGetReply(reader, &item) == REDIS_OK) && item != NULL) {
+        good = note(exchange, item);
+        freeReplyObject(item);
+    }
+    if (!good) {
+        exchange_close(exchange);
+    }
+}
+
+void exchange_request(struct exchange *exchange, const char *bytes, size_t length)
+{
+    follow(exchange, exchange->requests, bytes, length, note_request);
+}
+
+void exchange_reply(struct exchange *exchange, const char *bytes, size_t length)
+{
+    follow(exchange, exchange->replies, bytes, length, note_reply);
+}
+
+bool exchange_ends_with_news(const struct exchange *exchange)
+{
+    const redisReader *reader = exchange->replies;
+    return reader != NULL && reader->pos == reader->len && reader->ridx < 0 &&
+           exchange->news.number == exchange->answered;
+}

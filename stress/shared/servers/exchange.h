@@ -1,0 +1,43 @@
+/* Matches the replies on one connection to their requests, and finds those that are dangerous to
+ * lose: the server has granted or released a lock, and only this reply says so. */
+#ifndef EXCHANGE_H
+#define EXCHANGE_H
+
+#include "stress/shared/servers/proxy.h"
+
+#include <hiredis/hiredis.h>
+
+enum { EXCHANGE_OWNER = 36, EXCHANGE_REQUESTS = 16 };
+
+/* An acquire or a release, or its reply. */
+struct deed {
+    enum proxy_aim aim;           /* PROXY_ANY: there is none */
+    uint64_t number;              /* of the request, on its connection */
+    char owner[EXCHANGE_OWNER];
+};
+
+struct exchange {
+    redisReader *requests;        /* NULL: the replies can no longer be matched */
+    redisReader *replies;
+    uint64_t asked;
+    uint64_t answered;
+    struct deed awaited[EXCHANGE_REQUESTS];   /* by number; a later request replaces an older one */
+    struct deed last;             /* the latest one that the server has answered */
+    struct deed news;             /* the latest reply that did something; the caller clears it */
+    bool is_sentinel;
+};
+
+void exchange_open(struct exchange *exchange);
+void exchange_close(struct exchange *exchange);
+
+/* The plain bytes of each direction, in pieces of any size. */
+void exchange_request(struct exchange *exchange, const char *bytes, size_t length);
+void exchange_reply(struct exchange *exchange, const char *bytes, size_t length);
+
+/* Was `news` the very last thing that the server sent? */
+bool exchange_ends_with_news(const struct exchange *exchange);
+
+/* Do they belong to the same call, perhaps on two servers of a quorum? */
+bool deed_equals(const struct deed *one, const struct deed *other);
+
+#endif /* EXCHANGE_H */
