@@ -457,6 +457,9 @@ static bool prepare(void)
     run.work.hold_us = settings.hold_us;
     run.work.plain = settings.demo;
     run.work.seed = (uint64_t)settings.seed;
+    if (settings.url != NULL) {
+        (void)link_prepare_tls(settings.url);
+    }
     if (!prepare_witness() || !prepare_server()) {
         return false;
     }

@@ -1138,7 +1138,7 @@ struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, s
 void nemesis_divert(const struct nemesis *nemesis, struct work *work)
 {
     if (nemesis->proxy.counts != NULL) {
-        work->any_certificate = link_uses_tls(work->url);
+        work->any_certificate = link_prepare_tls(work->url);
         detour_use(nemesis->proxy.door);
     }
 }

@@ -1,12 +1,53 @@
+#define _GNU_SOURCE   /* SO_PEERNAME */
 #include "stress/shared/servers/bridge.h"
 
 #include "stress/shared/servers/link.h"
 
 #include <netdb.h>
 #include <openssl/err.h>
+#include <stdio.h>
 #include <string.h>
 
-enum { HOST_MAX = 64 };
+enum { HOST_MAX = 256, PORT_MAX = 8, TICKETS_MAX = 64 };
+
+/* The proxy does the handshakes of all workers, so on a busy machine they would time out. Resuming
+ * a session costs far less than checking the certificates again. */
+static struct ticket {
+    char server[2 * HOST_MAX + PORT_MAX];   /* its address, and the name that was checked */
+    SSL_SESSION *session;
+} tickets[TICKETS_MAX];
+
+/* NULL: there are too many servers. */
+static struct ticket *ticket_of(const char *name, const char *host, const char *port)
+{
+    char server[sizeof tickets->server];
+    (void)snprintf(server, sizeof server, "%.255s %s %s", name, host, port);
+    for (struct ticket *ticket = tickets; ticket < tickets + TICKETS_MAX; ticket++) {
+        if (ticket->server[0] == '\0' || strcmp(ticket->server, server) == 0) {
+            memcpy(ticket->server, server, sizeof server);
+            return ticket;
+        }
+    }
+    return NULL;
+}
+
+/* Both ways use a copy, because OpenSSL invalidates the session of a connection that is cut. */
+static void ticket_use(const struct ticket *ticket, SSL *tls)
+{
+    if (ticket != NULL && ticket->session != NULL) {
+        SSL_SESSION *copy = SSL_SESSION_dup(ticket->session);
+        (void)SSL_set_session(tls, copy);
+        SSL_SESSION_free(copy);
+    }
+}
+
+static void ticket_store(struct ticket *ticket, const SSL *tls)
+{
+    if (ticket != NULL) {
+        SSL_SESSION_free(ticket->session);
+        ticket->session = SSL_SESSION_dup(SSL_get_session(tls));
+    }
+}
 
 static EVP_PKEY *make_key(void)
 {
@@ -20,7 +61,8 @@ static EVP_PKEY *make_key(void)
     return key;
 }
 
-/* Only our own workers can reach the proxy, and they accept any certificate from it. */
+/* Only our own workers can reach the proxy, and they accept any certificate from it. So this
+ * side uses the cheapest key exchange. */
 static SSL_CTX *make_context(void)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
@@ -30,6 +72,7 @@ static SSL_CTX *make_context(void)
         X509_gmtime_adj(X509_getm_notBefore(certificate), 0) == NULL ||
         X509_gmtime_adj(X509_getm_notAfter(certificate), 0) == NULL ||
         X509_set_pubkey(certificate, key) != 1 || X509_sign(certificate, key, EVP_sha256()) == 0 ||
+        SSL_CTX_set1_groups_list(context, "X25519:P-256") != 1 ||
         SSL_CTX_use_certificate(context, certificate) != 1 ||
         SSL_CTX_use_PrivateKey(context, key) != 1 || SSL_CTX_set_num_tickets(context, 0) != 1) {
         SSL_CTX_free(context);
@@ -66,6 +109,7 @@ void bridge_open(struct bridge *bridge, struct pair *pair)
     bridge->inner = SSL_new(context);
     bridge->waiting = BIO_new(BIO_s_mem());
     if (give_buffers(bridge->inner) && bridge->waiting != NULL) {
+        (void)SSL_set_mode(bridge->inner, SSL_MODE_NO_AUTO_CHAIN);
         SSL_set_accept_state(bridge->inner);
     } else {
         fail(bridge, pair);
@@ -81,19 +125,29 @@ void bridge_close(struct bridge *bridge)
 }
 
 /* The worker names the host that it expects, unless that is an address. */
-static bool begin_outer(struct bridge *bridge, const struct pair *pair, const char *url)
+static bool begin_outer(struct bridge *bridge, const struct pair *pair)
 {
-    char host[HOST_MAX] = "";
+    char host[HOST_MAX];
+    char port[PORT_MAX];
     struct sockaddr_storage address;
     socklen_t length = sizeof address;
     const char *name = SSL_get_servername(bridge->inner, TLSEXT_NAMETYPE_host_name);
-    if (name == NULL && (getpeername(pair->up.to, (struct sockaddr *)&address, &length) != 0 ||
-                         getnameinfo((struct sockaddr *)&address, length, host, sizeof host, NULL,
-                                     0, NI_NUMERICHOST) != 0)) {
+    /* Unlike getpeername, SO_PEERNAME also knows a distant server that has not accepted yet. It
+     * wants the exact length, which is that of our own address. */
+    if (getsockname(pair->up.to, (struct sockaddr *)&address, &length) != 0 ||
+        getsockopt(pair->up.to, SOL_SOCKET, SO_PEERNAME, &address, &length) != 0 ||
+        getnameinfo((struct sockaddr *)&address, length, host, sizeof host, port, sizeof port,
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
         return false;
     }
-    bridge->outer = link_tls_session(url, name != NULL ? name : host);
-    return give_buffers(bridge->outer);
+    name = name != NULL ? name : host;
+    bridge->outer = link_tls_session(name);
+    if (!give_buffers(bridge->outer)) {
+        return false;
+    }
+    bridge->ticket = ticket_of(name, host, port);
+    ticket_use(bridge->ticket, bridge->outer);
+    return true;
 }
 
 /* Appends what the session has to send. False: it does not fit. */
@@ -128,8 +182,7 @@ static void consume(SSL *tls, struct stream *stream)
 }
 
 /* A worker whose session has ended closes its connection by itself. */
-void bridge_request(struct bridge *bridge, struct pair *pair, struct exchange *exchange,
-                    const char *url)
+void bridge_request(struct bridge *bridge, struct pair *pair, struct exchange *exchange)
 {
     char text[RELAY_READ];
     int got;
@@ -139,7 +192,7 @@ void bridge_request(struct bridge *bridge, struct pair *pair, struct exchange *e
         (void)BIO_write(bridge->waiting, text, got);
     }
     bool is_due = bridge->outer == NULL && SSL_is_init_finished(bridge->inner);
-    if ((is_due && !begin_outer(bridge, pair, url)) || !flush(bridge, pair)) {
+    if ((is_due && !begin_outer(bridge, pair)) || !flush(bridge, pair)) {
         fail(bridge, pair);
     }
 }
@@ -154,6 +207,8 @@ void bridge_reply(struct bridge *bridge, struct pair *pair, struct exchange *exc
     }
     consume(bridge->outer, &pair->down);
     while ((got = SSL_read(bridge->outer, text, sizeof text)) > 0) {
+        ticket_store(bridge->ticket, bridge->outer);
+        bridge->ticket = NULL;
         exchange_reply(exchange, text, (size_t)got);
         (void)SSL_write(bridge->inner, text, got);
     }

@@ -13,6 +13,7 @@ struct bridge {
     SSL *inner;     /* to the worker; NULL = the connection has no TLS          */
     SSL *outer;     /* to the server; NULL until the worker has named its host  */
     BIO *waiting;   /* requests that came before the server's handshake ended   */
+    struct ticket *ticket;   /* where to store the server's session; NULL = it is stored */
 };
 
 /* Opens the bridge if these first bytes of the client begin a handshake. */
@@ -22,9 +23,8 @@ void bridge_open(struct bridge *bridge, struct pair *pair);
 void bridge_close(struct bridge *bridge);
 
 /* Each replaces the bytes that the relay has just read, and passes the plain text to `exchange`.
- * After a failure the pair is cut. `url` has the TLS options. */
-void bridge_request(struct bridge *bridge, struct pair *pair, struct exchange *exchange,
-                    const char *url);
+ * After a failure the pair is cut. */
+void bridge_request(struct bridge *bridge, struct pair *pair, struct exchange *exchange);
 void bridge_reply(struct bridge *bridge, struct pair *pair, struct exchange *exchange);
 
 #endif /* BRIDGE_H */

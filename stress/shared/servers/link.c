@@ -8,97 +8,59 @@
 #undef connect
 
 #include "stress/shared/servers/link.h"
+#include "stress/shared/servers/tunnel.h"
 #include "tests/support/scripts.h"
-
-#include <arpa/inet.h>
-#include <sys/wait.h>
 
 /* ------------------------------------------------------------------------------------------ TLS */
 
-/* In a child. What it reads and writes is `end`; it ends with whoever has the other end. */
-_Noreturn static void link_become_tls(const dlocki_url *url, const dlocki_place *place, int end)
+/* It never connects. It has loaded the certificates, in the same way as the workers do. */
+static dlock_factory *tls_factory;
+static pthread_mutex_t tls_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+bool link_prepare_tls(const char *text)
 {
-    char address[DLOCKI_HOST_MAX + 16];
-    unsigned char bytes[sizeof(struct in6_addr)];
-    const char *name = url->tls[DLOCKI_TLS_SERVER_NAME];
-    name = name[0] != '\0' ? name : place->host;
-    bool is_v6 = strchr(place->host, ':') != NULL;
-    bool is_ip = inet_pton(AF_INET, name, bytes) == 1 || inet_pton(AF_INET6, name, bytes) == 1;
-    const char *words[32] = {"openssl",
-                             "s_client",
-                             "-quiet",
-                             "-no_ign_eof",
-                             "-verify_return_error",
-                             "-connect",
-                             address,
-                             is_ip ? "-verify_ip" : "-verify_hostname",
-                             name};
-    static const char *const options[DLOCKI_TLS_WORDS] = {
-        [DLOCKI_TLS_CA_FILE] = "-CAfile",
-        [DLOCKI_TLS_CA_DIR] = "-CApath",
-        [DLOCKI_TLS_CERT_FILE] = "-cert",
-        [DLOCKI_TLS_KEY_FILE] = "-key",
-    };
-    int count = 9;
-    for (int i = 0; i < DLOCKI_TLS_WORDS; i++) {
-        if (options[i] != NULL && url->tls[i][0] != '\0') {
-            words[count++] = options[i];
-            words[count++] = url->tls[i];
-        }
+    pthread_mutex_lock(&tls_mutex);
+    tls_factory = tls_factory != NULL ? tls_factory : dlock_open(text, NULL, NULL);
+    if (tls_factory != NULL && tls_factory->tls == NULL) {
+        dlock_close(tls_factory);
+        tls_factory = NULL;
     }
-    snprintf(address, sizeof address, "%s%s%s:%d", is_v6 ? "[" : "", place->host, is_v6 ? "]" : "",
-             (int)place->port);
-    int nothing = open("/dev/null", O_WRONLY);
-    setsid();
-    dup2(end, STDIN_FILENO);
-    dup2(end, STDOUT_FILENO);
-    dup2(nothing, STDERR_FILENO);
-    execvp(words[0], (char *const *)(uintptr_t)words);
-    _exit(EXIT_FAILURE);
+    pthread_mutex_unlock(&tls_mutex);
+    return tls_factory != NULL;
 }
 
-/* `openssl s_client` may speak for itself before the server does. So a PING is sent, and all up to
- * its answer, which may be that a password is wanted, is passed over. */
-static bool link_hears_server(int fd, const struct timeval *timeout)
+SSL *link_tls_session(const char *host)
 {
-    char first = '\n';
-    char last = '\n';
-    char byte;
-    bool heard = setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, timeout, sizeof *timeout) == 0 &&
-                 write(fd, "PING\r\n", 6) == 6;
-    while (heard && !(last == '\n' && (first == '+' || first == '-'))) {
-        heard = read(fd, &byte, 1) == 1;
-        first = last == '\n' ? byte : first;
-        last = byte;
-    }
-    return heard;
-}
-
-/* hiredis speaks to `openssl s_client`, which nobody has to wait for: its parent ends at once. */
-static redisContext *link_connect_tls(const dlocki_url *url, const dlocki_place *place,
-                                      const struct timeval *timeout)
-{
-    int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+    if (tls_factory == NULL) {
         return NULL;
     }
-    pid_t child = fork();
-    if (child == 0) {
-        close(ends[0]);
-        if (fork() == 0) {
-            link_become_tls(url, place, ends[1]);
-        }
-        _exit(0);
+    dlocki_tls *shared = tls_factory->tls;
+    const char *name = tls_factory->url.tls[DLOCKI_TLS_SERVER_NAME];
+    pthread_mutex_lock(&tls_mutex);
+    dlocki_tls_refresh(shared);
+    SSL *tls = SSL_new(shared->context);
+    bool good = tls != NULL && dlocki_identity_use(&shared->identity, tls) &&
+                dlocki_tls_expect(tls, name[0] != '\0' ? name : host);
+    pthread_mutex_unlock(&tls_mutex);
+    if (!good) {
+        SSL_free(tls);
+        return NULL;
     }
-    close(ends[1]);
-    if (child > 0) {
-        waitpid(child, NULL, 0);
+    SSL_set_connect_state(tls);
+    return tls;
+}
+
+/* Takes over `link`. NULL: the handshake has failed. */
+static redisContext *link_secure(redisContext *link, const char *host, struct timeval timeout)
+{
+    SSL *tls = link->err == 0 && redisSetTimeout(link, timeout) == REDIS_OK ? link_tls_session(host)
+                                                                            : NULL;
+    if (tls == NULL) {
+        redisFree(link);
+        return NULL;
     }
-    redisContext *link = link_hears_server(ends[0], timeout) ? redisConnectFd(ends[0]) : NULL;
-    if (link == NULL) {
-        close(ends[0]);
-    }
-    return link;
+    int plain = tunnel_open(tls, redisFreeKeepFd(link));
+    return plain >= 0 ? redisConnectFd(plain) : NULL;
 }
 
 /* ---------------------------------------------------------------------------------- connections */
@@ -131,10 +93,12 @@ static redisContext *link_connect(const dlocki_url *url, const dlocki_place *pla
                                   char *why, size_t room)
 {
     struct timeval timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000};
-    redisContext *link = url->is_tls ? link_connect_tls(url, place, &timeout)
-                         : place->is_unix
+    redisContext *link = place->is_unix
                              ? redisConnectUnixWithTimeout(place->host, timeout)
                              : redisConnectWithTimeout(place->host, (int)place->port, timeout);
+    if (link != NULL && url->is_tls) {
+        link = link_secure(link, place->host, timeout);
+    }
     if (link != NULL && link->err == 0 && redisSetTimeout(link, timeout) == REDIS_OK) {
         return link;
     }
@@ -389,34 +353,6 @@ bool link_is_single(const char *text)
     bool single = dlocki_url_parse(text, &url, NULL) && !url.is_sentinel && !url.is_cluster;
     dlocki_wipe(&url, sizeof url);
     return single && !link_is_quorum(text) && !link_enters_cluster(text);
-}
-
-bool link_uses_tls(const char *text)
-{
-    dlock_factory *factory = dlock_open(text, NULL, NULL);
-    bool uses = factory != NULL && factory->tls != NULL;
-    dlock_close(factory);
-    return uses;
-}
-
-SSL *link_tls_session(const char *text, const char *host)
-{
-    static dlock_factory *factory;
-    factory = factory != NULL ? factory : dlock_open(text, NULL, NULL);
-    if (factory == NULL || factory->tls == NULL) {
-        return NULL;
-    }
-    dlocki_tls *shared = factory->tls;
-    const char *name = factory->url.tls[DLOCKI_TLS_SERVER_NAME];
-    dlocki_tls_refresh(shared);
-    SSL *tls = SSL_new(shared->context);
-    if (tls == NULL || !dlocki_identity_use(&shared->identity, tls) ||
-        !dlocki_tls_expect(tls, name[0] != '\0' ? name : host)) {
-        SSL_free(tls);
-        return NULL;
-    }
-    SSL_set_connect_state(tls);
-    return tls;
 }
 
 /* ------------------------------------------------------------------------------------- requests */

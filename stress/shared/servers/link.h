@@ -1,5 +1,5 @@
 /* A connection to the server that a URL leads to, for what is no business of the library: faults.
- * With TLS it takes the command openssl. */
+ * A process that uses TLS calls link_prepare_tls first. */
 #ifndef LINK_H
 #define LINK_H
 
@@ -47,12 +47,12 @@ void link_each_url(const char *url, void (*visit)(const char *url));
 /* Does it name one server? Asks the server, because a redis:// URL can lead into a cluster. */
 bool link_is_single(const char *url);
 
-bool link_uses_tls(const char *url);
+/* Loads the URL's certificates for this process and its children, once. False: it has no TLS. */
+bool link_prepare_tls(const char *url);
 
-/* A client's TLS session that presents and checks certificates as the library does for this URL.
- * `host` is expected unless the URL has a tls_server_name. NULL on failure. A process may call it
- * for only one URL. */
-struct ssl_st *link_tls_session(const char *url, const char *host);
+/* A client's TLS session that presents and checks certificates as the library does. `host` is
+ * expected unless the URL has a tls_server_name. NULL on failure. */
+struct ssl_st *link_tls_session(const char *host);
 
 /* DLOCK_IF_HELD. It is here because the tests plant their bugs only in this copy of the library. */
 extern const char link_if_held[];

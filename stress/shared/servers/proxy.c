@@ -52,7 +52,6 @@ struct line {
 static struct {
     struct relay relay;
     struct line *lines;
-    const char *url;
     int majority;                 /* of a quorum's servers; else 1 */
     int orders;
     int door;
@@ -117,7 +116,7 @@ static void on_request(void *owner, struct pair *pair)
         line->has_asked = true;
     }
     if (line->bridge.inner != NULL) {
-        bridge_request(&line->bridge, pair, &line->exchange, self.url);
+        bridge_request(&line->bridge, pair, &line->exchange);
     } else {
         exchange_request(&line->exchange, pair->up.bytes + pair->up.start, pair->up.length);
     }
@@ -313,7 +312,6 @@ static _Noreturn void proxy_become(const struct proxy *proxy, const char *url, p
         setrlimit(RLIMIT_NOFILE, &files);
     }
     self.counts = proxy->counts;
-    self.url = url;
     self.majority = link_is_quorum(url) ? link_servers(url) / 2 + 1 : 1;
     self.lines = calloc(PAIRS_MAX, sizeof *self.lines);
     self.relay = (struct relay){
