@@ -23,8 +23,10 @@ enum {
     LONG_ONE_IN = 4,          /* of the faults that stall all workers                     */
     AIM_MS = 300,             /* the time to wait for an exposed process, or for a reply  */
     MISSING_AIM_MS = 1500,    /* the same, while the fault's situation is missing          */
-    OPENING_MAX_MS = 7000,    /* fleet and nodes wait no longer for missing situations    */
+    OVERDUE_MS = 2000,        /* mostly all situations have happened by then              */
+    OPENING_MAX_MS = 7000,    /* faults wait no longer for missing situations             */
     EXPOSED_MS = 5,
+    LURE_MS = 20,
     UNAIMED_ONE_IN = 6,
     HAND_OFF_MS = 30,         /* a waiter's turn comes by then                            */
     AGAIN_MS = 4,             /* nobody was where the fault wants him: look again         */
@@ -225,6 +227,7 @@ struct lane {
     pid_t pid;
     bool waits;       /* something is done by now, and has to come to its end by itself   */
     bool provokes;    /* the fault was chosen because its situation is missing            */
+    uint64_t swaps;   /* of the stopped holder's store, when it was stopped               */
     uint64_t struck;  /* by the proxy, before                                             */
     uint64_t dice;
 };
@@ -397,6 +400,12 @@ static bool still_there(const struct nemesis *nemesis, const struct lane *lane)
     return atomic_load(&nemesis->options.places[lane->process].pid) == lane->pid;
 }
 
+static uint64_t swaps_of_store(const struct nemesis *nemesis, const struct lane *lane)
+{
+    int key = atomic_load(&nemesis->options.places[lane->process].key);
+    return atomic_load(&nemesis->options.work->witness->fenced_ledger[key].word);
+}
+
 static bool stop_begins(struct nemesis *nemesis, struct lane *lane)
 {
     bool holder = lane->wanted == FAULT_STOP_HOLDER;
@@ -406,12 +415,18 @@ static bool stop_begins(struct nemesis *nemesis, struct lane *lane)
     bool aimed = lane->aim_until != 0;
     int64_t least = holder || aimed ? STOP_MIN : WAITER_STOP_MIN;
     lane->until = lane->from + leases(nemesis, lane, least, aimed ? AIMED_STOP_MAX : STOP_MAX);
+    lane->swaps = lane->provokes ? swaps_of_store(nemesis, lane) : 0;
     lane->active = true;
     return true;
 }
 
+/* A write is stale only after the next holder has used the store. */
 static void stop_ends(struct nemesis *nemesis, struct lane *lane)
 {
+    if (lane->provokes && !nemesis->calm && swaps_of_store(nemesis, lane) == lane->swaps &&
+        now_us() - lane->from < STOP_MAX * nemesis->options.expiry_ms * 10) {
+        return;
+    }
     if (still_there(nemesis, lane)) {
         kill(lane->pid, SIGCONT);
     }
@@ -959,13 +974,25 @@ static void choose_fault(struct nemesis *nemesis, struct lane *lane, int kind)
     lane->aim_until = aims ? now_us() + AIM_MS * 1000 : 0;
 }
 
-/* An outage of a master or of several servers takes seconds, in which no situation can be provoked.
- * So the situations come first, for up to a third of the run. */
+/* Until all situations have happened, but at most for a third of the run. */
 static bool is_opening(const struct nemesis *nemesis)
 {
     int64_t lasted_ms = (now_us() - nemesis->began) / 1000;
     return nemesis->missing.any && lasted_ms < OPENING_MAX_MS &&
            lasted_ms < nemesis->options.lasts_ms / 3;
+}
+
+/* No situation can be provoked during the outage of a master or of several servers, which takes
+ * seconds. So those wait during the opening. On a slow machine, any fault can be in the way. */
+static bool is_in_the_way(const struct nemesis *nemesis, int kind)
+{
+    bool is_needed = false;
+    for (int fault = 0; fault < FAULT_COUNT; fault++) {
+        is_needed =
+            is_needed || (nemesis->missing.wanted[fault] && lane_of(nemesis, fault) == kind);
+    }
+    return !is_needed && is_opening(nemesis) &&
+           (kind >= LANE_FLEET || now_us() - nemesis->began > OVERDUE_MS * INT64_C(1000));
 }
 
 /* After the opening, every second fault comes from the deck: the situation may be impossible. */
@@ -1055,13 +1082,19 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
     }
     for (int kind = 0; kind < LANES; kind++) {
         struct lane *lane = &nemesis->lanes[kind];
-        bool quiet = !busy || (kind >= LANE_FLEET && is_opening(nemesis));
+        bool quiet = !busy || is_in_the_way(nemesis, kind);
         if (lane->active && now >= lane->until) {
             end(nemesis, lane, kind);
         } else if (!lane->active && !quiet && now >= lane->next &&
                    total_weight(nemesis, kind) > 0) {
             begin(nemesis, lane, kind);
         }
+    }
+    if (nemesis->options.work != NULL) {
+        const struct lane *holders = &nemesis->lanes[LANE_HOLDERS];
+        bool lures = busy && holders->provokes && holders->wanted >= 0 && !holders->active &&
+                     now < holders->aim_until;
+        atomic_store(&nemesis->options.work->witness->lure_us, lures ? LURE_MS * 1000 : 0);
     }
 }
 

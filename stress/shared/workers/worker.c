@@ -392,8 +392,9 @@ static bool read_modify_write(int64_t hold_us)
     }
     /* Most grants are direct, so the nemesis is shown more of the hand-offs. */
     bool shown = me.has_waited || random_below(DIRECT_ONE_IN) == 0;
-    atomic_store(&me.place->exposed, shown ? now_us() : 0);
-    sleep_us(hold_us);
+    int64_t lure_us = atomic_load(&me.witness->lure_us);
+    atomic_store(&me.place->exposed, shown || lure_us > 0 ? now_us() + lure_us : 0);
+    sleep_us(hold_us + lure_us);
     atomic_store(&me.place->exposed, 0);
     write_plainly(plain);
     write_fenced(taken, fenced);
