@@ -59,7 +59,11 @@ url=$(sed -n 1p "$work/fleet")
 socket=$(sed -n 's/^master .* //p' "$work/fleet")
 no_key() { [ "$(redis --no-auth-warning -a secret dbsize)" = 0 ]; }
 
-run 60 "$mutex" --url "$url" --seconds 4 --json "$work/json"
+for seconds in 4 30; do
+    run 120 "$mutex" --url "$url" --seconds $seconds --processes 4 --hold-us 10000 \
+        --json "$work/json"
+    ! json kill-clients '[1-9][0-9]*' && ! json violations '[1-9][0-9]*' || break
+done
 check "the user's: status 0" is "$status" 0
 check "the user's: connections were killed" json kill-clients '[1-9][0-9]*'
 check "the user's: our keys are gone" no_key

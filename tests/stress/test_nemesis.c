@@ -1193,6 +1193,35 @@ static void a_quorum_loses_a_grant_only_with_a_majority(void **state)
     nodes_close(&nodes);
 }
 
+/* The client accepts any certificate, so the proxy must check the one of the server. */
+static void the_proxy_reads_tls_and_checks_the_server(void **state)
+{
+    static struct nodes nodes;
+    char url[2 * NODES_URL_MAX];
+    dlock_config config = patient;
+    dlock_lock lock = DLOCK_INIT;
+    (void)state;
+    assert_true(nodes_open(&nodes, &(struct nodes_plan){.servers = 1, .tls = true}));
+    (void)snprintf(url, sizeof url, "%s?tls_ca_file=%s", nodes.url, nodes.authority);
+    proxy_close(&proxy);
+    assert_true(link_prepare_tls(url) && proxy_open(&proxy, url));
+    detour_use(proxy.door);
+    config.tls_insecure = true;
+    dlock_factory *factory = dlock_open(url, &config, NULL);
+    give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_RELEASE});
+    assert_true(dlock_acquire(factory, &lock, "k", NULL));
+    (void)dlock_release(&lock);
+    assert_int_equal(proxy_lost(&proxy, PROXY_RELEASE), 1);
+    dlock_close(factory);
+
+    config.tls_server_name = "another.invalid";
+    factory = dlock_open(url, &config, NULL);
+    assert_non_null(factory);
+    assert_false(dlock_server_command(factory, "TIME", NULL, NULL, 0, NULL));
+    dlock_close(factory);
+    nodes_close(&nodes);
+}
+
 static void what_a_sentinel_sends_is_spared(void **state)
 {
     char text[64];
@@ -1656,6 +1685,7 @@ int main(void)
         WITH_PROXY(an_aimed_order_drops_one_reply_of_its_kind),
         WITH_PROXY(only_replies_that_did_something_count_as_lost),
         WITH_PROXY(a_quorum_loses_a_grant_only_with_a_majority),
+        WITH_PROXY(the_proxy_reads_tls_and_checks_the_server),
         WITH_PROXY(what_a_sentinel_sends_is_spared),
         WITH_PROXY(a_dead_server_still_refuses_connections),
         WITH_PROXY(a_held_grant_outlasts_other_orders),

@@ -27,6 +27,9 @@ static void a_dead_waiter_counts_only_if_the_queue_has_passed_it(void **state)
     assert_int_equal(dead_waiters(MANNER_QUEUE, 0, 40, FAULT_SCRIPT_FLUSH), 0);
     assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 22, FAULT_SCRIPT_FLUSH), 0);
     assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 40, FAULT_FLUSHALL), 0);
+    (void)dead_waiters(MANNER_QUEUE, 1, 40, FAULT_LOSE_SERVER);
+    paper.history.setup = SETUP_QUORUM;
+    assert_int_equal(judged()->exercised[SITUATION_DEAD_WAITER], 0);
 }
 
 /* A holder whose write at `at` is rejected. */

@@ -992,6 +992,19 @@ static void judge_wait(struct court *court, const struct hold *hold)
     }
 }
 
+/* A quorum survives a server that restarts empty, but the queue on that server does not. */
+static bool lost_a_server(const struct history *history, int64_t from, int64_t to)
+{
+    uint32_t count = history->faults == NULL ? 0 : atomic_load(&history->faults->count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct fault_note *note = &history->faults->notes[i];
+        if (note->fault == FAULT_LOSE_SERVER && note->from <= to && note->to >= from) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Did the queue reach a waiter that died in it? That is certain if a client that asked later got
  * the lock after the death, and the server had not lost the queue by then. */
 static bool reached_dead_waiter(const struct court *court, const struct hold *dead, size_t solid)
@@ -1004,7 +1017,8 @@ static bool reached_dead_waiter(const struct court *court, const struct hold *de
         next++;
     }
     return next < solid &&
-           loss_of(court, dead->key, dead->asked, court->solid[next]->entered) == NULL;
+           loss_of(court, dead->key, dead->asked, court->solid[next]->entered) == NULL &&
+           !lost_a_server(court->history, dead->asked, court->solid[next]->entered);
 }
 
 static void measure(struct court *court, const struct hold *holds, size_t count)

@@ -1,0 +1,52 @@
+#!/bin/sh
+# A run of 20 s with the default faults provokes all five dangerous situations, on each set-up.
+#
+#     sh tests/stress/test_mutex_situations.sh build/mutex
+#
+# The programs `nodes` and `sentinels` are beside it. Half a minute: the runs mostly wait, and run
+# side by side. Needs redis-server, openssl and timeout.
+set -u
+
+mutex=${1:?usage: sh tests/stress/test_mutex_situations.sh PATH-OF-MUTEX}
+. tests/support/checks.sh
+
+# provoke NAME ARGUMENT...: on a machine that stalls, a longer run follows.
+provoke() {
+    log=$work/$1
+    shift
+    for seconds in 20 60; do
+        timeout 240 "$mutex" --processes 5 --keys 2 --hold-us 20000 --seconds $seconds "$@" \
+            >"$log" 2>&1
+        echo $? >"$log.status"
+        grep -q 'NOT exercised' "$log" && grep -q '^verdict: good' "$log" || break
+    done
+}
+
+# with_tls NAME PROGRAM ARGUMENT...: the servers end with their input, when the run is over.
+with_tls() {
+    name=$1
+    program=${mutex%/*}/$2
+    shift 2
+    # shellcheck disable=SC2094 # it waits for the URL
+    {
+        until_true 60 test -s "$work/$name.url"
+        provoke "$name" --url "$(sed -n 1p "$work/$name.url")"
+    } | "$program" "$@" >"$work/$name.url"
+}
+
+provoke server &
+provoke sentinel --sentinel --holders 2 &
+provoke cluster --cluster --holders 2,shared &
+provoke quorum --quorum 3 &
+with_tls tls-sentinel sentinels --tls secret &
+with_tls tls-cluster nodes --cluster 3 --tls &
+wait
+
+for name in server sentinel cluster quorum tls-sentinel tls-cluster; do
+    cp "$work/$name" "$out"
+    check "$name: status 0" is "$(cat "$work/$name.status")" 0
+    check "$name: all situations" eval 'says exercised && ! says "NOT exercised"'
+done
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
