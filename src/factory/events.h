@@ -65,7 +65,7 @@ static dlock_event *dlocki_note(dlock_factory *factory, const dlocki_record *loc
     news->event.missed = callbacks->missed;
     callbacks->missed = 0;
     dlocki_say_ok(&news->why);
-    if (why != NULL) {
+    if (why != NULL && why->code != DLOCK_OK) {
         news->why = *why;
     }
     news->event.kind = kind;
