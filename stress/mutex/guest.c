@@ -47,6 +47,11 @@ bool guest_has_code(const redisReply *reply, const char *code)
     return guest_is_error(reply) && strncmp(reply->str, code, strlen(code)) == 0;
 }
 
+bool guest_refuses(const redisReply *reply)
+{
+    return guest_has_code(reply, "NOPERM ") || guest_has_code(reply, "ERR unknown ");
+}
+
 const char *guest_field(const redisReply *reply, const char *name)
 {
     bool is_text = reply != NULL && reply->type == REDIS_REPLY_STRING;
@@ -58,6 +63,22 @@ int64_t guest_number(const redisReply *reply, const char *name)
 {
     const char *text = guest_field(reply, name);
     return text != NULL ? strtoll(text, NULL, 10) : -1;
+}
+
+struct guest_run guest_run_of(const redisReply *info)
+{
+    struct guest_run run = {0};
+    const char *id = guest_field(info, "\nrun_id:");
+    if (id != NULL) {
+        (void)snprintf(run.id, sizeof run.id, "%.*s", (int)strcspn(id, "\r\n"), id);
+        run.started_at = now_us() - (guest_number(info, "\nuptime_in_seconds:") + 1) * 1000000;
+    }
+    return run;
+}
+
+bool guest_is_other_run(const struct guest_run *a, const struct guest_run *b)
+{
+    return a->id[0] != '\0' && b->id[0] != '\0' && strcmp(a->id, b->id) != 0;
 }
 
 /* No client has the largest ID. */

@@ -18,11 +18,26 @@ bool guest_is_error(const redisReply *reply);
 /* Is it an error that begins with `code`, such as "MOVED "? */
 bool guest_has_code(const redisReply *reply, const char *code);
 
+/* Does it say that the command is forbidden or does not exist? Send it no more then, because a
+ * server logs each denial. */
+bool guest_refuses(const redisReply *reply);
+
 /* The text after `name`, as in "\nrun_id:", in a reply to INFO. NULL if there is none. */
 const char *guest_field(const redisReply *reply, const char *name);
 
 /* The same as a number; -1 if there is none. */
 int64_t guest_number(const redisReply *reply, const char *name);
+
+/* One life of a server process, from a reply to INFO server. */
+struct guest_run {
+    char id[48];          /* "" = the reply does not say                             */
+    int64_t started_at;   /* microseconds; it started at most two seconds after this */
+};
+
+struct guest_run guest_run_of(const redisReply *info);
+
+/* True only if both are known. */
+bool guest_is_other_run(const struct guest_run *a, const struct guest_run *b);
 
 /* False if a server refuses the commands of the fault kill-clients. */
 bool guest_may_kill_clients(const char *url);

@@ -1,5 +1,6 @@
 #include "stress/mutex/lookout.h"
 
+#include "stress/mutex/bystanders.h"
 #include "stress/mutex/guest.h"
 #include "stress/mutex/masters.h"
 #include "stress/mutex/plan.h"
@@ -19,12 +20,12 @@ enum {
     CLUSTER_BEAT_MS = 100,   /* each key has its own beats there                              */
     RETRY_MS = 50,
     INFO_MS = 250,           /* a proxy can change its server without closing our connection  */
-    UPTIME_ERROR_MS = 2000,
+    UPTIME_ERROR_MS = 3000,
+    CONFIRM_MS = 250,        /* as long as dlock waits for the replicas by default            */
     ABORTED_MS = 10000,      /* a warning without a new master                                */
     CONNECTING_MS = 100,     /* after its first reply, a process may still be subscribing     */
     END_MS = 3000,
     TICK_MS = 5,
-    RUN_ID_MAX = 48,
     WHY_MAX = 256
 };
 
@@ -70,8 +71,7 @@ struct lookout {
 struct identity {
     char address[LINK_ADDRESS_MAX];
     char name[LINK_ADDRESS_MAX];   /* a cluster's node ID, or else the address */
-    char run_id[RUN_ID_MAX];       /* "" = unknown                             */
-    int64_t started_at;
+    struct guest_run run;
 };
 
 /* A thread that follows one master: the only one, one of a quorum, or that of one key. */
@@ -89,11 +89,12 @@ struct post {
     int64_t orders;           /* CLUSTER FAILOVERs that the master had received; -1 = unknown */
     bool broke;               /* a beat has failed since                                      */
     bool handed_over;         /* the master has redirected us after a planned failover        */
-    struct sighting *open;    /* a failover whose effects still last                          */
+    struct sighting *open;    /* a change whose effects still last                            */
 };
 
 /* Only the lookout's process uses these. */
 static struct sentinels sentinels;
+static struct post posts[KEYS_MAX];   /* others read `last` under the mutex */
 static pthread_mutex_t sightings_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static void rest_ms(int span)
@@ -123,14 +124,14 @@ static void merge(struct sighting *into, const struct sighting *other)
 }
 
 /* The keys of one master in a cluster all see the same change. Returns NULL if there is no room. */
-static struct sighting *record(struct post *post, const char *address, struct sighting seen)
+static struct sighting *record_for_keys(struct lookout *lookout, uint64_t keys, const char *address,
+                                        struct sighting seen)
 {
-    struct lookout *lookout = post->lookout;
     struct sighting *place = lookout->sightings;
     name_server(seen.change.server, address);
     seen.note.process = -1;
     seen.note.to = now_us();
-    seen.note.spared = lookout->is_cluster ? ~(UINT64_C(1) << post->nth) : 0;
+    seen.note.spared = ~keys;
     (void)pthread_mutex_lock(&sightings_mutex);
     struct sighting *end = place + lookout->count;
     while (place < end && (strcmp(place->change.server, seen.change.server) != 0 ||
@@ -151,9 +152,30 @@ static struct sighting *record(struct post *post, const char *address, struct si
     return place;
 }
 
+static struct sighting *record(struct post *post, const char *address, struct sighting seen)
+{
+    uint64_t keys = post->lookout->is_cluster ? UINT64_C(1) << post->nth : UINT64_MAX;
+    return record_for_keys(post->lookout, keys, address, seen);
+}
+
 static struct sighting sighting_of(enum change_kind kind, int fault, int64_t from)
 {
     return (struct sighting){.change = {.kind = kind}, .note = {.from = from, .fault = fault}};
+}
+
+/* A master's post reports its restart. */
+static void record_bystander(const char *address, enum change_kind kind, int64_t from)
+{
+    bool is_master = false;
+    (void)pthread_mutex_lock(&sightings_mutex);
+    for (int i = 0; i < KEYS_MAX; i++) {
+        is_master = is_master || strcmp(posts[i].last.address, address) == 0;
+    }
+    (void)pthread_mutex_unlock(&sightings_mutex);
+    if (!is_master) {
+        (void)record_for_keys(posts[0].lookout, UINT64_MAX, address,
+                              sighting_of(kind, FAULT_ROLLING_RESTART, from));
+    }
 }
 
 /* `kept` is the last beat that the new master has. It took over after that one. A master that has
@@ -188,9 +210,9 @@ static void compare(struct post *post, int64_t kept)
 {
     const struct identity *last = &post->last;
     const struct identity *next = &post->next;
-    bool knows_runs = last->run_id[0] != '\0' && next->run_id[0] != '\0';
-    bool other_run = knows_runs && strcmp(last->run_id, next->run_id) != 0;
-    bool is_young = next->started_at >= post->beat_at - UPTIME_ERROR_MS * INT64_C(1000);
+    bool knows_runs = last->run.id[0] != '\0' && next->run.id[0] != '\0';
+    bool other_run = guest_is_other_run(&last->run, &next->run);
+    bool is_young = next->run.started_at >= post->beat_at - UPTIME_ERROR_MS * INT64_C(1000);
     bool other_name = strcmp(last->name, next->name) != 0;
     bool lost = kept < post->beat_at && (post->broke || other_run || !post->lookout->flushes);
     int64_t from = post->beat_at;
@@ -214,7 +236,7 @@ static void compare(struct post *post, int64_t kept)
  * -1 if the server does not say. */
 static int confirming_replicas(struct post *post, int wanted)
 {
-    redisReply *reply = guest_ask(&post->link, "WAIT %d %d", wanted, RETRY_MS);
+    redisReply *reply = guest_ask(&post->link, "WAIT %d %d", wanted, CONFIRM_MS);
     int count = reply != NULL && reply->type == REDIS_REPLY_INTEGER ? (int)reply->integer : -1;
     freeReplyObject(reply);
     return count;
@@ -230,8 +252,21 @@ static void prolong(struct post *post)
         post->open = NULL;
     }
     (void)pthread_mutex_lock(&sightings_mutex);
-    open->note.to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
+    int64_t to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
+    open->note.to = to > open->note.to ? to : open->note.to;
     (void)pthread_mutex_unlock(&sightings_mutex);
+}
+
+/* No lock is granted meanwhile, and waiters lose their places. */
+static void notice_few_replicas(struct post *post)
+{
+    int needed = post->lookout->replicas;
+    int count = needed > 0 ? confirming_replicas(post, needed) : -1;
+    if (count >= 0 && count < needed) {
+        int64_t from = post->beat_at - INFO_MS * INT64_C(1000);
+        post->open = record(post, post->last.address,
+                            sighting_of(CHANGE_FEW_REPLICAS, FAULT_RESTART_SERVER, from));
+    }
 }
 
 /* The processes have paused, although no new master came. */
@@ -256,34 +291,50 @@ static void count_replicas(struct lookout *lookout, int64_t count)
     }
 }
 
-/* A refused command is not sent again, because each refusal is logged. */
 static redisReply *ask_if_allowed(struct post *post, enum limit limit, const char *command)
 {
     _Atomic bool *limited = &post->lookout->limited[limit];
     redisReply *reply = *limited ? NULL : guest_ask(&post->link, command);
-    if (guest_has_code(reply, "NOPERM ") || guest_has_code(reply, "ERR unknown ")) {
+    if (guest_refuses(reply)) {
         *limited = true;
     }
     return reply;
 }
 
+/* Each replica has a line "slaveN:ip=HOST,port=PORT,...". */
+static void add_replicas(const redisReply *info)
+{
+    static const char port[] = ",port=";
+    for (const char *host = guest_field(info, ":ip="); host != NULL;) {
+        char address[LINK_ADDRESS_MAX];
+        const char *end = host + strcspn(host, ",");
+        if (strncmp(end, port, strlen(port)) == 0) {
+            (void)snprintf(address, sizeof address, "%.*s:%ld", (int)(end - host), host,
+                           strtol(end + strlen(port), NULL, 10));
+            bystanders_add(address);
+        }
+        host = strstr(end, ":ip=");
+        host = host != NULL ? host + strlen(":ip=") : NULL;
+    }
+}
+
+/* Without sentinels or a cluster, the address of a replica need not mean anything on this host. */
 static void identify(struct post *post)
 {
+    struct lookout *lookout = post->lookout;
     redisReply *info = ask_if_allowed(post, LIMIT_INFO, "INFO server");
-    const char *run_id = guest_field(info, "\nrun_id:");
     post->info_at = now_us();
-    if (run_id != NULL) {
-        (void)snprintf(post->next.run_id, RUN_ID_MAX, "%.*s", (int)strcspn(run_id, "\r\n"), run_id);
-        post->next.started_at = now_us() - guest_number(info, "\nuptime_in_seconds:") * 1000000;
-    } else if (info != NULL && !guest_is_error(info)) {
-        post->lookout->limited[LIMIT_INFO] = true;
+    if (info != NULL && !guest_is_error(info)) {
+        post->next.run = guest_run_of(info);
+        lookout->limited[LIMIT_INFO] = lookout->limited[LIMIT_INFO] || post->next.run.id[0] == '\0';
     }
     freeReplyObject(info);
-    if (post->lookout->replicas > 0) {
-        info = ask_if_allowed(post, LIMIT_INFO, "INFO replication");
-        count_replicas(post->lookout, guest_number(info, "\nconnected_slaves:"));
-        freeReplyObject(info);
+    info = ask_if_allowed(post, LIMIT_INFO, "INFO replication");
+    count_replicas(lookout, guest_number(info, "\nconnected_slaves:"));
+    if (lookout->is_cluster || sentinels.setup.sentinels > 0) {
+        add_replicas(info);
     }
+    freeReplyObject(info);
 }
 
 /* CLUSTER FAILOVER sends this message, but not with FORCE or TAKEOVER. A 0 is not listed. */
@@ -312,6 +363,7 @@ static void connect_to_master(struct post *post)
     }
     if ((lookout->is_cluster || sentinels.setup.sentinels > 0) && next->address[0] != '\0') {
         post->link = link_open_at(lookout->url, next->address, MASTERS_ASK_MS);
+        bystanders_add(next->address);   /* for when it has been replaced */
     }
     memcpy(next->name, lookout->is_cluster ? post->shard.id : next->address, LINK_ADDRESS_MAX);
     post->info_at = 0;
@@ -322,16 +374,22 @@ static void connect_to_master(struct post *post)
 
 static void succeed(struct post *post, int64_t sent_at, int64_t kept)
 {
+    bool has_asked = post->info_at > post->beat_at;
     if (post->beat_at != 0) {
         compare(post, kept);
     }
     if (post->lookout->is_cluster && (post->beat_at == 0 || post->broke)) {
         post->orders = count_orders(post);
     }
+    (void)pthread_mutex_lock(&sightings_mutex);
     post->last = post->next;
+    (void)pthread_mutex_unlock(&sightings_mutex);
     post->beat_at = sent_at;
     post->broke = false;
     post->handed_over = false;
+    if (post->open == NULL && has_asked) {
+        notice_few_replicas(post);
+    }
     if (post->open != NULL) {
         prolong(post);
     }
@@ -417,19 +475,25 @@ static bool find_cluster(const char *url, struct shard *shard)
 
 static bool observe(struct lookout *lookout)
 {
-    static struct post posts[KEYS_MAX];
     static struct shard shard;
     pthread_t threads[KEYS_MAX];
     const struct work *work = lookout->work;
-    bool good = sentinels_listen(&sentinels, lookout->url, &work->witness->no_kills_until);
+    for (int i = 0; i < KEYS_MAX; i++) {
+        posts[i] = (struct post){.lookout = lookout, .nth = i};
+    }
+    bool good = sentinels_listen(&sentinels, lookout->url, &work->witness->no_kills_until) &&
+                bystanders_watch(lookout->url, record_bystander);
     while (good && sentinels_news(&sentinels).tried < sentinels.setup.sentinels) {
         rest_ms(TICK_MS);
     }
     lookout->is_cluster = find_cluster(lookout->url, &shard);
+    for (int i = 0; i < shard.known_count; i++) {
+        bystanders_add(shard.known[i]);
+    }
     int count = lookout->is_cluster ? work->keys : link_servers(lookout->url);
     for (int i = 0; good && i < count; i++) {
         char name[WORKER_KEY_MAX];
-        posts[i] = (struct post){.lookout = lookout, .nth = i, .shard = shard};
+        posts[i].shard = shard;
         worker_key(work, lookout->is_cluster ? i : 0, name);
         link_key(work->url_prefix, name, LOOKOUT_KEY, posts[i].key);
         posts[i].shard.slot = link_slot(posts[i].key);
@@ -443,6 +507,7 @@ static bool observe(struct lookout *lookout)
     for (int i = 0; good && i < count; i++) {
         (void)pthread_join(threads[i], NULL);
     }
+    (void)pthread_mutex_lock(&sightings_mutex);   /* the process must not end within a record */
     return good;
 }
 

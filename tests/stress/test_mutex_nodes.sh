@@ -106,6 +106,16 @@ replaces() {
 start_nodes --cluster 1 --replicas 1
 replaces failover planned-failover 1
 check "the user's failover: excuses nothing" says 'excuses nothing: dlock promises'
+start "$mutex" --url "$url" --seconds 20 --processes 2 --keys 1 --hold-us 10000 --faults none \
+    --replicas 1
+socket=$(sed -n 's/^0 [0-9]* [0-9]* //p' "$work/nodes")
+is_observed() { redis --no-auth-warning -a secret client list 2>&1 | grep -q 'cmd=info'; }
+until_true 60 in_the_middle && until_true 60 is_observed
+printf 'kill 0\nstart 0\nsettle\n' >&9
+until_true 60 eval 'is "$(grep -cx ok "$work/nodes")" $((replies + 3))' && until_true 60 is_observed
+end INT
+check "the user's replica restarts: no violation" eval "is $status 130 || is $status 0"
+check "the user's replica restarts: the report says so" says 'restarted, but was not the master'
 replaces takeover unplanned-failover 0
 exec 9>&-
 wait "$children"

@@ -123,6 +123,8 @@ enum plan { PLANS(PLAN) PLAN_COUNT };
  * what it says about the server. If two keys see one change differently, the later row counts. */
 #define CHANGES(X) \
     X(OUTAGE, "outage", "was out of reach") \
+    X(BYSTANDER, "other-restart", "restarted, but was not the master of a lock") \
+    X(FEW_REPLICAS, "too-few-replicas", "had too few replicas to confirm a lock") \
     X(ABORTED, "aborted-failover", "stayed the master after a failover was announced") \
     X(RESTART, "restart", "restarted with its data") \
     X(PLANNED, "planned-failover", "became the master in a planned failover") \

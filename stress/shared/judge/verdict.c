@@ -345,6 +345,8 @@ static const char *why_it_excuses_nothing(const struct judged_change *judged)
     switch (judged->note.fault) {
     case FAULT_RESTART_SERVER:
         return "no data was seen to be lost";
+    case FAULT_ROLLING_RESTART:
+        return "the locks were on another server";
     case FAULT_LOSE_SERVER:
         return "a quorum must keep every lock";
     default:

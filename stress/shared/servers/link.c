@@ -278,13 +278,13 @@ struct link_setup link_setup_of(const char *text, int nth)
     for (int i = 0; i < link_split(text, i, one); i++) {
         dlocki_url url = {0};
         if (dlocki_url_parse(one, &url, NULL)) {
-            const dlocki_place *place = url.places;
+            const dlocki_place *place = &url.places[url.is_sentinel ? nth : 0];
             setup.sentinels = url.is_sentinel ? url.place_count : 0;
             setup.replicas = (int)url.replicas;
             setup.abstain_ms =
                 url.abstain_ms != 0 ? dlocki_most(url.abstain_ms, 0) : setup.abstain_ms;
             snprintf(setup.master, sizeof setup.master, "%s", url.master);
-            if (i == nth) {
+            if (i == nth || url.is_sentinel) {
                 snprintf(setup.address, sizeof setup.address, place->is_unix ? "%s" : "%s:%d",
                          place->host, (int)place->port);
             }

@@ -33,7 +33,7 @@ struct link_setup {
     int replicas;
     int64_t abstain_ms;                /* 0 = none                                */
     char master[LINK_ADDRESS_MAX];     /* its name at the sentinels               */
-    char address[LINK_ADDRESS_MAX];    /* of the nth server of a quorum, or else of the first */
+    char address[LINK_ADDRESS_MAX];    /* of the nth sentinel or server of a quorum */
 };
 
 struct link_setup link_setup_of(const char *url, int nth);
