@@ -4,8 +4,7 @@
 #include <string.h>
 
 #include "dlock.h"
-
-#define NEVER INT64_MAX
+#include "stress/shared/judge/court.h"
 
 /* What everybody has time for once a fault is over, beyond a lease: the library's command timeout;
  * and where connections were lost again and again, the longest of its pauses before a new inbox,
@@ -18,38 +17,6 @@ enum { IDLE_US = 3000000, GHOST_US = 2000000, GLANCE_US = 20000, AGAIN_US = 1000
 
 /* A renewed lease of this length outlasts the pause of a planned failover. */
 enum { OUTLASTS_PAUSE_MS = 4000 };
-
-/* One call of dlock_acquire, and the hold that came of it. */
-struct hold {
-    int64_t asked;
-    int64_t waiting;    /* has a firm place in line since; NEVER: none  */
-    int64_t earliest;   /* no grant was before this                    */
-    int64_t entered;    /* NEVER: it did not                           */
-    int64_t start;      /* no grant was behind this: entered, unless the validity had ended */
-    int64_t over;       /* waited until then, in vain                  */
-    int64_t until;      /* the end of the validity                     */
-    int64_t stay;       /* the end of what was done inside             */
-    int64_t end;        /* for so long nobody else may hold it ...     */
-    int64_t cut;        /* ... and so long if the server lost its data */
-    int64_t leaving;
-    int64_t left;
-    uint64_t fence;
-    const struct fault_note *loss;   /* the first fault that may have lost it; NULL = none */
-    int32_t process;
-    int32_t code;       /* of the release                              */
-    int16_t key;
-    int16_t manner;
-    int16_t holders;    /* 0 = alone, a limit, or DLOCK_SHARED         */
-    int16_t seat;
-    bool unsure;        /* the validity had ended before it could be read */
-    bool stale;         /* the holder found that it no longer had the lock */
-    bool killed;
-    bool died_waiting;
-};
-
-/* A writer conflicts with all holds, and a sharer only with writers. So each sweep through the
- * holds keeps its maximum twice: over all of them, and over the writers. */
-enum group { ALL, WRITERS, GROUPS };
 
 static bool shares(const struct hold *hold)
 {
@@ -66,71 +33,6 @@ static int groups_of(const struct hold *hold)
 {
     return shares(hold) ? WRITERS : GROUPS;
 }
-
-struct write {
-    int64_t at;
-    int64_t until;
-    uint64_t before;
-    uint64_t after;
-    size_t hold;      /* before the holds are sorted */
-    int32_t process;
-    int16_t key;
-    bool fenced;
-    bool valid;       /* within what nobody else may touch */
-};
-
-/* A note that may accuse: of the witness, a write that was turned away, or a guarded write. */
-struct charge {
-    const struct note *note;
-    size_t hold;      /* before the holds are sorted */
-};
-
-/* When a grant was: no earlier than `low`, no later than `high`; in halves of microseconds. */
-struct grant {
-    int64_t low;
-    int64_t high;
-    uint64_t fence;
-    const struct hold *hold;
-};
-
-struct window {
-    int64_t from;
-    int64_t to;
-};
-
-/* In order of time; no two of them touch. */
-struct windows {
-    struct window *list;
-    size_t count;
-};
-
-struct court {
-    const struct history *history;
-    struct verdict *verdict;
-    struct hold *holds;
-    size_t hold_count;
-    struct write *writes;
-    size_t write_count;
-    struct charge *charges;
-    size_t charge_count;
-    struct grant *by_low;
-    struct grant *by_high;
-    struct hold **solid;        /* of one key: those that nobody may overlap, by `start` */
-    int64_t (*reach)[GROUPS];   /* the largest `cut` up to there                           */
-    const struct hold **last;   /* of one key: the latest shared hold of each process      */
-    int64_t *gaps;
-    int64_t *waits;
-    struct window *wants;
-    uint64_t *killed;           /* of each key                                             */
-    struct window *window_room;
-    const struct fault_note **losses;   /* the faults that may have lost data              */
-    size_t loss_count;
-    struct windows outside;     /* when those were active                                  */
-    struct windows active;      /* any fault                                               */
-    struct windows disturbed;   /* any fault, and what it takes to come back               */
-    struct windows *disturbs;   /* the same of each process, and of everybody behind these */
-    int64_t longest_hold;
-};
 
 int64_t judge_settle_us(const struct history *history)
 {
@@ -221,9 +123,7 @@ static int64_t fault_end(const struct history *history, const struct fault_note 
     return note->to >= note->from ? note->to : history->ended;
 }
 
-/* The earliest fault that may have lost this key between these two instants; NULL if none. */
-static const struct fault_note *loss_of(const struct court *court, int key, int64_t from,
-                                        int64_t to)
+const struct fault_note *loss_of(const struct court *court, int key, int64_t from, int64_t to)
 {
     const struct fault_note *first = NULL;
     size_t count = windows_meet(&court->outside, from, to) != NULL ? court->loss_count : 0;
@@ -237,9 +137,7 @@ static const struct fault_note *loss_of(const struct court *court, int key, int6
     return first;
 }
 
-/* With a `loss`, the finding is excused by it. */
-static void find_unless_lost(struct court *court, const struct fault_note *loss,
-                             struct finding finding)
+void find_unless_lost(struct court *court, const struct fault_note *loss, struct finding finding)
 {
     if (loss != NULL) {
         finding.excused = finding.kind;
@@ -599,40 +497,6 @@ static void hear_charge(struct court *court, const struct charge *charge)
     } else {
         finding.kind = FINDING_EXPLAINED;
         find(court, &finding);
-    }
-}
-
-/* A write that the server accepts must overwrite the value that its holder has read, however late
- * it comes. After a failover, a valid holder's connection may still lead to the old master, which
- * is right to reject the write. */
-static void hear_guarded(struct court *court, const struct charge *charge)
-{
-    const struct note *note = charge->note;
-    const struct hold *hold = &court->holds[charge->hold];
-    struct verdict *verdict = court->verdict;
-    const struct fault_note *loss = loss_of(court, hold->key, hold->earliest, note->until);
-    struct finding finding = {.kind = FINDING_REJECTED,
-                              .key = hold->key,
-                              .process = hold->process,
-                              .other = -1,
-                              .from = note->at,
-                              .to = note->until};
-    if (note->code == GUARDED_WRITTEN) {
-        verdict->guarded.writes++;
-        if (note->after != note->before) {
-            verdict->guarded.lost += note->after > note->before ? note->after - note->before : 1;
-            finding.kind = FINDING_LOST_GUARDED;
-            finding.a = note->before;
-            finding.b = note->after;
-            find_unless_lost(court, loss, finding);
-        }
-    } else if (note->code == GUARDED_REJECTED && (note->until >= hold->until || loss != NULL)) {
-        verdict->guarded.late++;
-    } else {
-        verdict->guarded.failed++;
-        if (note->code == GUARDED_REJECTED && court->history->one_server) {
-            find(court, &finding);
-        }
     }
 }
 

@@ -1,0 +1,115 @@
+/* What the files of the judge share while they read a history. Others include judge.h. */
+#ifndef COURT_H
+#define COURT_H
+
+#include "stress/shared/judge/verdict.h"
+
+#define NEVER INT64_MAX
+
+/* One call of dlock_acquire, and the hold that came of it. */
+struct hold {
+    int64_t asked;
+    int64_t waiting;    /* has a firm place in line since; NEVER: none  */
+    int64_t earliest;   /* no grant was before this                    */
+    int64_t entered;    /* NEVER: it did not                           */
+    int64_t start;      /* no grant was behind this: entered, unless the validity had ended */
+    int64_t over;       /* waited until then, in vain                  */
+    int64_t until;      /* the end of the validity                     */
+    int64_t stay;       /* the end of what was done inside             */
+    int64_t end;        /* for so long nobody else may hold it ...     */
+    int64_t cut;        /* ... and so long if the server lost its data */
+    int64_t leaving;
+    int64_t left;
+    uint64_t fence;
+    const struct fault_note *loss;   /* the first fault that may have lost it; NULL = none */
+    int32_t process;
+    int32_t code;       /* of the release                              */
+    int16_t key;
+    int16_t manner;
+    int16_t holders;    /* 0 = alone, a limit, or DLOCK_SHARED         */
+    int16_t seat;
+    bool unsure;        /* the validity had ended before it could be read */
+    bool stale;         /* the holder found that it no longer had the lock */
+    bool killed;
+    bool died_waiting;
+};
+
+/* A writer conflicts with all holds, and a sharer only with writers. So each sweep through the
+ * holds keeps its maximum twice: over all of them, and over the writers. */
+enum group { ALL, WRITERS, GROUPS };
+
+struct write {
+    int64_t at;
+    int64_t until;
+    uint64_t before;
+    uint64_t after;
+    size_t hold;      /* before the holds are sorted */
+    int32_t process;
+    int16_t key;
+    bool fenced;
+    bool valid;       /* within what nobody else may touch */
+};
+
+/* A note that may accuse: of the witness, a write that was turned away, or a guarded write. */
+struct charge {
+    const struct note *note;
+    size_t hold;      /* before the holds are sorted */
+};
+
+/* When a grant was: no earlier than `low`, no later than `high`; in halves of microseconds. */
+struct grant {
+    int64_t low;
+    int64_t high;
+    uint64_t fence;
+    const struct hold *hold;
+};
+
+struct window {
+    int64_t from;
+    int64_t to;
+};
+
+/* In order of time; no two of them touch. */
+struct windows {
+    struct window *list;
+    size_t count;
+};
+
+struct court {
+    const struct history *history;
+    struct verdict *verdict;
+    struct hold *holds;
+    size_t hold_count;
+    struct write *writes;
+    size_t write_count;
+    struct charge *charges;
+    size_t charge_count;
+    struct grant *by_low;
+    struct grant *by_high;
+    struct hold **solid;        /* of one key: those that nobody may overlap, by `start` */
+    int64_t (*reach)[GROUPS];   /* the largest `cut` up to there                           */
+    const struct hold **last;   /* of one key: the latest shared hold of each process      */
+    int64_t *gaps;
+    int64_t *waits;
+    struct window *wants;
+    uint64_t *killed;           /* of each key                                             */
+    struct window *window_room;
+    const struct fault_note **losses;   /* the faults that may have lost data              */
+    size_t loss_count;
+    struct windows outside;     /* when those were active                                  */
+    struct windows active;      /* any fault                                               */
+    struct windows disturbed;   /* any fault, and what it takes to come back               */
+    struct windows *disturbs;   /* the same of each process, and of everybody behind these */
+    int64_t longest_hold;
+};
+
+/* The earliest fault that may have lost this key between these two instants; NULL if none. */
+const struct fault_note *loss_of(const struct court *court, int key, int64_t from, int64_t to);
+
+/* Adds the finding to the verdict. With a `loss`, it is excused by that. */
+void find_unless_lost(struct court *court, const struct fault_note *loss, struct finding finding);
+
+/* Judges a NOTE_GUARDED. Call it before the holds are sorted. */
+void hear_guarded(struct court *court, const struct charge *charge);
+
+#endif /* COURT_H */
