@@ -1,5 +1,5 @@
-/* Notices restarts of the servers that hold no lock at the moment: sentinels, replicas, and the other
- * nodes of a cluster. */
+/* Notices restarts of the servers that hold no lock at the moment: sentinels, replicas, and the
+ * other nodes of a cluster. */
 #ifndef BYSTANDERS_H
 #define BYSTANDERS_H
 

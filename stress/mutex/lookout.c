@@ -22,6 +22,7 @@ enum {
     INFO_MS = 250,           /* a proxy can change its server without closing our connection  */
     UPTIME_ERROR_MS = 3000,
     CONFIRM_MS = 250,        /* as long as dlock waits for the replicas by default            */
+    COUNT_MS = 1000,
     ABORTED_MS = 10000,      /* a warning without a new master                                */
     CONNECTING_MS = 100,     /* after its first reply, a process may still be subscribing     */
     END_MS = 3000,
@@ -232,13 +233,22 @@ static void compare(struct post *post, int64_t kept)
     }
 }
 
-/* How many replicas have all that this connection has written, after waiting briefly for `wanted`;
- * -1 if the server does not say. */
-static int confirming_replicas(struct post *post, int wanted)
+static void count_replicas(struct lookout *lookout, int64_t count)
 {
-    redisReply *reply = guest_ask(&post->link, "WAIT %d %d", wanted, CONFIRM_MS);
+    int most = atomic_load(&lookout->most_replicas);
+    while (count > most &&
+           !atomic_compare_exchange_weak(&lookout->most_replicas, &most, (int)count)) {
+    }
+}
+
+/* How many replicas have all that this connection has written, after waiting for `wanted`; -1 if
+ * the server does not say. */
+static int confirming_replicas(struct post *post, int wanted, int wait_ms)
+{
+    redisReply *reply = guest_ask(&post->link, "WAIT %d %d", wanted, wait_ms);
     int count = reply != NULL && reply->type == REDIS_REPLY_INTEGER ? (int)reply->integer : -1;
     freeReplyObject(reply);
+    count_replicas(post->lookout, count);
     return count;
 }
 
@@ -248,7 +258,7 @@ static void prolong(struct post *post)
     int needed = post->lookout->replicas;
     struct sighting *open = post->open;
     if (sentinels_news(&sentinels).agreed &&
-        (needed == 0 || confirming_replicas(post, needed) >= needed)) {
+        (needed == 0 || confirming_replicas(post, needed, CONFIRM_MS) >= needed)) {
         post->open = NULL;
     }
     (void)pthread_mutex_lock(&sightings_mutex);
@@ -261,7 +271,7 @@ static void prolong(struct post *post)
 static void notice_few_replicas(struct post *post)
 {
     int needed = post->lookout->replicas;
-    int count = needed > 0 ? confirming_replicas(post, needed) : -1;
+    int count = needed > 0 ? confirming_replicas(post, needed, CONFIRM_MS) : -1;
     if (count >= 0 && count < needed) {
         int64_t from = post->beat_at - INFO_MS * INT64_C(1000);
         post->open = record(post, post->last.address,
@@ -282,14 +292,6 @@ static void notice_abort(struct post *post, int64_t patience_ms)
 }
 
 /* ------------------------------------------------------------------------------------ the beats */
-
-static void count_replicas(struct lookout *lookout, int64_t count)
-{
-    int most = atomic_load(&lookout->most_replicas);
-    while (count > most &&
-           !atomic_compare_exchange_weak(&lookout->most_replicas, &most, (int)count)) {
-    }
-}
 
 static redisReply *ask_if_allowed(struct post *post, enum limit limit, const char *command)
 {
@@ -326,7 +328,9 @@ static void identify(struct post *post)
     post->info_at = now_us();
     if (info != NULL && !guest_is_error(info)) {
         post->next.run = guest_run_of(info);
-        lookout->limited[LIMIT_INFO] = lookout->limited[LIMIT_INFO] || post->next.run.id[0] == '\0';
+        if (post->next.run.id[0] == '\0') {
+            lookout->limited[LIMIT_INFO] = true;
+        }
     }
     freeReplyObject(info);
     info = ask_if_allowed(post, LIMIT_INFO, "INFO replication");
@@ -367,9 +371,6 @@ static void connect_to_master(struct post *post)
     }
     memcpy(next->name, lookout->is_cluster ? post->shard.id : next->address, LINK_ADDRESS_MAX);
     post->info_at = 0;
-    if (lookout->replicas > 0) {
-        count_replicas(lookout, confirming_replicas(post, 0));
-    }
 }
 
 static void succeed(struct post *post, int64_t sent_at, int64_t kept)
@@ -444,6 +445,9 @@ static void *keep_watch(void *argument)
         (void)shard_find(&post->shard, lookout->url, &post->link, "");
     }
     beat(post);
+    if (lookout->replicas > 0 && lookout->limited[LIMIT_INFO]) {
+        (void)confirming_replicas(post, lookout->replicas + 1, COUNT_MS);   /* are there more? */
+    }
     lookout->tried++;
     while (!lookout->ending) {
         rest_ms(post->broke ? RETRY_MS : lookout->is_cluster ? CLUSTER_BEAT_MS : BEAT_MS);
