@@ -164,7 +164,7 @@ static struct sighting sighting_of(enum change_kind kind, int fault, int64_t fro
     return (struct sighting){.change = {.kind = kind}, .note = {.from = from, .fault = fault}};
 }
 
-/* A master's post reports its restart. */
+/* The post of a lock's master reports what happens to that, and its sighting absorbs this one. */
 static void record_bystander(const char *address, enum change_kind kind, int64_t from)
 {
     bool is_master = false;
@@ -174,7 +174,7 @@ static void record_bystander(const char *address, enum change_kind kind, int64_t
     }
     (void)pthread_mutex_unlock(&sightings_mutex);
     if (!is_master) {
-        (void)record_for_keys(posts[0].lookout, UINT64_MAX, address,
+        (void)record_for_keys(posts[0].lookout, 0, address,
                               sighting_of(kind, FAULT_ROLLING_RESTART, from));
     }
 }
@@ -443,6 +443,7 @@ static void *keep_watch(void *argument)
     struct lookout *lookout = post->lookout;
     if (lookout->is_cluster) {
         (void)shard_find(&post->shard, lookout->url, &post->link, "");
+        guest_drop(&post->link);
     }
     beat(post);
     if (lookout->replicas > 0 && lookout->limited[LIMIT_INFO]) {
@@ -473,8 +474,28 @@ static bool find_cluster(const char *url, struct shard *shard)
     for (int i = 0; may_be_one && !found && i < link_servers(url); i++) {
         redisContext *link = NULL;
         found = shard_find(shard, url, &link, "");
+        guest_drop(&link);
     }
     return found;
+}
+
+/* The posts follow only the masters of the locks. */
+static void *watch_cluster(void *first_view)
+{
+    struct shard view = *(const struct shard *)first_view;
+    redisContext *link = NULL;
+    for (;;) {
+        struct shard before = view;
+        (void)shard_find(&view, posts[0].lookout->url, &link, "");
+        for (int i = 0; i < view.known_count; i++) {
+            bystanders_add(view.known[i]);
+            if (view.is_master[i] && !shard_knows_master(&before, view.known[i])) {
+                record_bystander(view.known[i], CHANGE_OTHER_MASTER, now_us());
+            }
+        }
+        rest_ms(INFO_MS);
+    }
+    return NULL;
 }
 
 static bool observe(struct lookout *lookout)
@@ -491,8 +512,9 @@ static bool observe(struct lookout *lookout)
         rest_ms(TICK_MS);
     }
     lookout->is_cluster = find_cluster(lookout->url, &shard);
-    for (int i = 0; i < shard.known_count; i++) {
-        bystanders_add(shard.known[i]);
+    if (good && lookout->is_cluster) {
+        pthread_t endless;
+        good = pthread_create(&endless, NULL, watch_cluster, &shard) == 0;
     }
     int count = lookout->is_cluster ? work->keys : link_servers(lookout->url);
     for (int i = 0; good && i < count; i++) {

@@ -44,21 +44,21 @@ struct ear {
 };
 
 /* Sentinels send the same warning before a failover of their own. Their flags for the master tell
- * the two apart. */
-static bool master_is_healthy(struct ear *ear)
+ * the two apart. Not all versions have the first flag, and Valkey 9 sets s_down for both. */
+static bool failover_is_planned(struct ear *ear)
 {
     redisReply *state =
         guest_ask(&ear->commands, "SENTINEL MASTER %s", ear->listener->all->setup.master);
-    bool healthy = false;
+    bool planned = false;
     for (size_t i = 0; element(state, i, REDIS_REPLY_STRING) != NULL; i += 2) {
         const char *flags = text_at(state, i + 1);
         if (strcmp(text_at(state, i), "flags") == 0) {
-            healthy = strstr(flags, "_down") == NULL && strstr(flags, "disconnected") == NULL;
+            planned = strstr(flags, "force_failover") != NULL || strstr(flags, "o_down") == NULL;
         }
     }
     ear->refused = ear->refused || guest_is_error(state);
     freeReplyObject(state);
-    return healthy;
+    return planned;
 }
 
 static void subscribe(struct ear *ear, bool first)
@@ -74,7 +74,7 @@ static void subscribe(struct ear *ear, bool first)
         ear->refused = guest_is_error(reply);
         ear->back_at = first ? 0 : now_us();
         freeReplyObject(reply);
-        (void)master_is_healthy(ear);   /* finds out now whether we have that right */
+        (void)failover_is_planned(ear);   /* finds out now whether we have that right */
     }
 }
 
@@ -85,7 +85,7 @@ static void hear(struct ear *ear, const redisReply *message)
     struct sentinels *all = ear->listener->all;
     char ours[LINK_ADDRESS_MAX + sizeof "master  "];
     (void)snprintf(ours, sizeof ours, "master %s ", all->setup.master);
-    if (strncmp(text_at(message, 2), ours, strlen(ours)) != 0 || !master_is_healthy(ear)) {
+    if (strncmp(text_at(message, 2), ours, strlen(ours)) != 0 || !failover_is_planned(ear)) {
         return;
     }
     int64_t now = now_us();
@@ -197,6 +197,7 @@ static void read_range(struct shard *shard, const redisReply *range, const char 
     for (size_t i = 2;
          element(range, i, REDIS_REPLY_ARRAY) != NULL && shard->known_count < MASTERS_KNOWN_MAX;
          i++) {
+        shard->is_master[shard->known_count] = i == 2;
         name_node(range->element[i], shard->known[shard->known_count++]);
     }
 }
@@ -220,6 +221,18 @@ bool shard_find(struct shard *shard, const char *url, redisContext **link, const
         read_range(shard, ranges->element[i], former);
     }
     freeReplyObject(ranges);
-    guest_drop(link);
+    if (!found) {
+        guest_drop(link);
+    }
     return found;
+}
+
+bool shard_knows_master(const struct shard *shard, const char *address)
+{
+    for (int i = 0; i < shard->known_count; i++) {
+        if (shard->is_master[i] && strcmp(shard->known[i], address) == 0) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -54,10 +54,14 @@ struct shard {
     int known_count;
     unsigned turn;
     char known[MASTERS_KNOWN_MAX][LINK_ADDRESS_MAX];   /* nodes that can be asked */
+    bool is_master[MASTERS_KNOWN_MAX];
 };
 
-/* Asks the node of *link, or if that is NULL another one each time, and closes the connection.
- * `former` is the ID of the slot's master so far. False: no reply, or the server is no cluster. */
+/* Asks the node of *link, or if that is NULL another one each time. `former` is the ID of the
+ * slot's master so far. False: no reply, or the server is no cluster; *link is closed then. */
 bool shard_find(struct shard *shard, const char *url, redisContext **link, const char *former);
+
+/* Was this node the master of any slot, in the last reply? */
+bool shard_knows_master(const struct shard *shard, const char *address);
 
 #endif /* MASTERS_H */

@@ -124,6 +124,7 @@ enum plan { PLANS(PLAN) PLAN_COUNT };
 #define CHANGES(X) \
     X(OUTAGE, "outage", "was out of reach") \
     X(BYSTANDER, "other-restart", "restarted, but was not the master of a lock") \
+    X(OTHER_MASTER, "other-master", "became a master, but of none of the locks") \
     X(FEW_REPLICAS, "too-few-replicas", "had too few replicas to confirm a lock") \
     X(ABORTED, "aborted-failover", "stayed the master after a failover was announced") \
     X(RESTART, "restart", "restarted with its data") \
