@@ -18,7 +18,8 @@ provoke() {
         timeout 240 "$mutex" --processes 5 --keys 2 --hold-us 20000 --seconds $seconds "$@" \
             >"$log" 2>&1
         echo $? >"$log.status"
-        grep -q 'NOT exercised' "$log" && grep -q '^verdict: good' "$log" || break
+        grep -q 'NOT exercised' "$log" || break
+        grep -q '^verdict: good' "$log" || break
     done
 }
 

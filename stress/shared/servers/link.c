@@ -335,7 +335,7 @@ void link_key(const char *prefix, const char *name, const char *part, char key[L
     }
 }
 
-/* ---------------------------------------------------------------------------------- kinds of URL */
+/* --------------------------------------------------------------------------------- kinds of URL */
 
 static bool link_enters_cluster(const char *text)
 {
