@@ -9,7 +9,9 @@
  *     outer       $DLOCK_OWNER and $DLOCK_FENCE, each on one line, and then $DLOCK_OUTER
  *     job         the reply about the jobs of --once
  *     process     a file of /proc, or the name of a process
+ *     label       the text of --label, and perhaps a line "@host" and the host's name
  *
+ * The input may have repetitions: see fuzz_expand.
  * What was accepted is written again, and must be read as the same. No output may hold a password
  * or control a terminal. */
 #include "fuzz/command.h"
@@ -232,15 +234,16 @@ static void arguments_try(const char *text)
 }
 
 /* A URL that was found is written again in quotes, and must be read as the same. */
-static void url_file_try(const char *text, size_t length)
+static void url_file_try(struct fuzz_input file)
 {
     static char url[URL_FILE_MAX + 1];
     static char again[URL_FILE_MAX + 1];
-    if (length > URL_FILE_MAX / 2 || url_text_parse(text, length, url) != NULL) {
+    world.file = file;
+    if (file.left == 0 || url_file_read("file", url) != NULL) {
         return;
     }
-    FUZZ_CHECK(url[0] != 0 && strlen(url) <= length);
-    if (strchr(url, '\'') == NULL) {
+    FUZZ_CHECK(url[0] != 0 && strlen(url) <= file.left);
+    if (strchr(url, '\'') == NULL && file.left <= URL_FILE_MAX / 2) {
         printf("# a comment\r\nexport DLOCK_URL='%s'\r\nREDIS_URL=other", url);
         FUZZ_CHECK(fflush(stdout) == 0);
         FUZZ_CHECK(url_text_parse(world.out.text, world.out.length, again) == NULL);
@@ -295,6 +298,13 @@ static void info_check(const struct server *server, const char *name)
     FUZZ_CHECK(value.text[0] == 0);
 }
 
+static const struct fuzz_member report_members[] = {
+    FUZZ_STRING(struct report, name.text),
+    FUZZ_STRING(struct report, server.error.text),
+    FUZZ_STRING(struct report, server.info),
+    {0},
+};
+
 /* `how` is the first line: its words choose the format and the set-up. */
 static void doctor_try(const char *how)
 {
@@ -306,7 +316,9 @@ static void doctor_try(const char *how)
     if (!server_replies(&report.server)) {
         return;
     }
+    fuzz_watch(&report, 1, sizeof report, report_members);
     check_server(&report);
+    fuzz_unwatch(&report, sizeof report);
     info_check(&report.server, "role");
     info_check(&report.server, "maxmemory");
     enum level worst = LEVEL_OK;
@@ -447,7 +459,8 @@ static void words_try(char *text)
     size_t length = strcspn(text, "\n");
     world.strange_error = text + length + (text[length] != 0);
     text[length] = 0;
-    world.password = text;
+    char *password = fuzz_copy(text, length, 0);
+    world.password = (struct fuzz_input){(const uint8_t *)password, length};
     struct words words = words_take(&world_master);
     FUZZ_CHECK(fuzz_is_printable(words.text, sizeof words.text));
     for (const char *at = words.text; *at != 0; at += *at == '\\' ? strlen("\\x0d") : 1) {
@@ -460,6 +473,7 @@ static void words_try(char *text)
     }
     words_tell(&settings, &world_master);
     FUZZ_CHECK(strstr(captured(&world.err), words.text) != NULL);
+    free(password);
 }
 
 /* Whatever a process calls itself, it cannot pose as a child of another one, or as dead. */
@@ -487,6 +501,7 @@ static void job_try(const char *text)
     bool is_read = once_read_running(&world_master, "k", "dl1-0", &job, &error);
     FUZZ_CHECK(is_read ? job.attempt >= 0 : job.attempt == 0 && error.code != DLOCK_OK);
     snprintf(end, sizeof end, "%d %s", job.attempt, job.id);
+    FUZZ_CHECK(memchr(job.id, 0, sizeof job.id) != NULL);
     FUZZ_CHECK(job.attempt == 0 || (strstr(text, "\ndl1-0 ") != NULL && strstr(text, end) != NULL));
     if (once_is_done(&settings, &world_master)) {
         FUZZ_CHECK(text[0] == '1');
@@ -494,11 +509,27 @@ static void job_try(const char *text)
     }
 }
 
+/* A label is written, and then shown as `dlock status` would show it. */
+static void label_try(char *text)
+{
+    const struct settings settings = {.label = text};
+    text[strcspn(text, "\n")] = 0;
+    for (int finished = 0; finished < 2; finished++) {
+        char label[LABEL_MAX + 1];
+        write_label(label, &settings, finished ? FINISHED_SUFFIX : "");
+        FUZZ_CHECK(fuzz_is_printable(label, sizeof label));
+        FUZZ_CHECK(strstr(describe_label(label, finished).shown, "(finished)") == NULL);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_input input = {data, size};
+    /* Only the file is worth the time that so long an input takes. */
+    size_t most = size > 0 && data[0] == 'u' ? URL_FILE_MAX + 64 : 8192;
+    const struct fuzz_input whole = fuzz_expand((struct fuzz_input){data, size}, most);
+    struct fuzz_input input = whole;
     struct fuzz_input first = fuzz_until(&input, '\n');
-    char *all = fuzz_copy(data, size, 1);
+    char *all = fuzz_copy(whole.at, whole.left, 1);
     char *how = fuzz_copy(first.at, first.left, 1);
     char *text = fuzz_copy(input.at, input.left, 1);
     memset(&world, 0, sizeof world);
@@ -514,13 +545,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     } else if (how[0] == 'w') {
         words_try(text);
     } else if (how[0] == 'u') {
-        url_file_try(text, input.left);
+        url_file_try(input);
     } else if (how[0] == 'o') {
         outer_try(input);
     } else if (how[0] == 'j') {
         job_try(text);
     } else if (how[0] == 'p') {
         process_try(text);
+    } else if (how[0] == 'l') {
+        label_try(text);
     } else {   /* a number in the first line is a width, and a time */
         uint64_t given = strtoull(how + strcspn(how, "0123456789"), NULL, 10);
         key_try(input, given % 100);
@@ -533,5 +566,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     free(text);
     free(how);
     free(all);
+    free((void *)whole.at);
     return 0;
 }

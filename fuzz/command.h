@@ -4,9 +4,12 @@
 #ifndef FUZZ_COMMAND_H
 #define FUZZ_COMMAND_H
 
+#include "fuzz/bounds.h"
 #include "fuzz/input.h"
 
+#include <errno.h>
 #include <setjmp.h>
+#include <unistd.h>
 
 struct capture {
     FILE *file;
@@ -21,8 +24,10 @@ static struct {
     int status;
     const char *input;           /* with the environment, or with the servers' replies */
     const char *strange_error;   /* for words.c; NULL = none                           */
-    const char *password;
+    struct fuzz_input password;
+    struct fuzz_input file;      /* what every path has; none: the section "@file"     */
     char variable[256];
+    char section[256];
 } world;
 
 /* Copies the text after a line "@name", up to the next line with an '@'. False: there is none. */
@@ -51,6 +56,25 @@ static __attribute__((noreturn)) void world_exit(int status)
     longjmp(world.exited, 1);
 }
 
+/* No real file is opened. */
+static FILE *world_fopen(const char *path, const char *mode)
+{
+    (void)path;
+    if (world.file.left > 0) {
+        return fmemopen((void *)world.file.at, world.file.left, mode);
+    }
+    errno = ENOENT;
+    return world_section("file", world.section, sizeof world.section) && world.section[0] != 0
+               ? fmemopen(world.section, strlen(world.section), mode)
+               : NULL;
+}
+
+static int world_gethostname(char *name, size_t size)
+{
+    memset(name, 'h', size);
+    return world_section("host", name, size) ? 0 : -1;
+}
+
 #undef stdout
 #undef stderr
 #undef printf
@@ -61,6 +85,8 @@ static __attribute__((noreturn)) void world_exit(int status)
 #define putchar(c) fputc(c, stdout)
 #define getenv world_getenv
 #define exit world_exit
+#define fopen world_fopen
+#define gethostname world_gethostname
 
 /* NOLINTBEGIN(bugprone-suspicious-include): the macros above must apply to these files */
 #include "cli/arguments.c"
@@ -71,6 +97,7 @@ static __attribute__((noreturn)) void world_exit(int status)
 #include "cli/doctor_restart.c"
 #include "cli/doctor_server.c"
 #include "cli/help.c"
+#include "cli/label.c"
 #include "cli/line.c"
 #include "cli/metrics.c"
 #include "cli/once_record.c"
@@ -78,6 +105,7 @@ static __attribute__((noreturn)) void world_exit(int status)
 #include "cli/proc_text.c"
 #include "cli/server.c"
 #include "cli/text.c"
+#include "cli/url_file.c"
 #include "cli/url_text.c"
 #include "cli/words.c"
 /* NOLINTEND(bugprone-suspicious-include) */
@@ -164,17 +192,13 @@ bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_
 bool library_secret(const dlock_factory *factory, int i, struct secret *secret)
 {
     (void)factory;
-    *secret = (struct secret){world.password, strlen(world.password)};
+    *secret = (struct secret){(const char *)world.password.at, world.password.left};
     return i == 0;
 }
 
-/* No real file is opened: every path has the section "@file". */
-const char *url_file_read(const char *path, char url[URL_FILE_MAX + 1])
+void library_shorten_host(char *host, size_t most)
 {
-    char text[256];
-    (void)path;
-    return world_section("file", text, sizeof text) ? url_text_parse(text, strlen(text), url)
-                                                    : "cannot be read";
+    host[strnlen(host, most)] = 0;
 }
 
 int64_t clock_ms(void)

@@ -1,9 +1,11 @@
 /* A mode of fuzz/wire.c, for the replies that only a whole factory reads: those of sentinels, of a
- * cluster's nodes, and those to a listing. The input is lines of text. The first has a digit that
+ * cluster's nodes, and those to a listing. The input is lines of text. The first has a byte that
  * selects the URL, and a host's name. Each other line is a call, or happens on a connection. A new
  * connection gets the lowest free number.
  *
  *     acquire  extend  release  list  describe  query     only the first letter counts
+ *     inspect  hold                                       `hold` acquires as many keys as allowed
+ *     acquire KEY                                         the default is "k"
  *     bID  fID   begin or finish the job with this id
  *     1VALUE   the server sends a reply on connection 1
  *     1!       the server closes that connection
@@ -31,6 +33,7 @@ struct dialogue {
     struct fuzz_input input;
     struct fuzz_memory memory;
     const char *url;
+    const dlock_factory *factory;
     int64_t now;
     int spins;
     unsigned char random;
@@ -170,7 +173,8 @@ static int dialogue_wake_fd(void *context)
     return DIALOGUE_FD + DIALOGUE_LINKS;
 }
 
-/* The library may go only where the URL or a server has sent it. */
+/* The library may go only where the URL or a server has sent it. The host "many" has as many
+ * addresses as fit, and they change with the time. */
 static int dialogue_resolve(void *context, const char *host, int port, dlocki_address *found,
                             int room)
 {
@@ -181,10 +185,14 @@ static int dialogue_resolve(void *context, const char *host, int port, dlocki_ad
         FUZZ_CHECK(strstr(world->url, "sentinel") != NULL ? dialogue_has_named(world, host, port)
                                                           : dialogue_has_said(world, host));
     }
-    memset(found, 0, sizeof *found);
-    found->length = sizeof(struct sockaddr_in);
-    snprintf((char *)&found->at + 2, found->length - 2, "%d %.7s", port, host);
-    return 1;
+    int count = strcmp(host, "many") == 0 ? room : 1;
+    memset(found, 0, (size_t)room * sizeof *found);
+    for (int i = 0; i < count; i++) {
+        int number = count > 1 ? (int)(world->now % 10000) + i : port;
+        found[i].length = sizeof(struct sockaddr_in);
+        snprintf((char *)&found[i].at + 2, found[i].length - 2, "%d %.7s", number, host);
+    }
+    return count;
 }
 
 static int dialogue_connect(void *context, const dlocki_address *address)
@@ -265,6 +273,7 @@ static int dialogue_wait(void *context, struct pollfd *fds, int count, int timeo
 {
     struct dialogue *world = (struct dialogue *)context;
     FUZZ_CHECK(timeout_ms >= 0 && world->spins++ < DIALOGUE_SPINS);
+    fuzz_buffers_check(world->factory);
     while (dialogue_ready(world, fds, count) == 0 && timeout_ms > 0) {
         if (world->input.left == 0 || dialogue_is_call(world) || dialogue_step(world)) {
             world->now += timeout_ms;
@@ -300,6 +309,20 @@ static void dialogue_free(void *pointer, void *user)
     fuzz_free(pointer, &((struct dialogue *)user)->memory);
 }
 
+/* Fills both buffers to the end, without a NUL. */
+static void dialogue_login(char *username, char *password, size_t size, void *user)
+{
+    (void)user;
+    memset(username, 'u', size);
+    memset(password, 'p', size);
+}
+
+static void dialogue_info_check(const dlock_info *info)
+{
+    FUZZ_CHECK(fuzz_is_printable(info->owner, sizeof info->owner));
+    FUZZ_CHECK(fuzz_is_printable(info->label, sizeof info->label));
+}
+
 static void dialogue_client_check(const struct dialogue *world, const dlock_client *client,
                                   bool waits)
 {
@@ -325,6 +348,8 @@ static bool dialogue_listed(const dlock_listing *lock, void *user)
     FUZZ_CHECK(order < 0 || (order == 0 && world->key_length < length));
     memcpy(world->key, lock->key, length);
     world->key_length = length;
+    dialogue_info_check(&lock->info);
+    fuzz_buffers_check(world->factory);
     FUZZ_CHECK(lock->held_ms >= -1 && (lock->info.held || lock->held_ms == -1));
     FUZZ_CHECK(!lock->info.foreign || lock->info.owner[0] == 0);
     FUZZ_CHECK(lock->holder_count <= (lock->info.held ? DLOCK_LISTED_MAX : 0));
@@ -340,11 +365,14 @@ static bool dialogue_listed(const dlock_listing *lock, void *user)
     return true;
 }
 
-static void dialogue_acquire(struct dialogue *world, dlock_factory *factory, dlock_lock *lock)
+static void dialogue_acquire(struct dialogue *world, dlock_factory *factory, dlock_lock *lock,
+                             struct fuzz_input line)
 {
-    const dlock_options options = {.expiry_ms = 30000};
+    (void)fuzz_until(&line, ' ');
+    const dlock_options options = {.expiry_ms = 30000, .key_length = line.left};
+    const char *key = line.left > 0 ? (const char *)line.at : "k";
     char fence[24];
-    if (dlock_acquire(factory, lock, "k", &options) && factory->quorums == NULL) {
+    if (dlock_acquire(factory, lock, key, &options) && factory->quorums == NULL) {
         snprintf(fence, sizeof fence, ":%" PRIu64 "\r\n", dlock_fence(lock));
         FUZZ_CHECK(dialogue_has_said(world, fence));
     }
@@ -364,6 +392,20 @@ static void dialogue_job(struct dialogue *world, dlock_lock *lock, struct fuzz_i
     free(id);
 }
 
+/* Tries one key too many, and then the most. It releases one handle more than a batch can take. */
+static void dialogue_hold(dlock_factory *factory)
+{
+    static const char *const keys[] = {"a", "b", "c", "d", "e"};
+    _Static_assert(sizeof keys / sizeof *keys == DLOCK_KEYS_MAX + 1, "see fuzz/limits.h");
+    dlock_lock locks[DLOCK_KEYS_MAX + 1] = {DLOCK_INIT};
+    FUZZ_CHECK(!dlock_acquire_all(factory, locks, keys, DLOCK_KEYS_MAX + 1, NULL));
+    FUZZ_CHECK(dlock_why(locks)->code == DLOCK_ARGUMENT);
+    if (dlock_acquire_all(factory, locks, keys, DLOCK_KEYS_MAX, NULL)) {
+        (void)dlock_acquire(factory, &locks[DLOCK_KEYS_MAX], keys[DLOCK_KEYS_MAX], NULL);
+    }
+    (void)dlock_release_all(locks, DLOCK_KEYS_MAX + 1);
+}
+
 static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_lock *lock)
 {
     const dlocki_audience audience = {dialogue_listed, NULL, world, NULL, 0};
@@ -373,13 +415,19 @@ static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_
     char reply[24];
     world->key_length = 0;
     if (call == 'a') {
-        dialogue_acquire(world, factory, lock);
+        dialogue_acquire(world, factory, lock, line);
     } else if (call == 'e') {
         (void)dlock_extend(lock, 0);
     } else if (call == 'b' || call == 'f') {
         dialogue_job(world, lock, line);
     } else if (call == 'r') {
         (void)dlock_release(lock);
+    } else if (call == 'h') {
+        dialogue_hold(factory);
+    } else if (call == 'i') {
+        dlock_info info = {0};
+        (void)dlock_inspect(factory, "k", 0, &info, &error);
+        dialogue_info_check(&info);
     } else {
         bool answer = call == 'l'   ? dlock_list(factory, NULL, dialogue_listed, world, &error)
                       : call == 'd' ? dlocki_list_locks(factory, "k", false, &audience, &error)
@@ -433,16 +481,21 @@ static void dialogue_try(struct fuzz_input input)
         "redis://server?replicas=1",
         "redis://server?prefix=a*",
         "redis://user:secret@server/1",
+        "redis://many",
+        "redis://login",
+        "redis://server?prefix=*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
+        "redis://server?prefix=p*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
     };
     struct dialogue world = {.input = input, .now = 1000000, .said = malloc(DIALOGUE_SAID)};
-    const dlock_config config = {.alloc = dialogue_alloc, .free = dialogue_free, .user = &world};
+    dlock_config config = {.alloc = dialogue_alloc, .free = dialogue_free, .user = &world};
     dlock_lock lock = DLOCK_INIT;
-    world.input.left = input.left < DIALOGUE_INPUT ? input.left : DIALOGUE_INPUT;
     struct fuzz_input first = fuzz_until(&world.input, '\n');
     world.url = urls[fuzz_byte(&first) % (sizeof urls / sizeof *urls)];
+    config.login = strstr(world.url, "login") != NULL ? dialogue_login : NULL;
     dialogue_name_check(first);
     dlock_factory *factory = dlocki_open_in(&dialogue_kernel, &world, world.url, &config, NULL);
     FUZZ_CHECK(factory != NULL && world.said != NULL);
+    world.factory = factory;
     for (int calls = 0; world.input.left > 0 && calls < DIALOGUE_CALLS;) {
         world.spins = 0;
         if (dialogue_is_call(&world)) {
@@ -452,6 +505,7 @@ static void dialogue_try(struct fuzz_input input)
             world.now += dialogue_step(&world) ? 1000 : 0;
             dlock_process(factory);
         }
+        fuzz_buffers_check(factory);
     }
     dlock_close(factory);
     FUZZ_CHECK(world.memory.blocks == 0 && memchr(world.is_open, true, DIALOGUE_LINKS) == NULL);

@@ -26,3 +26,7 @@ fuzz-replay:  ## run the fuzzers' seeds as plain tests
 $(call TARGET,fuzz-coverage,$(TARGETS:%=build/coverage/replay_%) $(NEEDS_llvm_cov))
 fuzz-coverage:  ## show how much of each parser the seeds reach
 	@sh fuzz/coverage.sh build/coverage $(TARGETS)
+
+$(call TARGET,fuzz-power,$(NEEDS_cc) libfuzzer openssl)
+fuzz-power:  ## remove each bounds check in turn, and time the fuzzers
+	@sh fuzz/power.sh

@@ -2,6 +2,7 @@
 #ifndef FUZZ_INPUT_H
 #define FUZZ_INPUT_H
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -68,6 +69,56 @@ static inline struct fuzz_input fuzz_until(struct fuzz_input *input, char separa
         part.left++;
     }
     return part;
+}
+
+/* Reads "<<COUNT*TEXT>>" at the start of the input, and skips it. False: it is not there. */
+static inline bool fuzz_repetition(struct fuzz_input *input, size_t *count, struct fuzz_input *text)
+{
+    struct fuzz_input rest = *input;
+    if (rest.left < 2 || memcmp(rest.at, "<<", 2) != 0) {
+        return false;
+    }
+    rest.at += 2;
+    rest.left -= 2;
+    *count = 0;
+    for (int i = 0; i < 5 && rest.left > 0 && isdigit(*rest.at); i++) {
+        *count = *count * 10 + fuzz_byte(&rest) - '0';
+    }
+    if (fuzz_byte(&rest) != '*') {
+        return false;
+    }
+    *text = fuzz_until(&rest, '>');
+    if (fuzz_byte(&rest) != '>') {
+        return false;
+    }
+    *input = rest;
+    return true;
+}
+
+/* Lets a short input fill a long buffer: "<<255*h>>" becomes 255 letters. In the repeated text, a
+ * backquote becomes the number of the repetition. Returns at most `most` bytes, in a block of their
+ * own size. The caller frees `at`. */
+static inline struct fuzz_input fuzz_expand(struct fuzz_input input, size_t most)
+{
+    char *all = (char *)malloc(most + 8);
+    size_t length = 0;
+    FUZZ_CHECK(all != NULL);
+    while (input.left > 0 && length < most) {
+        size_t count;
+        struct fuzz_input text;
+        if (*input.at != '<' || !fuzz_repetition(&input, &count, &text)) {
+            all[length++] = (char)fuzz_byte(&input);
+            continue;
+        }
+        for (size_t i = 0; i < count * text.left && length < most; i++) {
+            all[length] = (char)text.at[i % text.left];
+            length += all[length] != '`' ? 1 : (size_t)sprintf(all + length, "%zu", i / text.left);
+        }
+    }
+    length = length < most ? length : most;
+    input = (struct fuzz_input){(const uint8_t *)fuzz_copy(all, length, 0), length};
+    free(all);
+    return input;
 }
 
 /* Do these bytes hold a string of printable ASCII, with its NUL? */

@@ -1,10 +1,10 @@
 #!/bin/bash -eu
 # Builds the fuzz targets as OSS-Fuzz does: with $CC, $CXX, $CFLAGS, $CXXFLAGS and
-# $LIB_FUZZING_ENGINE, into $OUT, with dictionaries and seeds beside them. $SRC/dlock is this
-# repository. Libraries are linked statically where they can be, because $OUT is run elsewhere.
+# $LIB_FUZZING_ENGINE, into $OUT, with dictionaries and seeds beside them. Libraries are linked
+# statically where they can be, because $OUT is run elsewhere.
 #
-# To try it at home:
-#     SRC=.. OUT=/tmp/out CC=clang CXX=clang++ LIB_FUZZING_ENGINE=-fsanitize=fuzzer \
+# Arguments select targets; the default is all. To try it at home:
+#     OUT=build/ossfuzz CC=clang CXX=clang++ LIB_FUZZING_ENGINE=-fsanitize=fuzzer \
 #     CFLAGS='-g -O1 -fsanitize=fuzzer-no-link,address,undefined' CXXFLAGS=$CFLAGS fuzz/ossfuzz.sh
 
 cd "$(dirname "$0")/.."
@@ -26,8 +26,11 @@ compile() {
     $CC $CFLAGS -std=gnu11 -I. $lua_flags -c "$1" -o "$work/$(basename "$1" .c).o"
 }
 
-for source in fuzz/*.c; do
-    target=$(basename "$source" .c)
+[ $# -gt 0 ] || set -- fuzz/*.c
+mkdir -p "$OUT"
+for target; do
+    target=$(basename "$target" .c)
+    source=fuzz/$target.c
     case $target in record | replay) continue ;; esac
     objects=$work/$target.o
     libraries="$(static hiredis) -lpthread"
@@ -44,7 +47,9 @@ for source in fuzz/*.c; do
     fi
     # shellcheck disable=SC2086
     $CXX $CXXFLAGS $objects -o "$OUT/$target" $LIB_FUZZING_ENGINE $libraries
-    cp "fuzz/$target.dict" "$OUT/$target.dict"
-    (cd "fuzz/corpus/$target" && zip -q "$work/$target.zip" ./*)
-    mv "$work/$target.zip" "$OUT/${target}_seed_corpus.zip"
+    [ ! -f "fuzz/$target.dict" ] || cp "fuzz/$target.dict" "$OUT/$target.dict"
+    if [ "$(ls "fuzz/corpus/$target" 2>/dev/null)" ]; then
+        (cd "fuzz/corpus/$target" && zip -q "$work/$target.zip" ./*)
+        mv "$work/$target.zip" "$OUT/${target}_seed_corpus.zip"
+    fi
 done

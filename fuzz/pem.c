@@ -140,7 +140,8 @@ static void path_check(struct fuzz_input input)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_input input = {data, size};
+    const struct fuzz_input all = fuzz_expand((struct fuzz_input){data, size}, 8192);
+    struct fuzz_input input = all;
     struct fuzz_input first = fuzz_until(&input, '\n');
     unsigned mode = fuzz_byte(&first);
     repair_check((const char *)input.at, input.left);
@@ -149,5 +150,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     } else if ((mode == 'c' || mode == 'k') && input.left > 0) {   /* an empty file is not parsed */
         file_check((const char *)input.at, input.left, mode == 'k');
     }
+    free((void *)all.at);
     return 0;
 }

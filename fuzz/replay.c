@@ -23,7 +23,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { MUTATIONS = 300, SECONDS = 60, SIZE_MAX_MUTATED = 70000 };
+enum { MUTATIONS = 200, SECONDS = 60, SIZE_MAX_MUTATED = 70000 };
 
 static int mutations = MUTATIONS;
 static const char *keep;

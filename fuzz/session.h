@@ -295,7 +295,7 @@ static inline void witness_message(struct world *world, int server, const struct
 static inline void witness_reads(struct world *world, struct socket *socket, const void *bytes,
                                  size_t count)
 {
-    if (socket->lost || socket->read.to - socket->read.from > DLOCKI_REPLY_MAX + DLOCKI_IN_MAX) {
+    if (socket->lost || socket->read.to - socket->read.from > 2 * DLOCKI_OUT_MAX) {
         socket->lost = true;
         return;
     }

@@ -4,7 +4,10 @@
  * server; one in plain letters and digits is read a second time, by other means; what is refused is
  * refused with a text that repeats nothing of it. Then a factory is opened with it, and a lock
  * started, in a world without a network: what the rules of the header forbid is refused before
- * anything is sent, and what they allow is not. */
+ * anything is sent, and what they allow is not.
+ *
+ * If the input begins with a line such as "=host", the lines after it are a URL and the value of
+ * that text in the config or in the options. The input may have repetitions: see fuzz_expand. */
 #include "fuzz/fuzz.h"
 
 #include <sys/eventfd.h>
@@ -180,8 +183,8 @@ static void url_check(const dlocki_url *url)
     FUZZ_CHECK(url->has_password || url->password_length == 0);
     FUZZ_CHECK(url->database >= 0 && url->database <= INT32_MAX);
     FUZZ_CHECK(!url->is_literal && url->place_count >= 1 &&
-               url->place_count <= (url->is_cluster    ? 64
-                                    : url->is_sentinel ? 8
+               url->place_count <= (url->is_cluster    ? DLOCKI_SEEDS_MAX
+                                    : url->is_sentinel ? DLOCKI_PLACES_MAX
                                                        : 1));
     FUZZ_CHECK(!url->is_cluster || (!url->is_sentinel && !url->places->is_unix));
     if (url->places->is_unix) {
@@ -329,6 +332,22 @@ static void surroundings_check(const char *text, const dlocki_url *url)
     free(around);
 }
 
+/* The parsers get a part of a text, and must not read past it. Here it has no NUL after it. */
+static void ends_check(const char *text, dlocki_url *url)
+{
+    const dlocki_part inner = dlocki_url_unwrap(text);
+    char *copy = fuzz_copy(inner.from, dlocki_length(inner), 0);
+    dlocki_part part = {copy, copy + dlocki_length(inner)};
+    dlock_error error;
+    (void)(dlocki_is_cli(part)                     ? dlocki_cli_read(part, url, &error)
+           : dlocki_dotnet_hosts_end(part) != NULL ? dlocki_dotnet_read(part, url, &error)
+           : dlocki_is_celery(part)                ? dlocki_celery_read(part, url, &error)
+                                                   : dlocki_url_read(part, url, &error));
+    fuzz_watched_check();
+    memset(url, 0, sizeof *url);
+    free(copy);
+}
+
 /* NULL: the URL is refused. The caller frees it. */
 static dlocki_url *url_try(const char *text)
 {
@@ -336,7 +355,10 @@ static dlocki_url *url_try(const char *text)
     dlock_error error;
     bool good;
     FUZZ_CHECK(url != NULL);
+    fuzz_block_add(url, sizeof *url);
+    ends_check(text != NULL ? text : "", url);
     good = dlocki_url_parse(text, url, &error);
+    fuzz_unwatch(url, sizeof *url);
     if (text != NULL) {
         plain_check(text, good ? url : NULL);
         surroundings_check(text, good ? url : NULL);
@@ -487,6 +509,7 @@ static void lock_try(dlock_factory *factory, struct nowhere *world, struct told 
     bool repeats = hosts_look_secret(factory);
     bool begun = dlock_acquire_start(factory, &lock, copy, options, told_done, told);
     FUZZ_CHECK(begun == legal);
+    fuzz_buffers_check(factory);
     if (begun) {
         FUZZ_CHECK(dlock_is_pending(&lock));
         const char *stored = dlock_key(&lock);
@@ -598,9 +621,49 @@ static void numbers_take(const char *line, dlock_options *options, dlock_config 
     options->margin_ms = n[11];
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static bool listed_never(const dlock_listing *lock, void *user)
 {
-    struct fuzz_input input = {data, size};
+    FUZZ_CHECK(lock == NULL && user != NULL);   /* no server can be reached */
+    return false;
+}
+
+/* Sets the one text that `name` names, and makes the calls that copy it. */
+static void text_try(const char *name, const char *url, const char *value)
+{
+    struct nowhere world = {.now = 1000};
+    struct told told = {0};
+    dlock_config config = {.alloc = told_alloc, .free = told_free, .user = &told};
+    dlock_options options = {0};
+    dlock_lock lock = DLOCK_INIT;
+    const char *key = "k";
+    const char *owner = NULL;
+    const struct {
+        const char *name;
+        const char **text;
+    } texts[] = {{"=host", &config.host},
+                 {"=prefix", &config.prefix},
+                 {"=sentinel_username", &config.sentinel_username},
+                 {"=sentinel_password", &config.sentinel_password},
+                 {"=tls_server_name", &config.tls_server_name},
+                 {"=label", &options.label},
+                 {"=key", &key},
+                 {"=owner", &owner}};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        *texts[i].text = strcmp(name, texts[i].name) == 0 ? value : *texts[i].text;
+    }
+    dlock_factory *factory = dlocki_open_in(&nowhere_kernel, &world, url, &config, NULL);
+    if (factory != NULL) {
+        (void)(owner != NULL ? dlock_adopt(factory, &lock, key, owner, &options)
+                             : dlock_acquire(factory, &lock, key, &options));
+        (void)dlock_list(factory, key, listed_never, NULL, NULL);
+        fuzz_buffers_check(factory);
+        dlock_close(factory);
+    }
+    FUZZ_CHECK(told.memory.blocks == 0);
+}
+
+static void lines_try(struct fuzz_input input)
+{
     char *url_text = line_take(&input);
     char *username = line_take(&input);
     char *password = line_take(&input);
@@ -645,5 +708,23 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     free(password);
     free(client_name);
     free(numbers);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct fuzz_input all = fuzz_expand((struct fuzz_input){data, size}, 4096);
+    struct fuzz_input input = all;
+    if (input.left > 0 && *input.at == '=') {
+        char *name = line_take(&input);
+        char *url = line_take(&input);
+        char *value = fuzz_copy(input.at, input.left, 1);
+        text_try(name, url, value);
+        free(value);
+        free(url);
+        free(name);
+    } else {
+        lines_try(input);
+    }
+    free((void *)all.at);
     return 0;
 }

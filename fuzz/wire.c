@@ -1,17 +1,16 @@
 /* Bytes into verdicts, and commands into bytes. The first byte says which: a kind of command whose
  * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
- * dialogue with a whole factory, as fuzz/dialogue.h describes it.
+ * dialogue with a whole factory, as fuzz/dialogue.h describes it. After "#=" come the lines of
+ * fuzz/pieces.h. The input may have repetitions: see fuzz_expand.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
  * stricter rules, and compared. What is written has to be read as the command that was meant. */
 #include "fuzz/dialogue.h"
 #include "fuzz/fuzz.h"
+#include "fuzz/pieces.h"
 
-enum {
-    REPLIES = 64,   /* of one stream, which are compared */
-    STREAM = 70000
-};
+enum { REPLIES = 64 };   /* of one stream, which are compared */
 
 static const char factory_id[] = "0123456789abcdef";
 
@@ -293,6 +292,7 @@ static struct outcome *stream_read(const struct mode *mode, const char *bytes, s
     redisReader *reader;
     size_t fed = 0;
     FUZZ_CHECK(outcome != NULL && reply != NULL);
+    fuzz_block_add(reply, sizeof *reply);
     reader = dlocki_reader_open(reply);
     FUZZ_CHECK(reader != NULL);
     for (size_t i = 0; fed < count && !outcome->broken; i++) {
@@ -309,12 +309,14 @@ static struct outcome *stream_read(const struct mode *mode, const char *bytes, s
             if (parsed == NULL) {
                 break;
             }
+            fuzz_watched_check();
             outcome_add(outcome, mode, reply, fed - (reader->len - reader->pos));
         }
         free(copy);
     }
     outcome->partial = !outcome->broken && (reader->ridx != -1 || reader->len > reader->pos);
     dlocki_reader_close(reader);
+    fuzz_unwatch(reply, sizeof *reply);
     free(reply);
     return outcome;
 }
@@ -472,20 +474,21 @@ static void write_try(struct fuzz_input *input)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_input input = {data, size < STREAM ? size : STREAM};
+    const struct fuzz_input all = fuzz_expand((struct fuzz_input){data, size}, DIALOGUE_INPUT);
+    struct fuzz_input input = all;
     struct mode mode = {.kind = fuzz_wire_modes[fuzz_byte(&input) % FUZZ_WIRE_MODES]};
-    unsigned flags;
     if (mode.kind == FUZZ_WIRE_WRITE) {
         write_try(&input);
-        return 0;
-    }
-    if (mode.kind == FUZZ_WIRE_DIALOGUE) {
+    } else if (mode.kind == FUZZ_WIRE_DIALOGUE && input.left > 0 && *input.at == '=') {
+        pieces_try(input);
+    } else if (mode.kind == FUZZ_WIRE_DIALOGUE) {
         dialogue_try(input);
-        return 0;
+    } else {
+        unsigned flags = fuzz_byte(&input);
+        mode.fenced = (flags & 1) != 0;
+        mode.expiry_ms = 1 + (int64_t)(flags >> 1) * 1000;
+        stream_try(&mode, &input);
     }
-    flags = fuzz_byte(&input);
-    mode.fenced = (flags & 1) != 0;
-    mode.expiry_ms = 1 + (int64_t)(flags >> 1) * 1000;
-    stream_try(&mode, &input);
+    free((void *)all.at);
     return 0;
 }

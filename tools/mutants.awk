@@ -57,7 +57,7 @@ function source_with(text,    file, at, found) {
 function change(    text, file, at) {
     text = squeezed(old)
     if ((file = source_with(text)) == "") return
-    if (home == "") home = substr(file, length("src/") + 1)
+    if (home == "") home = file ~ /^src/ ? substr(file, length("src/") + 1) : file
     if (!(file in before)) before[file] = flat[file]
     at = index(flat[file], text)
     flat[file] = substr(flat[file], 1, at - 1) squeezed(new) substr(flat[file], at + length(text))
@@ -80,7 +80,7 @@ function cut(text, pieces) {
 }
 
 function changes_only_bodies(file,    was, is, count, i) {
-    if (file !~ /[.]h$/ || file ~ /^src\/cxx\//) return 0
+    if (file !~ /[.][ch]$/ || file ~ /^src\/cxx\//) return 0
     count = cut(original[file], was)
     if (count % 2 == 0 || count != cut(source[file], is)) return 0
     for (i = 1; i <= count; i += 2) if (was[i] != is[i]) return 0
@@ -150,7 +150,7 @@ function finish(    file, differs) {
 
 BEGIN {
     RS = "\001"   # read each source at once
-    for (i = 1; ARGV[i] ~ /^src\//; i++) {
+    for (i = 1; ARGV[i] ~ /^(src|cli)\//; i++) {
         if ((getline text <ARGV[i]) > 0 && text !~ /^\/[*] Generated /) {
             source[ARGV[i]] = text
             flat[ARGV[i]] = squeezed(text)

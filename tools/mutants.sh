@@ -18,7 +18,7 @@
 #         --jobs N        number of mutants at a time (default: processors + 1)
 #         --keep          keep the work directory, and print its name
 #         --list          list the mutants, by file
-#         --check         only check the lists: their texts, names, suites and tests
+#         --check         only check the lists, and fuzz/checks.txt: texts, names, suites and tests
 #         --help          show this text
 #
 # tests/mutants/ lists the mutants, and docs/testing.md explains their format. A mutant is caught if
@@ -229,7 +229,11 @@ read_lists "$here" check "$names" >"$work/listed" || die 'the list is wrong, see
 # --learn replaces a stored test that is gone.
 if [ "$learn" ]; then sed 's/:[^ ]*//' "$work/listed"; else cat "$work/listed"; fi |
     check_suites_and_tests || die 'the list is wrong, see above'
-[ -z "$check" ] || exit 0
+if [ "$check" ]; then
+    [ ! -f "$here/fuzz/checks.txt" ] || read_checks "$here" check >/dev/null ||
+        die 'the list of make fuzz-power is wrong, see above'
+    exit 0
+fi
 
 mkdir "$work/claims" "$work/of" "$work/logs" "$work/model"
 : >"$work/results"

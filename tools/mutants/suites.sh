@@ -63,6 +63,14 @@ place() {
     cp -RL "$here/src" "$here/tools" "$1/"
 }
 
+# read_checks DIRECTORY MODE NAMES: reads the list of fuzz/power.sh; see mutants.awk.
+read_checks() (
+    cd "$1" || exit 1
+    # shellcheck disable=SC2046 # the names have no blanks
+    LC_ALL=C awk -v mode="$2" -v only="$3" -f tools/mutants.awk $(find src -name '*.h') cli/*.c \
+        fuzz/checks.txt
+)
+
 compile() {
     # shellcheck disable=SC2086 # flags are words
     $cc -std=gnu11 -w -O0 -I. $hiredis_cflags $lua_cflags "$@"
