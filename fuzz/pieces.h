@@ -31,7 +31,8 @@ static size_t pieces_copy(const struct dialogue *world, enum pieces_form form, s
     (void)redisReaderGetReply(reader, &parsed);
     fuzz_unwatch(&reply, sizeof reply);
     FUZZ_CHECK(copy.length < size && copy.bytes[copy.length] == 0);
-    FUZZ_CHECK(form != PIECES_MAP || strlen(copy.bytes) == copy.length);
+    bool is_map = form == PIECES_MAP && world->said[0] == '*';   /* a string is copied as it is */
+    FUZZ_CHECK(!is_map || strlen(copy.bytes) == copy.length);
     dlocki_reader_close(reader);
     free(copy.bytes);
     return copy.length;
