@@ -1,8 +1,8 @@
 /* any - tests any lock, in any language, under chosen faults. docs/any-lock.md is its manual.
  *
  * A scenario (scenarios.c) is parsed (story.c) into steps (steps.c). They are played on a stage
- * (stage.c) that has a server (backend.c) and workers (worker.c), each with a proxy (gate.c). All
- * of these write to a timeline, which is then judged (judge.c) and printed (report.c). */
+ * (stage.c) that has servers (backend.c), workers (worker.c), and proxies between them (gate.c).
+ * All of these write to a timeline, which is then judged (judge.c) and printed (report.c). */
 #include "stress/any/report.h"
 #include "stress/any/scenarios.h"
 #include "stress/any/story.h"
@@ -20,12 +20,13 @@ enum { STORIES_MAX = 100, PROBE_MIN = 100 * MS };
 static struct {
     const char *lock;
     const char *scenario;
+    int64_t servers;
     int64_t lease_ms;
     int64_t patience_ms;
     int64_t attempts;
     int64_t rounds;
     struct report_options report;
-} settings = {.lease_ms = 1000, .patience_ms = 5000, .attempts = 4, .rounds = 1};
+} settings = {.servers = 1, .lease_ms = 1000, .patience_ms = 5000, .attempts = 4, .rounds = 1};
 
 static struct story stories[STORIES_MAX];
 static int story_count;
@@ -44,6 +45,7 @@ static const char usage[] =
     "  held KEY               yes | no | unknown\n"
     "  (at any time)          lost KEY\n"
     "\n"
+    "  --quorum N           test a Redlock on the 3 to 9 independent servers in REDIS_URLS\n"
     "  --scenario NAME,...  run only these scenarios, or the stories in these files\n"
     "  --list               list the scenarios\n"
     "  --steps              list the steps that a story can use\n"
@@ -72,7 +74,11 @@ static void list_scenarios(FILE *out)
 
 static void list_steps(FILE *out)
 {
-    fprintf(out, "# W is A, B, C or \"the holder\". N is a number, such as 1.5.\n");
+    fprintf(out,
+            "# W is A, B, C or \"the holder\". N is a number, such as 1.5. S is \"the server\",\n"
+            "# which means all servers. With --quorum, S can also be \"the minority\" (the first\n"
+            "# servers), \"the majority\" (the rest), \"the last server\", or \"server 1\" and so "
+            "on.\n");
     for (const struct phrase *each = phrases; each->pattern != NULL; each++) {
         fprintf(out, "%s\n", each->pattern);
     }
@@ -83,6 +89,7 @@ static const struct setting options[] = {
     {"scenario", .text = &settings.scenario},
     {"list", .list = list_scenarios},
     {"steps", .list = list_steps},
+    {"quorum", .number = &settings.servers, .least = QUORUM_MIN, .most = SERVERS_MAX},
     {"lease-ms", .number = &settings.lease_ms, .least = 200, .most = 600000},
     {"patience-ms", .number = &settings.patience_ms, .least = 100, .most = 600000},
     {"attempts", .number = &settings.attempts, .least = 1, .most = 10},
@@ -103,6 +110,12 @@ static bool add_story(const char *name)
     return story_load(&stories[story_count++], name);
 }
 
+static bool fits_servers(const struct story *story)
+{
+    return story->servers <= settings.servers &&
+           (settings.servers == 1 || (story->traits & NEEDS_ONE_SERVER) == 0);
+}
+
 static bool load_stories(void)
 {
     bool good = true;
@@ -110,6 +123,9 @@ static bool load_stories(void)
     if (names == NULL) {
         for (const struct scenario *each = scenarios; good && each->name != NULL; each++) {
             good = add_story(each->name);
+            if (good && !fits_servers(&stories[story_count - 1])) {
+                story_count--;
+            }
         }
     }
     while (good && names != NULL) {
@@ -142,6 +158,13 @@ static void prepare_process(void)
 static bool applies(const struct story *story, const struct stage *stage)
 {
     const struct subject *subject = stage->subject;
+    if (story->servers > settings.servers) {
+        return timeline_end(stage->timeline, END_SKIPPED, "the story needs --quorum %d or more",
+                            story->servers);
+    }
+    if (!fits_servers(story)) {
+        return timeline_end(stage->timeline, END_SKIPPED, "the story is for a single server");
+    }
     return (story->traits & NEEDS_REDIS) == 0 || !subject->known || subject->uses_redis ||
            timeline_end(stage->timeline, END_SKIPPED, "the lock does not use REDIS_URL");
 }
@@ -168,6 +191,7 @@ static void attempt(struct run *run, const struct story *story, struct subject *
 {
     struct stage stage = {.subject = subject, .timeline = &run->timeline, .dice = (uint64_t)round};
     timeline_free(&run->timeline);
+    run->timeline.servers = (int)settings.servers;
     run->timeline.lease = (settings.lease_ms * MS) << run->attempts++;
     run->ruling = (struct ruling){0};
 
@@ -209,7 +233,7 @@ static bool run_story(struct report *report, const struct story *story, struct s
     run.seconds = in_seconds(relay_clock_us() - began);
 
     /* A worker that got through no attempt would only waste the same time in every story. */
-    bool fatal = run.timeline.ending == END_FATAL || !subject->known;
+    bool fatal = run.timeline.ending == END_FATAL || (!subject->known && run.result != SKIPPED);
     if (!fatal || run.result == VIOLATION) {
         report_add(report, &run);
     }

@@ -10,6 +10,8 @@
 
 enum { TIMEOUT_S = 60, PAUSE = 5 * MS, PAUSES_MAX = TIMEOUT_S * 1000 * MS / PAUSE };
 
+#define DAY (INT64_C(86400000) * MS)
+
 /* ------------------------------------------------------------------------------------- commands */
 
 static redisContext *connect_to(struct backend *backend, const struct server *server)
@@ -79,8 +81,8 @@ static void on_monitor(void *user, const char *line)
     struct backend *backend = user;
     const char *words = strstr(line, "] \"");
     if (words != NULL) {
-        timeline_add(backend->timeline, SERVER_RAN, NO_WORKER, "%s%s",
-                     strstr(line, " lua] ") != NULL ? "  script:" : "runs", words + 1);
+        timeline_add_at(backend->timeline, SERVER_RAN, NO_WORKER, backend->index, "%s%s",
+                        strstr(line, " lua] ") != NULL ? "  script:" : "runs", words + 1);
     }
 }
 
@@ -93,9 +95,9 @@ void backend_run(struct backend *backend)
     }
 }
 
-static void note_loss(struct backend *backend, const char *text)
+static void note(struct backend *backend, enum event_kind kind, const char *text)
 {
-    timeline_add(backend->timeline, SERVER_FORGOT, NO_WORKER, "%s", text);
+    timeline_add_at(backend->timeline, kind, NO_WORKER, backend->index, "%s", text);
 }
 
 /* ------------------------------------------------------------------------------------ the clock */
@@ -128,14 +130,15 @@ static bool prepare_clock(struct backend *backend, const char *directory)
     char library[PATH_MAX];
     char link[SERVER_PATH_MAX];
     find_clock(library);
-    snprintf(link, sizeof link, "%s/.clock.so", directory);
+    snprintf(link, sizeof link, "%s/.clock%d.so", directory, backend->index);
     if (access(library, R_OK) != 0 || symlink(library, link) != 0) {
         return timeline_end(backend->timeline, END_BROKEN, "%s: %s", library, strerror(errno));
     }
-    snprintf(backend->clock_file, sizeof backend->clock_file, "%s/.clock", directory);
+    snprintf(backend->clock_file, sizeof backend->clock_file, "%s/.clock%d", directory,
+             backend->index);
     snprintf(backend->environment[0], sizeof backend->environment[0], "LD_PRELOAD=%s", link);
-    snprintf(backend->environment[1], sizeof backend->environment[1], "ANY_CLOCK=%s/.clock",
-             directory);
+    snprintf(backend->environment[1], sizeof backend->environment[1], "ANY_CLOCK=%s",
+             backend->clock_file);
     backend->under[0] = "env";
     backend->under[1] = backend->environment[0];
     backend->under[2] = backend->environment[1];
@@ -152,7 +155,7 @@ static int64_t time_of_day(void)
 bool backend_shift_clock(struct backend *backend, int64_t jump)
 {
     if (jump > 0) {
-        note_loss(backend, "ends its leases early");
+        note(backend, SERVER_FORGOT, "ends its leases early");
     }
     backend->clock_shift += jump;
     if (!write_clock(backend)) {
@@ -175,11 +178,15 @@ static bool launch(struct backend *backend, struct server *server)
                         "cannot start redis-server; install it, or name it in DLOCK_TEST_SERVER");
 }
 
-bool backend_open(struct backend *backend, struct timeline *timeline, const char *clock_directory)
+bool backend_open(struct backend *backend, struct timeline *timeline, int index,
+                  const char *clock_directory)
 {
-    *backend = (struct backend){.timeline = timeline};
-    return (clock_directory == NULL || prepare_clock(backend, clock_directory)) &&
-           launch(backend, &backend->master) && start_monitor(backend);
+    *backend = (struct backend){.timeline = timeline, .index = index};
+    backend->clock_shift = timeline->servers > 1 ? -DAY : 0;
+    bool good = (clock_directory == NULL || prepare_clock(backend, clock_directory)) &&
+                launch(backend, &backend->master);
+    backend->clock_shift = 0;
+    return good && (clock_directory == NULL || write_clock(backend)) && start_monitor(backend);
 }
 
 void backend_close(struct backend *backend)
@@ -199,6 +206,7 @@ static bool restart(struct backend *backend)
 {
     struct server *master = &backend->master;
     bool begun = server_begin(master);
+    backend->restarted = true;
     for (int i = 0; begun && i < PAUSES_MAX && !server_ended(master); i++) {
         if (server_answers(master)) {
             return start_monitor(backend);
@@ -235,7 +243,7 @@ bool backend_kill(struct backend *backend)
 
 bool backend_restart_empty(struct backend *backend)
 {
-    note_loss(backend, "loses all keys");
+    note(backend, SERVER_EMPTIED, "loses all keys");
     server_crash(&backend->master);
     server_forget(&backend->master);
     return backend_restore(backend);
@@ -248,6 +256,7 @@ bool backend_flush_scripts(struct backend *backend)
 
 bool backend_fill(struct backend *backend)
 {
+    note(backend, SERVER_FULL, "refuses writes");
     backend->full = true;
     return configure(backend, "maxmemory", "1");
 }
@@ -255,7 +264,7 @@ bool backend_fill(struct backend *backend)
 /* A full server evicts before it runs its next command. */
 bool backend_evict(struct backend *backend)
 {
-    note_loss(backend, "evicts the keys that have an expiry");
+    note(backend, SERVER_FORGOT, "evicts the keys that have an expiry");
     return configure(backend, "maxmemory-policy", "volatile-lru") && backend_fill(backend) &&
            configure(backend, "maxmemory-policy", "noeviction") && backend_restore(backend);
 }
@@ -283,7 +292,7 @@ bool backend_add_replica(struct backend *backend)
     }
     /* The first marker comes with the snapshot. The second shows that later writes follow. */
     return configure(backend, "repl-diskless-sync", "no") && launch(backend, &backend->replica) &&
-           gate_open(gate, backend->timeline, NO_WORKER, backend->master.socket) &&
+           gate_open(gate, backend->timeline, NO_WORKER, backend->index, backend->master.socket) &&
            command(backend, &backend->replica, "REPLICAOF 127.0.0.1 %d", gate->port) >= 0 &&
            await_replica(backend) && await_replica(backend);
 }
@@ -297,7 +306,7 @@ bool backend_cut_replica_off(struct backend *backend)
 bool backend_fail_over(struct backend *backend)
 {
     if (backend->replication.cut_off) {
-        note_loss(backend, "is replaced by a replica that lacks the last writes");
+        note(backend, SERVER_FORGOT, "is replaced by a replica that lacks the last writes");
     } else if (!await_replica(backend)) {
         return false;
     }

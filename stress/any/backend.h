@@ -1,4 +1,4 @@
-/* The private Redis server of one run, its replica, and their faults. These calls block, so workers
+/* A private Redis server of one run, its replica, and their faults. These calls block, so workers
  * are not served meanwhile. A call that returns false has ended the timeline. */
 #ifndef ANY_BACKEND_H
 #define ANY_BACKEND_H
@@ -9,20 +9,24 @@
 
 struct backend {
     struct timeline *timeline;
+    int index;   /* in the quorum */
     struct server master;
     struct server replica;
     struct gate replication;   /* the replica reaches the master through it */
     struct lines monitor;
     bool stopped;
     bool full;
+    bool restarted;
     int64_t clock_shift;
     char clock_file[SERVER_PATH_MAX];
     char environment[2][SERVER_PATH_MAX + 16];
     const char *under[4];
 };
 
-/* With a `clock_directory` for its files, the server gets a clock that can jump. */
-bool backend_open(struct backend *backend, struct timeline *timeline, const char *clock_directory);
+/* With a `clock_directory` for its files, the server gets a clock that can jump. On a quorum it
+ * then seems to have run for a day, so that a library need not abstain from using it. */
+bool backend_open(struct backend *backend, struct timeline *timeline, int index,
+                  const char *clock_directory);
 void backend_close(struct backend *backend);
 
 /* Records the commands that the server has run, and keeps the replica supplied. */

@@ -31,8 +31,8 @@ static void spring_trap(struct gate *gate, struct pair *pair, struct stream *str
         [TRAP_CUT_REPLY] = "delivers half of that reply, and disconnects",
         [TRAP_DELAY_REPLY] = "delays that reply to",
     };
-    timeline_add(gate->timeline, PROXY_STRUCK, gate->worker, "%s %c", deeds[gate->trap],
-                 worker_letter(gate->worker));
+    timeline_add_at(gate->timeline, PROXY_STRUCK, gate->worker, gate->server, "%s %c",
+                    deeds[gate->trap], worker_letter(gate->worker));
     if (gate->trap == TRAP_DELAY_REPLY) {
         stream->due = NEVER;
     } else {
@@ -54,8 +54,8 @@ static void on_request(void *owner, struct pair *pair)
         return;
     }
     pair->chosen = true;
-    timeline_add(gate->timeline, PROXY_FORWARDED, gate->worker, "forwards a request of %c",
-                 worker_letter(gate->worker));
+    timeline_add_at(gate->timeline, PROXY_FORWARDED, gate->worker, gate->server,
+                    "forwards a request of %c", worker_letter(gate->worker));
 }
 
 static void on_reply(void *owner, struct pair *pair)
@@ -65,8 +65,13 @@ static void on_reply(void *owner, struct pair *pair)
     if (swallow(gate, pair, reply) || gate->key == NULL) {
         return;
     }
-    timeline_add(gate->timeline, SERVER_REPLIED, gate->worker, "to %c: %.*s",
-                 worker_letter(gate->worker), (int)reply->length, reply->bytes);
+    struct event *event =
+        timeline_add_at(gate->timeline, SERVER_REPLIED, gate->worker, gate->server, "to %c: %.*s",
+                        worker_letter(gate->worker), (int)reply->length, reply->bytes);
+    event->on_key = pair->chosen && reply->bytes[0] != '-';
+    if (gate->delay > 0) {
+        reply->due = gate->relay.now + gate->delay;
+    }
 
     /* After NOSCRIPT nothing has happened yet. The trap waits for the script to run. */
     if (pair->chosen && !contains(reply, "-NOSCRIPT")) {
@@ -89,7 +94,8 @@ static int start_listening(int fd)
     return good ? ntohs(address.sin_port) : 0;
 }
 
-bool gate_open(struct gate *gate, struct timeline *timeline, int worker, const char *path)
+bool gate_open(struct gate *gate, struct timeline *timeline, int worker, int server,
+               const char *path)
 {
     struct relay relay = {
         .listener = port_bind(SOCK_STREAM | SOCK_NONBLOCK, 0),
@@ -106,7 +112,8 @@ bool gate_open(struct gate *gate, struct timeline *timeline, int worker, const c
         close(relay.listener);
         return false;
     }
-    *gate = (struct gate){.relay = relay, .timeline = timeline, .worker = worker, .port = port};
+    *gate = (struct gate){
+        .relay = relay, .timeline = timeline, .worker = worker, .server = server, .port = port};
     gate_redirect(gate, path);
     return true;
 }
@@ -157,6 +164,17 @@ static bool is_delayed(const struct pair *pair)
     return pair->used && pair->down.length > 0 && pair->down.due == NEVER;
 }
 
+void gate_set_delay(struct gate *gate, int64_t delay)
+{
+    gate->delay = delay;
+    for (int i = 0; i < gate->relay.room; i++) {
+        struct pair *pair = &gate->relay.pairs[i];
+        if (pair->used && pair->down.length > 0 && !is_delayed(pair)) {
+            relay_flush(&gate->relay, pair);
+        }
+    }
+}
+
 void gate_restore(struct gate *gate)
 {
     gate->trap = TRAP_NONE;
@@ -166,18 +184,23 @@ void gate_restore(struct gate *gate)
         if (pair->used && pair->swallowed) {
             relay_disconnect(&gate->relay, pair);
         } else if (is_delayed(pair)) {
-            timeline_add(gate->timeline, PROXY_DELIVERED, gate->worker,
-                         "delivers the delayed reply to %c", worker_letter(gate->worker));
+            timeline_add_at(gate->timeline, PROXY_DELIVERED, gate->worker, gate->server,
+                            "delivers the delayed reply to %c", worker_letter(gate->worker));
             relay_flush(&gate->relay, pair);
         }
     }
 }
 
+bool gate_delays(const struct gate *gate)
+{
+    bool delays = false;
+    for (int i = 0; i < gate->relay.room; i++) {
+        delays = delays || is_delayed(&gate->relay.pairs[i]);
+    }
+    return delays;
+}
+
 bool gate_withholds(const struct gate *gate)
 {
-    bool withholds = gate->cut_off;
-    for (int i = 0; i < gate->relay.room; i++) {
-        withholds = withholds || is_delayed(&gate->relay.pairs[i]);
-    }
-    return withholds;
+    return gate->cut_off || gate->delay > 0 || gate_delays(gate);
 }

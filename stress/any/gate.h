@@ -1,4 +1,4 @@
-/* The proxy between one client and the server. It runs in this process, so that its events have an
+/* The proxy between one client and one server. It runs in this process, so that its events have an
  * exact order in the timeline, and it strikes one chosen request or reply. */
 #ifndef ANY_GATE_H
 #define ANY_GATE_H
@@ -13,16 +13,19 @@ struct gate {
     struct relay relay;
     struct timeline *timeline;
     int worker;
+    int server;
     int port;          /* on 127.0.0.1; 0 = the gate is closed                    */
     const char *key;   /* "" matches every request, and NULL none                 */
     enum trap trap;
+    int64_t delay;     /* of every reply: the server is slow                      */
     bool cut_off;      /* drop all bytes, and leave the connections open          */
     bool used;         /* the client has sent something                           */
     int64_t replies;   /* to requests that name the key                           */
 };
 
 /* `path` is the unix socket of the server. A failure ends the timeline. */
-bool gate_open(struct gate *gate, struct timeline *timeline, int worker, const char *path);
+bool gate_open(struct gate *gate, struct timeline *timeline, int worker, int server,
+               const char *path);
 void gate_close(struct gate *gate);
 
 /* For poll: when it is readable, call gate_run. */
@@ -33,8 +36,15 @@ void gate_run(struct gate *gate);
 void gate_redirect(struct gate *gate, const char *path);
 void gate_disconnect(struct gate *gate);
 
-/* Ends all faults: delivers a delayed reply, and closes the connections that have lost bytes. */
+/* Replies that are under way arrive now. */
+void gate_set_delay(struct gate *gate, int64_t delay);
+
+/* Ends the client's faults: delivers a reply that a trap has delayed, and closes the connections
+ * that have lost bytes. */
 void gate_restore(struct gate *gate);
+
+/* Has a trap delayed a reply? */
+bool gate_delays(const struct gate *gate);
 
 /* Does a fault keep the client from learning what the server has done? */
 bool gate_withholds(const struct gate *gate);

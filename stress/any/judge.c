@@ -13,13 +13,15 @@
 
 enum {
     ROUNDING = 10 * MS,   /* with 1 % for drift: how early a server may end a lease */
-    LAG_MAX = 200 * MS    /* more lag than this could make a library time out       */
+    LAG_MAX = 200 * MS,   /* more lag than this could make a library time out       */
+    QUORUM_LAG_MAX = 40 * MS   /* Redlock suggests timeouts of up to 50 ms */
 };
 
 const struct rule_info judge_rules[RULES] = {
     [RULE_OVERLAP] = {"overlap", WEIGHT_VIOLATION},
     [RULE_EXPIRED] = {"expired", WEIGHT_VIOLATION},
     [RULE_FOREIGN_RELEASE] = {"foreign-release", WEIGHT_VIOLATION},
+    [RULE_EMPTY_VOTE] = {"empty-vote", WEIGHT_VIOLATION},
     [RULE_STUCK] = {"stuck", WEIGHT_VIOLATION},
     [RULE_STARVED] = {"starved", WEIGHT_VIOLATION},
     [RULE_FALSE_BUSY] = {"false-busy", WEIGHT_VIOLATION},
@@ -29,11 +31,14 @@ const struct rule_info judge_rules[RULES] = {
     [RULE_OLD_FENCE] = {"old-fence", WEIGHT_NOTE},
 };
 
+typedef unsigned server_set;   /* a bit for each server */
+
 struct hold {
     const struct event *answer;   /* NULL = there was no hold yet */
     int64_t asked;
     int64_t lease_end;            /* at the earliest              */
     int64_t sure_until;
+    server_set stored;            /* these are sure to have granted it */
 };
 
 /* What the judge knows of one worker. */
@@ -43,17 +48,25 @@ struct party {
     int64_t undecided;       /* the library chose its answer after this time     */
     int64_t last_release;    /* the last request that it sent to release a lock  */
     int64_t alive_until;     /* its last line if it exited by itself; else never */
+    server_set first;        /* no request reached these before that call's did  */
+    server_set granted;      /* those of them that have replied                  */
+    server_set alone;        /* only this worker asked these before any fault    */
+    server_set delayed;      /* their replies to that call were delivered late   */
     struct hold hold;
 };
 
 struct court {
     struct ruling *ruling;
+    int servers;
     int64_t lease;
     struct party parties[WORKERS];
     const struct event *unserved;
     int acquires;       /* calls, of all workers                            */
     bool disturbed;     /* there has been a fault                           */
-    int64_t forgot;     /* when the server last lost leases; -1 = never     */
+    int64_t forgot;     /* when a server last lost leases; -1 = never       */
+    int64_t lost_at[SERVERS_MAX];     /* the same for each server           */
+    int64_t unseen_at[SERVERS_MAX];   /* and only where no library can tell */
+    server_set touched;               /* these may refuse the next request  */
 };
 
 __attribute__((format(printf, 4, 5))) static void
@@ -83,9 +96,37 @@ static const struct hold *rival_hold(const struct court *court, const struct eve
     return NULL;
 }
 
+static int size_of(server_set servers)
+{
+    return __builtin_popcount(servers);
+}
+
+/* Does every majority include one of this number of servers? */
+static bool blocks_majority(const struct court *court, int servers)
+{
+    return court->servers - servers < majority_of(court->servers);
+}
+
+/* When the call began the attempt that was under way at `time`: the oldest of its latest requests
+ * to each server. */
+static int64_t attempt_before(const struct party *party, const struct event *answer, int64_t time)
+{
+    server_set seen = 0;
+    int64_t begin = time;
+    for (const struct event *each = answer; each > party->call; each--) {
+        if (each->kind == PROXY_FORWARDED && each->worker == answer->worker && each->time <= time &&
+            (seen & 1U << each->server) == 0) {
+            seen |= 1U << each->server;
+            begin = each->time;
+        }
+    }
+    return begin;
+}
+
 /* A lease begins after the call's first request. If another worker had the lock before such a lease
  * could have ended, that worker came first, and the lease begins after its hold. Each hold that is
- * passed in this way can bring a further one within reach. */
+ * passed in this way can bring a further one within reach. On a quorum, the attempt that won
+ * may have got a minority during that hold. */
 static int64_t earliest_begin(const struct court *court, const struct event *answer)
 {
     const struct party *party = &court->parties[answer->worker];
@@ -99,7 +140,45 @@ static int64_t earliest_begin(const struct court *court, const struct event *ans
             }
         }
     }
-    return begin;
+    return court->servers > 1 ? attempt_before(party, answer, begin) : begin;
+}
+
+static server_set lost_by(const struct court *court, const struct hold *hold, const int64_t *losses)
+{
+    server_set lost = 0;
+    for (int i = 0; i < court->servers; i++) {
+        lost |= losses[i] >= hold->asked ? 1U << i : 0;
+    }
+    return lost;
+}
+
+/* Can these losses have given a correct lock two holders? A holder has a majority, but the judge
+ * assumes more than that only for the servers that are sure to have granted the lock. */
+static bool losses_explain(const struct court *court, const struct event *event,
+                           const struct hold *rival, const int64_t *losses)
+{
+    const struct hold *holds[] = {rival, &court->parties[event->worker].hold};
+    bool explain = false;
+    for (int i = 0; i < 2; i++) {
+        server_set lost = lost_by(court, holds[i], losses);
+        if (event->time < holds[i]->lease_end &&
+            blocks_majority(court, size_of(holds[i]->stored & ~lost))) {
+            return false;
+        }
+        explain = explain || !blocks_majority(court, majority_of(court->servers) - size_of(lost));
+    }
+    return explain;
+}
+
+/* A holder without rivals and faults would have got every server that it asked, unless it timed
+ * out. Then the losses excuse a lock that should have been tested. */
+static void doubt_excuse(struct court *court, const struct hold *rival)
+{
+    server_set alone = court->parties[rival->answer->worker].alone;
+    server_set lost = lost_by(court, rival, court->unseen_at);
+    if (court->servers > 1 && blocks_majority(court, size_of(alone & ~lost))) {
+        court->ruling->doubt = "the holder may lack a server, perhaps because the machine is slow";
+    }
 }
 
 static int releaser_during(const struct court *court, const struct hold *hold)
@@ -126,12 +205,17 @@ static void check_claim(struct court *court, const struct event *event)
     char name = worker_letter(event->worker);
     char other = worker_letter(rival->answer->worker);
     int releaser = releaser_during(court, rival);
-    if (MIN(rival->asked, party->hold.asked) <= court->forgot) {
+    if (losses_explain(court, event, rival, court->unseen_at)) {
         find(court, RULE_DATA_LOSS, event, "%c and %c both hold the lock: the server lost a lease",
              other, name);
+        doubt_excuse(court, rival);
     } else if (!in_lease) {
         find(court, RULE_EXPIRED, event, "%c claims the lock after its lease, while %c holds it",
              name, other);
+    } else if (losses_explain(court, event, rival, court->lost_at)) {
+        find(court, RULE_EMPTY_VOTE, event,
+             "%c and %c both hold the lock: a server counted right after it restarted empty", other,
+             name);
     } else if (releaser != NO_WORKER) {
         find(court, RULE_FOREIGN_RELEASE, event, "%c's release freed %c's lock, and %c acquired it",
              worker_letter(releaser), other, name);
@@ -159,7 +243,8 @@ static void begin_hold(struct court *court, const struct event *event)
     int64_t begin = earliest_begin(court, event);
     int64_t end = begin + court->lease;
     check_fence(court, event, begin);
-    party->hold = (struct hold){event, party->call->time, end, MIN(end, party->alive_until)};
+    party->hold =
+        (struct hold){event, party->call->time, end, MIN(end, party->alive_until), party->granted};
     check_claim(court, event);
 }
 
@@ -180,7 +265,7 @@ static void check_error(struct court *court, const struct event *event)
     if (call->kind != ASKED_ACQUIRE || court->disturbed || rival == NULL) {
         return;
     }
-    if (event->lag > LAG_MAX) {
+    if (event->lag > (court->servers > 1 ? QUORUM_LAG_MAX : LAG_MAX)) {
         court->ruling->doubt = "an acquire failed, perhaps because the machine is slow";
     } else {
         find(court, RULE_FALSE_ERROR, event, "%c reports a failure, but %c simply holds the lock",
@@ -217,14 +302,65 @@ static void check_starved(struct court *court, const struct event *event)
     }
 }
 
-static void follow_worker(struct party *party, const struct event *event)
+/* The judge cannot read a library's replies. But a server that has seen no other request for the
+ * key must have granted the lock, even if its reply comes after the worker's answer. */
+static void follow_grants(struct court *court, const struct event *event)
 {
+    struct party *party = &court->parties[event->worker];
+    server_set server = 1U << event->server;
+    if (event->kind == PROXY_FORWARDED) {
+        for (int i = 0; i < WORKERS; i++) {
+            if (i != event->worker) {
+                court->parties[i].first &= ~server;
+                court->parties[i].alone &= court->disturbed ? ~0U : ~server;
+            }
+        }
+        party->first |= server & ~court->touched;
+        party->alone |= court->disturbed ? 0 : party->first;
+        court->touched |= server;
+    } else if (event->kind == SERVER_REPLIED && event->on_key) {
+        party->granted |= party->first & server;
+        if (party->hold.answer != NULL && party->hold.answer > party->call) {
+            party->hold.stored |= party->granted;
+        }
+    }
+}
+
+/* A library can tell from a server's uptime that it has restarted. A quorum can then do without
+ * that server, but a lock on one server cannot. */
+static void follow_loss(struct court *court, const struct event *event)
+{
+    court->forgot = court->lost_at[event->server] = event->time;
+    if (event->kind == SERVER_FORGOT || court->servers == 1) {
+        court->unseen_at[event->server] = event->time;
+    }
+}
+
+/* A call that is under way may give up a server that it had got. */
+static void follow_fault(struct court *court)
+{
+    court->disturbed = true;
+    for (int i = 0; i < WORKERS; i++) {
+        court->parties[i].first = 0;
+        court->parties[i].granted = 0;
+    }
+}
+
+static void follow_worker(struct court *court, const struct event *event)
+{
+    struct party *party = &court->parties[event->worker];
     enum event_kind kind = event->kind;
     if (kind == ASKED_ACQUIRE || kind == ASKED_RELEASE || kind == ASKED_HELD) {
         party->call = event;
         party->first_request = 0;
         party->undecided = event->time;
+        party->first = party->granted = party->delayed = 0;
     } else if (kind == PROXY_DELIVERED) {
+        party->delayed |= 1U << event->server;
+        if (blocks_majority(court, size_of(party->delayed))) {
+            party->undecided = event->time;
+        }
+    } else if (kind == WORKER_ASLEEP) {
         party->undecided = event->time;
     } else if (kind == PROXY_FORWARDED && party->call != NULL) {
         party->first_request = party->first_request > 0 ? party->first_request : event->time;
@@ -265,11 +401,19 @@ static void apply_rules(struct court *court, const struct event *event)
     case WORKER_UNSERVED:
         check_unserved(court, event);
         break;
+    case WORKER_KEPT_OUT:
+        find(court, RULE_STARVED, event, "%c must wait, but no worker holds or wants the lock",
+             worker_letter(event->worker));
+        break;
+    case SERVER_FULL:
+        court->touched |= 1U << event->server;
+        break;
     case SERVER_FORGOT:
-        court->forgot = event->time;
+    case SERVER_EMPTIED:
+        follow_loss(court, event);
         break;
     case STORY_FAULT:
-        court->disturbed = true;
+        follow_fault(court);
         break;
     default:
         break;
@@ -297,6 +441,7 @@ void judge_timeline(const struct timeline *timeline, struct ruling *ruling)
 {
     struct court court = {
         .ruling = ruling,
+        .servers = timeline->servers,
         .lease = timeline->lease - timeline->lease / 100 - ROUNDING,
         .forgot = -1,
     };
@@ -304,10 +449,14 @@ void judge_timeline(const struct timeline *timeline, struct ruling *ruling)
     for (int i = 0; i < WORKERS; i++) {
         court.parties[i].alive_until = alive_until(timeline, i);
     }
+    for (int i = 0; i < SERVERS_MAX; i++) {
+        court.lost_at[i] = court.unseen_at[i] = -1;
+    }
     for (size_t i = 0; i < timeline->count; i++) {
         const struct event *event = &timeline->events[i];
         if (event->worker != NO_WORKER) {
-            follow_worker(&court.parties[event->worker], event);
+            follow_worker(&court, event);
+            follow_grants(&court, event);
         }
         apply_rules(&court, event);
     }

@@ -1,10 +1,12 @@
-"""Runs the scenarios with popular lock libraries, and prints a table of the results.
+"""Runs the scenarios with popular lock libraries, and prints the results in two tables: for one
+server, and for a quorum of three. With --quorum, it runs only that quorum.
 
 usage: peers.py ANY DLOCK_WORKER [OPTION OF ANY...]
 
 Run it as `make stress-peers`. The full reports stay in build/peers.
 """
 import collections
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -13,6 +15,7 @@ import sys
 
 REPORTS = pathlib.Path("build/peers")
 WORKERS = "stress/any/workers"
+AT_ONCE = 4  # the runs mostly wait
 
 
 def commands(dlock):
@@ -27,9 +30,16 @@ def commands(dlock):
     }
 
 
+def quorum_commands(dlock):
+    modules = "redlock", "redlock5", "redis-semaphore", "redlock-universal"
+    locks = {module: f"node {WORKERS}/redlocks.js {module}" for module in modules}
+    locks.update({"dlock": dlock, "dlock-waiting": f"{dlock} waiting"})
+    return {f"{name}-quorum": command for name, command in locks.items()}
+
+
 def measure(program, name, command, options):
     log, results = REPORTS / f"{name}.txt", REPORTS / f"{name}.json"
-    print(f"{name}: writing {log}", file=sys.stderr)
+    sys.stderr.write(f"{name}: writing {log}\n")
     results.unlink(missing_ok=True)
     with log.open("w") as out:
         arguments = [program, "--lock", command, "--json", results, *options]
@@ -54,21 +64,34 @@ def cell(report, scenario):
     return ", ".join(texts) or "ok"
 
 
-def print_table(reports):
+def print_table(title, reports):
     scenarios = dict.fromkeys(run["scenario"] for run in reports[0]["runs"])
     rows = [[f"`{name}`", *(cell(report, name) for report in reports)] for name in scenarios]
     shown = [row for row in rows if set(row[1:]) != {"ok"}]
     if len(shown) < len(rows):
         shown.append([f"the other {len(rows) - len(shown)}", *["ok"] * len(reports)])
-    head = ["scenario", *(report["lock"] for report in reports)]
+    head = [title, *(report["lock"] for report in reports)]
     for row in [head, ["---"] * len(head), *shown]:
         print("|", " | ".join(row), "|")
+    print(flush=True)
 
 
 def main(program, dlock, *options):
     os.environ["NODE_PATH"] = os.path.abspath("build/neighbours/node_modules")
     REPORTS.mkdir(parents=True, exist_ok=True)
-    print_table([measure(program, *lock, options) for lock in commands(dlock).items()])
+    if any(option.startswith("--q") for option in options):
+        tables = [("a quorum", quorum_commands(dlock), options)]
+    else:
+        tables = [("one server", commands(dlock), options),
+                  ("three servers", quorum_commands(dlock), (*options, "--quorum", "3"))]
+    pool = concurrent.futures.ThreadPoolExecutor(AT_ONCE)
+    try:
+        runs = {title: [pool.submit(measure, program, *lock, flags) for lock in locks.items()]
+                for title, locks, flags in tables}
+        for title, futures in runs.items():
+            print_table(title, [future.result() for future in futures])
+    finally:
+        pool.shutdown(cancel_futures=True)
 
 
 if __name__ == "__main__":

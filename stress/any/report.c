@@ -8,7 +8,7 @@
 #include <string.h>
 
 enum {
-    CONTEXT = 6,   /* routine events that are shown on each side of another event */
+    CONTEXT = 6,   /* routine events that are shown on each side of another event, per server */
     WIDTH = 80     /* of what the server ran or replied                           */
 };
 
@@ -38,7 +38,9 @@ static const char *actor_of(const struct event *event)
         return "proxy";
     case SERVER_RAN:
     case SERVER_REPLIED:
+    case SERVER_FULL:
     case SERVER_FORGOT:
+    case SERVER_EMPTIED:
         return "server";
     case STORY_FAULT:
     case STORY_STEP:
@@ -62,8 +64,9 @@ static bool is_notable(const struct run *run, size_t index)
 
 static bool is_shown(const struct run *run, size_t index)
 {
-    bool shown = index < CONTEXT || index + CONTEXT >= run->timeline.count;
-    for (size_t i = index - CONTEXT; !shown && i <= index + CONTEXT; i++) {
+    size_t context = CONTEXT * (size_t)run->timeline.servers;
+    bool shown = index < context || index + context >= run->timeline.count;
+    for (size_t i = index - context; !shown && i <= index + context; i++) {
         shown = is_notable(run, i);
     }
     return shown;

@@ -101,8 +101,69 @@ const struct scenario scenarios[] = {
      "the replica takes over; B must wait"},
 
     {"lose-fence", "Shows whether fences still grow when the server loses its data and its time.",
-     "A acquires; A has a fence; A releases; the server restarts empty\n"
-     "the server's clock jumps 60 leases back; B acquires"},
+     "A acquires; A has a fence; A releases; the server's clock jumps 60 leases back\n"
+     "the server restarts empty; B acquires"},
+
+    /* These need a quorum. A server without memory refuses at once, which leaves a holder with a
+     * bare majority whatever the library's timeouts are. */
+    {"dead-minority", "The lock works and excludes while a minority is down.",
+     "the minority is killed; A acquires; B must wait; A releases; B acquires"},
+
+    {"stop-minority", "The lock works and excludes while a minority hangs.",
+     "the minority is stopped; A acquires; B must wait; A releases; B acquires"},
+
+    {"slow-minority", "An acquire does not spend its lease on waiting for a slow minority.",
+     "the minority replies 1.2 leases late; A acquires; A releases; B acquires"},
+
+    {"late-minority", "A grant is not trusted after a wait for a minority has used up its lease.",
+     "A's next reply from the minority will be delayed; A starts to acquire\n"
+     "wait until the fault hits A; 0.1 leases pass; A is cut off; 1.1 leases pass\n"
+     "B acquires; A's faults end; A must wait"},
+
+    {"cut-minority", "Workers that are cut off from different servers exclude each other.",
+     "A is cut off from the minority; B is cut off from the last server\n"
+     "A acquires; B must wait; A releases; B acquires"},
+
+    {"dead-majority", "A majority that is down is not reported as a busy lock.",
+     "the majority is killed; A tries; 1.5 leases pass; the majority recovers\n"
+     "A acquires"},
+
+    {"cut-majority", "A holder that reaches only a minority stops claiming the lock.",
+     "A acquires; A is cut off from the majority; 1.1 leases pass; B acquires\n"
+     "A checks its lock"},
+
+    {"split-brain", "A worker that reaches only a minority does not get the lock.",
+     "A is cut off from the minority; B is cut off from the majority; A acquires\n"
+     "B must wait"},
+
+    {"restart-one", "A lock on all servers survives when one restarts without data.",
+     "A acquires; 0.1 leases pass; server 1 restarts empty; B must wait"},
+
+    {"restart-bare", "A server that restarts without data does not grant a held lock again.",
+     "the minority runs out of memory; A acquires; 0.1 leases pass\n"
+     "the minority recovers; the last server restarts empty; B must wait"},
+
+    {"clock-one", "A lock on all servers survives when one clock jumps beyond the lease.",
+     "A acquires; 0.1 leases pass; server 1's clock jumps 2 leases forward\n"
+     "B must wait"},
+
+    {"clock-skew", "A lease lasts its full time on a server whose clock is ahead.",
+     "the last server's clock jumps 2 leases forward; the minority runs out of memory\n"
+     "A acquires; 0.1 leases pass; the minority recovers; B must wait"},
+
+    {"clock-bare", "The lock works again after a clock jump took a holder's bare majority away.",
+     "the minority runs out of memory; A acquires; 0.1 leases pass\n"
+     "the minority recovers; the last server's clock jumps 2 leases forward\n"
+     "B must wait"},
+
+    {"partial-fail", "An acquire that fails releases the minority that it got.",
+     "the majority runs out of memory; A tries once; 0.1 leases pass\n"
+     "the majority recovers; the last server runs out of memory; B must not wait"},
+
+    {"partial-kill", "The minority that a dead worker got becomes free.",
+     "A is cut off from the majority; A's next reply from the minority will be delayed\n"
+     "A starts to acquire; wait until the fault hits A; A is killed\n"
+     "the last server runs out of memory; B acquires"},
 
     {0},
 };

@@ -7,6 +7,7 @@
 
 enum {
     TICK = 20 * MS,
+    ABSTAIN_MAX = 60000 * MS,   /* a quorum's library may avoid a restarted server for this time */
     SLOWDOWN_MAX = 4   /* a wait that takes this many times its limit proves nothing */
 };
 
@@ -14,26 +15,29 @@ volatile sig_atomic_t stage_interrupted;
 
 static bool poll_all(const struct stage *stage, int timeout_ms)
 {
-    struct pollfd fds[2 + 3 * WORKERS] = {
-        {lines_fd(&stage->backend.monitor), POLLIN, 0},
-        {gate_fd(&stage->backend.replication), POLLIN, 0},
-    };
-    nfds_t count = 2;
+    struct pollfd fds[(2 + WORKERS) * SERVERS_MAX + 2 * WORKERS];
+    nfds_t count = 0;
+    for (int i = 0; i < stage->timeline->servers; i++) {
+        fds[count++] = (struct pollfd){lines_fd(&stage->backends[i].monitor), POLLIN, 0};
+        fds[count++] = (struct pollfd){gate_fd(&stage->backends[i].replication), POLLIN, 0};
+    }
     for (const struct worker *each = stage->workers; each < stage->workers + WORKERS; each++) {
-        fds[count++] = (struct pollfd){gate_fd(&each->gate), POLLIN, 0};
+        for (int i = 0; i < stage->timeline->servers; i++) {
+            fds[count++] = (struct pollfd){gate_fd(&each->gates[i]), POLLIN, 0};
+        }
         fds[count++] = (struct pollfd){lines_fd(&each->process.output), POLLIN, 0};
         fds[count++] = (struct pollfd){lines_fd(&each->process.errors), POLLIN, 0};
     }
     return poll(fds, count, timeout_ms) != 0;
 }
 
-/* A worker is idle if neither it, nor the server, nor this program has work to do. One look at
+/* A worker is idle if neither it, nor a server, nor this program has work to do. One look at
  * /proc can miss work that passes between processes, so two looks in a row must agree. */
 static void count_idle_time(struct stage *stage)
 {
-    enum { SERVER = WORKERS };
-    pid_t sessions[WORKERS + 1] = {[SERVER] = stage->backend.master.pid};
-    bool busy[WORKERS + 1];
+    int servers = stage->timeline->servers;
+    pid_t sessions[WORKERS + SERVERS_MAX];
+    bool busy[WORKERS + SERVERS_MAX];
     bool needed = false;
     int64_t elapsed = relay_clock_us() - stage->sampled;
     if (elapsed < TICK) {
@@ -45,10 +49,16 @@ static void count_idle_time(struct stage *stage)
         sessions[i] = worker->wants || worker->call != CALL_NONE ? worker->process.pid : 0;
         needed = needed || sessions[i] != 0;
     }
-    if (needed) {
-        process_find_busy(sessions, busy, WORKERS + 1);
+    for (int i = 0; i < servers; i++) {
+        sessions[WORKERS + i] = stage->backends[i].master.pid;
     }
-    bool quiet = needed && !busy[SERVER] && !poll_all(stage, 0);
+    if (needed) {
+        process_find_busy(sessions, busy, WORKERS + servers);
+    }
+    bool quiet = needed && !poll_all(stage, 0);
+    for (int i = 0; i < servers; i++) {
+        quiet = quiet && !busy[WORKERS + i];
+    }
     for (int i = 0; i < WORKERS; i++) {
         bool idle = quiet && sessions[i] != 0 && !busy[i];
         if (idle && stage->was_idle[i]) {
@@ -58,14 +68,23 @@ static void count_idle_time(struct stage *stage)
     }
 }
 
+static void run_backends(struct stage *stage)
+{
+    for (int i = 0; i < stage->timeline->servers; i++) {
+        backend_run(&stage->backends[i]);
+    }
+}
+
 bool stage_turn(struct stage *stage)
 {
     int64_t until_sample = stage->sampled + TICK - relay_clock_us();
     poll_all(stage, (int)(MAX(until_sample, 0) / MS) + 1);
     count_idle_time(stage);
-    backend_run(&stage->backend);
+    run_backends(stage);
     for (int i = 0; i < WORKERS; i++) {
-        gate_run(&stage->workers[i].gate);
+        for (int server = 0; server < stage->timeline->servers; server++) {
+            gate_run(&stage->workers[i].gates[server]);
+        }
         worker_run(&stage->workers[i]);
     }
     if (stage_interrupted != 0) {
@@ -84,19 +103,38 @@ bool stage_pause(struct stage *stage, int64_t span)
     return true;
 }
 
+bool stage_may_abstain(const struct stage *stage)
+{
+    bool restarted = false;
+    for (int i = 0; i < stage->timeline->servers; i++) {
+        restarted = restarted || stage->backends[i].restarted;
+    }
+    return restarted && stage->timeline->servers > 1;
+}
+
+/* A clock that was set back makes leases last longer. */
+static int64_t extra_patience(const struct stage *stage)
+{
+    int64_t set_back = 0;
+    for (int i = 0; i < stage->timeline->servers; i++) {
+        set_back = MAX(set_back, -stage->backends[i].clock_shift);
+    }
+    return set_back + (stage_may_abstain(stage) ? ABSTAIN_MAX : 0);
+}
+
 bool stage_await(struct stage *stage, const struct worker *worker, stage_goal *reached)
 {
-    /* A clock that was set back makes leases last longer. */
-    int64_t limit =
-        2 * stage->timeline->lease + stage->subject->patience + MAX(-stage->backend.clock_shift, 0);
+    int64_t limit = 2 * stage->timeline->lease + stage->subject->patience + extra_patience(stage);
     int64_t began = relay_clock_us();
     int64_t waiting_since = began;
     int64_t seen_waiting = began;
     int64_t waited = worker_waited(worker);
+    int64_t old_waited = worker->old_waited;
     while (!reached(stage, worker)) {
         int64_t now = relay_clock_us();
-        if (now - seen_waiting > stage->timeline->lease / 2) {
+        if (now - seen_waiting > stage->timeline->lease / 2 || worker->old_waited != old_waited) {
             waiting_since = now;   /* after such a stall, even a grant may have been useless */
+            old_waited = worker->old_waited;
         }
         if (worker_waited(worker) > waited) {
             waited = worker_waited(worker);
@@ -117,7 +155,7 @@ bool stage_await(struct stage *stage, const struct worker *worker, stage_goal *r
     return true;
 }
 
-static bool has_answered(const struct stage *stage, const struct worker *worker)
+bool stage_has_answered(const struct stage *stage, const struct worker *worker)
 {
     (void)stage;
     return worker->call == CALL_NONE;
@@ -131,10 +169,25 @@ bool stage_holds(const struct stage *stage, const struct worker *worker)
 
 bool stage_await_answer(struct stage *stage, const struct worker *worker)
 {
-    return stage_await(stage, worker, has_answered) ||
+    return stage_await(stage, worker, stage_has_answered) ||
            timeline_end(stage->timeline, END_BROKEN, "worker %c is silent; expected %s%s",
                         worker_letter(worker->index), worker_expected(worker),
                         stage->subject->known ? "" : ". Does it flush its output?");
+}
+
+/* Returns the number of servers on which the worker has used its lock. */
+static int learn_servers(struct worker *worker)
+{
+    bool hashes_keys = worker_replies(worker) == 0;
+    int count = 0;
+    for (int i = 0; i < worker->timeline->servers; i++) {
+        struct gate *gate = &worker->gates[i];
+        count += hashes_keys ? gate->used : gate->replies > 0;
+        if (hashes_keys) {
+            gate->key = "";
+        }
+    }
+    return count;
 }
 
 /* Lets the library connect and load its scripts, so that a fault hits the lock's own request. */
@@ -152,11 +205,16 @@ static bool warm_up(struct stage *stage, struct worker *worker)
     if (!stage_await_answer(stage, worker)) {
         return false;
     }
-    if (worker->gate.replies == 0) {
-        worker->gate.key = "";   /* the library may hash its keys */
+    int servers = stage->timeline->servers;
+    int used = learn_servers(worker);
+    if (servers > 1 && used < majority_of(servers)) {
+        return timeline_end(stage->timeline, END_FATAL,
+                            "worker %c used %d of %d servers for its lock; with --quorum it must "
+                            "use those in REDIS_URLS",
+                            worker_letter(worker->index), used, servers);
     }
     stage->subject->known = true;
-    stage->subject->uses_redis = worker->gate.used;
+    stage->subject->uses_redis = used > 0;
     strcpy(stage->subject->title, worker->title);
     return true;
 }
@@ -171,20 +229,23 @@ bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock
         return timeline_end(timeline, END_FATAL, "no temporary directory in %s: %s",
                             tempdir_parent(), strerror(errno));
     }
-    bool good = backend_open(&stage->backend, timeline, shifts_clock ? stage->directory : NULL);
+    const char *clock_directory = shifts_clock || timeline->servers > 1 ? stage->directory : NULL;
+    bool good = true;
+    for (int i = 0; i < timeline->servers && good; i++) {
+        good = backend_open(&stage->backends[i], timeline, i, clock_directory);
+    }
     for (int i = 0; i < WORKERS && good; i++) {
         struct worker *worker = &stage->workers[i];
         *worker = (struct worker){.index = i, .timeline = timeline};
         snprintf(worker->key, KEY_MAX, "warm%d-%08x", i, id);
-        good =
-            !cast[i] || worker_start(worker, stage->subject->command, stage->backend.master.socket);
+        good = !cast[i] || worker_start(worker, stage->subject->command, stage->backends);
     }
     for (int i = 0; i < WORKERS && good; i++) {
         good = !cast[i] || warm_up(stage, &stage->workers[i]);
         snprintf(stage->workers[i].key, KEY_MAX, "key-%08x", id);
     }
     if (good) {
-        backend_run(&stage->backend);
+        run_backends(stage);
         timeline_restart(timeline);
     }
     return good;
@@ -194,8 +255,12 @@ void stage_close(struct stage *stage)
 {
     for (int i = 0; i < WORKERS; i++) {
         process_end(&stage->workers[i].process);
-        gate_close(&stage->workers[i].gate);
     }
-    backend_close(&stage->backend);
+    for (int server = 0; server < stage->timeline->servers; server++) {
+        for (int i = 0; i < WORKERS; i++) {
+            gate_close(&stage->workers[i].gates[server]);
+        }
+        backend_close(&stage->backends[server]);
+    }
     tempdir_remove(stage->directory);
 }

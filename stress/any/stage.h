@@ -1,4 +1,4 @@
-/* One run of a story: a new server, new workers, and the event loop that serves them. A call that
+/* One run of a story: new servers, new workers, and the event loop that serves them. A call that
  * returns false cuts the story short. The timeline then has an ending, or an unserved worker. */
 #ifndef ANY_STAGE_H
 #define ANY_STAGE_H
@@ -21,10 +21,11 @@ struct subject {
 struct stage {
     struct subject *subject;
     struct timeline *timeline;
-    struct backend backend;
+    struct backend backends[SERVERS_MAX];
     struct worker workers[WORKERS];
     char directory[SERVER_PATH_MAX];
     uint64_t dice;
+    int64_t paused_until;   /* the planned end of the story's last pause         */
     int64_t sampled;        /* when the stage last looked which workers are idle */
     bool was_idle[WORKERS];
 };
@@ -32,7 +33,7 @@ struct stage {
 /* A signal handler stores its signal here to end the run. */
 extern volatile sig_atomic_t stage_interrupted;
 
-/* Starts the server and the workers in `cast`, and lets each worker try the lock on a key of its
+/* Starts the servers and the workers in `cast`, and lets each worker try the lock on a key of its
  * own. Call stage_close even after a failure. */
 bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock);
 void stage_close(struct stage *stage);
@@ -40,6 +41,9 @@ void stage_close(struct stage *stage);
 /* Waits a few milliseconds at most, and handles what has happened. */
 bool stage_turn(struct stage *stage);
 bool stage_pause(struct stage *stage, int64_t span);
+
+/* Has a server of a quorum restarted? A library may then refuse to use it for some time. */
+bool stage_may_abstain(const struct stage *stage);
 
 typedef bool stage_goal(const struct stage *stage, const struct worker *worker);
 
@@ -50,6 +54,7 @@ bool stage_await(struct stage *stage, const struct worker *worker, stage_goal *r
 /* Waits until the worker has answered its current call, if it has one. */
 bool stage_await_answer(struct stage *stage, const struct worker *worker);
 
+bool stage_has_answered(const struct stage *stage, const struct worker *worker);
 bool stage_holds(const struct stage *stage, const struct worker *worker);
 
 #endif /* ANY_STAGE_H */

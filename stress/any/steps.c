@@ -31,18 +31,33 @@ static struct worker *find_waiter(struct stage *stage)
     return NULL;
 }
 
+/* The servers that are up, and whose replies reach the worker at once. */
+static int count_usable(const struct stage *stage, const struct worker *worker)
+{
+    int count = 0;
+    for (int i = 0; i < stage->timeline->servers; i++) {
+        count += backend_is_up(&stage->backends[i]) && !gate_withholds(&worker->gates[i]);
+    }
+    return count;
+}
+
+static bool is_hindered(const struct stage *stage, const struct worker *worker)
+{
+    return worker->stopped || count_usable(stage, worker) < majority_of(stage->timeline->servers);
+}
+
 /* The waiter has waited in vain. That is no defect while a living worker may have the lock: file
  * locks, for example, have no lease. */
 static bool give_up(struct stage *stage, const struct worker *waiter)
 {
     struct timeline *timeline = stage->timeline;
-    if (!backend_is_up(&stage->backend) || waiter->stopped || gate_withholds(&waiter->gate)) {
+    if (is_hindered(stage, waiter)) {
         return timeline_end(timeline, END_BROKEN, "the story's fault keeps %c from acquiring",
                             worker_letter(waiter->index));
     }
     for (int i = 0; i < WORKERS; i++) {
         const struct worker *other = &stage->workers[i];
-        if (other->holds || other->stopped || gate_withholds(&other->gate)) {
+        if (other->holds || is_hindered(stage, other)) {
             return timeline_end(timeline, END_SKIPPED,
                                 "the lock did not expire while its holder was alive");
         }
@@ -77,6 +92,17 @@ static bool try_acquire(struct stage *stage, struct worker *worker)
     return stage_await(stage, worker, has_tried) ||
            timeline_end(stage->timeline, END_SLOW, "%c had too little time to try",
                         worker_letter(worker->index));
+}
+
+static bool try_once(struct stage *stage, struct worker *worker)
+{
+    if (!stage_await_answer(stage, worker)) {
+        return false;
+    }
+    worker_want(worker);
+    worker->wants = false;   /* a failure is not retried */
+    return stage_await(stage, worker, stage_has_answered) ||
+           timeline_end(stage->timeline, END_SKIPPED, "the acquire waits, and does not fail");
 }
 
 static bool is_held(const struct stage *stage, const struct worker *worker)
@@ -139,11 +165,19 @@ static bool is_done(const struct worker *worker)
  * proves something only if the rival's lease lasts as long. */
 static bool probe(struct stage *stage, const struct worker *worker, int64_t rival_until)
 {
+    const struct timeline *timeline = stage->timeline;
+    bool abstains = stage_may_abstain(stage);
+    bool degraded = timeline->servers > 1 && count_usable(stage, worker) < timeline->servers;
+    /* On such a quorum, the worker may first have to reconnect or to time out. */
+    int64_t ready = timeline_now(timeline) + (abstains || degraded ? timeline->lease / 4 : 0);
     int64_t began = worker_waited(worker);
-    while (timeline_now(stage->timeline) < rival_until) {
-        if (worker->wants && worker->gate.used && worker->gate.replies == worker->old_replies) {
-            began = worker_waited(worker);   /* it has not reached the server yet */
+    while (timeline_now(timeline) < rival_until) {
+        bool unheard = worker->wants && stage->subject->uses_redis && !abstains &&
+                       worker_replies(worker) == worker->old_replies;
+        if (unheard || timeline_now(timeline) < ready) {
+            began = worker_waited(worker);
         }
+        began = MAX(began, worker->old_waited);
         if (is_done(worker) || worker_waited(worker) - began >= stage->subject->probe) {
             return true;
         }
@@ -169,6 +203,49 @@ static bool must_wait(struct stage *stage, struct worker *worker)
     return probe(stage, worker, rival_sure_until(stage, worker));
 }
 
+static bool let_pass(struct stage *stage, int64_t span)
+{
+    stage->paused_until = timeline_now(stage->timeline) + span;
+    return stage_pause(stage, span);
+}
+
+/* When the last request for the key was sent; now if there was none. */
+static int64_t last_request(const struct timeline *timeline)
+{
+    for (size_t i = timeline->count; i > 0; i--) {
+        if (timeline->events[i - 1].kind == PROXY_FORWARDED) {
+            return timeline->events[i - 1].time;
+        }
+    }
+    return timeline_now(timeline);
+}
+
+static bool is_in_or_kept_out(const struct stage *stage, const struct worker *worker)
+{
+    return worker->holds ||
+           worker_waited(worker) - worker->old_waited >= stage->timeline->lease / 2;
+}
+
+/* A success proves something only before the keys that others left behind have expired. */
+static bool must_not_wait(struct stage *stage, struct worker *worker)
+{
+    struct timeline *timeline = stage->timeline;
+    char name = worker_letter(worker->index);
+    int64_t until = MAX(last_request(timeline), stage->paused_until) + timeline->lease * 8 / 10;
+    for (const struct worker *each = stage->workers; each < stage->workers + WORKERS; each++) {
+        if (each->holds || !is_done(each) || is_hindered(stage, each)) {
+            return timeline_end(timeline, END_SKIPPED, "%c has a reason to wait", name);
+        }
+    }
+    worker_want(worker);
+    if (stage_await(stage, worker, is_in_or_kept_out) && !worker->holds) {
+        timeline_add(timeline, WORKER_KEPT_OUT, worker->index, "has waited for half a lease");
+        return true;
+    }
+    return (worker->holds && worker->answered < until) ||
+           timeline_end(timeline, END_SLOW, "a lease may have ended before %c could react", name);
+}
+
 static bool check_lock(struct stage *stage, struct worker *worker)
 {
     if (!ask_holder(stage, worker, CALL_HELD)) {
@@ -190,18 +267,36 @@ static bool answer(struct stage *stage, struct worker *worker)
 
 /* --------------------------------------------------------------------------------------- faults */
 
-static bool trap_is_settled(const struct stage *stage, const struct worker *worker)
+static int count_traps(const struct stage *stage, const struct worker *worker)
 {
-    (void)stage;
-    return worker->gate.trap == TRAP_NONE || is_done(worker);
+    int count = 0;
+    for (int i = 0; i < stage->timeline->servers; i++) {
+        count += worker->gates[i].trap != TRAP_NONE;
+    }
+    return count;
 }
 
+static bool was_hit(const struct stage *stage, const struct worker *worker)
+{
+    int left = count_traps(stage, worker);
+    return left == 0 || left < worker->traps;
+}
+
+static bool trap_is_settled(const struct stage *stage, const struct worker *worker)
+{
+    return was_hit(stage, worker) || is_done(worker);
+}
+
+/* A library may answer first, and send its request in the background. It may also ask a quorum's
+ * servers one by one, so that the fault at one server keeps it from the next. */
 static bool await_trap(struct stage *stage, struct worker *worker)
 {
-    /* A library may answer first, and send its request in the background. */
-    bool good = stage_await(stage, worker, trap_is_settled) &&
-                (worker->gate.trap == TRAP_NONE || stage_pause(stage, stage->subject->probe));
-    return (good && worker->gate.trap == TRAP_NONE) ||
+    bool good = stage_await(stage, worker, trap_is_settled);
+    int64_t end = relay_clock_us() + stage->subject->probe;
+    while (good && count_traps(stage, worker) > 0 && relay_clock_us() < end) {
+        good = stage_turn(stage);
+    }
+    return (good && was_hit(stage, worker)) ||
            timeline_end(stage->timeline, END_SLOW, "%c sent no request for the fault to hit",
                         worker_letter(worker->index));
 }
@@ -220,43 +315,70 @@ static bool crash(struct stage *stage, struct worker *worker)
     return true;
 }
 
-static bool disconnect(struct stage *stage, struct worker *worker)
+static void cut_off(struct gate *gate)
 {
-    (void)stage;
-    gate_disconnect(&worker->gate);
-    return true;
+    gate->cut_off = true;
 }
 
-static bool cut_off(struct stage *stage, struct worker *worker)
+/* If only some of a quorum's replies are late, the library may have decided without them, and the
+ * worker may have stalled since. A worker that sleeps has not stalled. */
+static void watch_for_sleep(struct stage *stage, const struct worker *worker)
 {
-    (void)stage;
-    worker->gate.cut_off = true;
-    return true;
+    struct timeline *timeline = stage->timeline;
+    int late = 0;
+    for (int i = 0; i < timeline->servers; i++) {
+        late += gate_delays(&worker->gates[i]);
+    }
+    int64_t end = relay_clock_us() + timeline->lease;
+    bool watch = late > 0 && late < timeline->servers && !worker->stopped;
+    while (watch && worker->call != CALL_NONE && relay_clock_us() < end) {
+        if (stage->was_idle[worker->index]) {
+            timeline_add(timeline, WORKER_ASLEEP, worker->index, "sleeps inside its call");
+            return;
+        }
+        watch = stage_turn(stage);
+    }
 }
 
 static bool recover(struct stage *stage, struct worker *worker)
 {
-    (void)stage;
-    gate_restore(&worker->gate);
+    watch_for_sleep(stage, worker);
+    for (int i = 0; i < stage->timeline->servers; i++) {
+        gate_restore(&worker->gates[i]);
+    }
     worker_set_stopped(worker, false);
     return true;
 }
 
-static bool jump_forward(struct stage *stage, int64_t span)
+static bool slow_down(struct stage *stage, int server, int64_t span)
 {
-    return backend_shift_clock(&stage->backend, span);
+    for (int i = 0; i < WORKERS; i++) {
+        gate_set_delay(&stage->workers[i].gates[server], span);
+    }
+    return true;
 }
 
-static bool jump_back(struct stage *stage, int64_t span)
+static bool recover_server(struct stage *stage, int server, int64_t span)
 {
-    return backend_shift_clock(&stage->backend, -span);
+    (void)span;
+    return slow_down(stage, server, 0) && backend_restore(&stage->backends[server]);
+}
+
+static bool jump_forward(struct stage *stage, int server, int64_t span)
+{
+    return backend_shift_clock(&stage->backends[server], span);
+}
+
+static bool jump_back(struct stage *stage, int server, int64_t span)
+{
+    return backend_shift_clock(&stage->backends[server], -span);
 }
 
 static bool fail_over(struct stage *stage)
 {
-    bool good = backend_fail_over(&stage->backend);
+    bool good = backend_fail_over(&stage->backends[0]);
     for (int i = 0; i < WORKERS; i++) {
-        gate_redirect(&stage->workers[i].gate, stage->backend.master.socket);
+        gate_redirect(&stage->workers[i].gates[0], stage->backends[0].master.socket);
     }
     return good;
 }
@@ -292,9 +414,12 @@ static bool storm(struct stage *stage, int64_t span)
     static const enum trap traps[] = {TRAP_LOSE_REQUEST, TRAP_LOSE_REPLY, TRAP_CUT_REPLY,
                                       TRAP_DELAY_REPLY};
     for (int64_t end = relay_clock_us() + span; relay_clock_us() < end;) {
-        struct gate *gate = &stage->workers[random_next(&stage->dice) % LAST_WORKER].gate;
-        gate_restore(gate);
-        gate->trap = traps[random_next(&stage->dice) % (sizeof traps / sizeof traps[0])];
+        struct worker *worker = &stage->workers[random_next(&stage->dice) % LAST_WORKER];
+        for (int i = 0; i < stage->timeline->servers; i++) {
+            struct gate *gate = &worker->gates[i];
+            gate_restore(gate);
+            gate->trap = traps[random_next(&stage->dice) % (sizeof traps / sizeof traps[0])];
+        }
         if (!compete(stage, stage->timeline->lease / 3)) {
             return false;
         }
@@ -304,7 +429,11 @@ static bool storm(struct stage *stage, int64_t span)
 
 /* -------------------------------------------------------------------------------------- playing */
 
-enum { REDIS_FAULT = IS_FAULT | NEEDS_REDIS, CLOCK_FAULT = REDIS_FAULT | NEEDS_CLOCK };
+enum {
+    REDIS_FAULT = IS_FAULT | NEEDS_REDIS,
+    CLOCK_FAULT = REDIS_FAULT | NEEDS_CLOCK,
+    REPLICA = NEEDS_REDIS | NEEDS_ONE_SERVER
+};
 
 const struct phrase phrases[] = {
     {"W acquires", 0, .on_worker = acquire},
@@ -312,53 +441,103 @@ const struct phrase phrases[] = {
     {"W starts to acquire", 0, .on_worker = start_acquire},
     {"W starts to release", 0, .on_worker = start_release},
     {"W tries", 0, .on_worker = try_acquire},
+    {"W tries once", 0, .on_worker = try_once},
     {"W answers", 0, .on_worker = answer},
     {"W must wait", 0, .on_worker = must_wait},
+    {"W must not wait", 0, .on_worker = must_not_wait},
     {"W checks its lock", 0, .on_worker = check_lock},
     {"W has a fence", 0, .on_worker = require_fence},
     {"a waiter acquires", 0, .on_stage = serve_waiter},
-    {"N leases pass", 0, .on_span = stage_pause},
+    {"N leases pass", 0, .on_span = let_pass},
     {"all compete for N leases", NEEDS_ALL, .on_span = compete},
     {"all compete for N leases under random faults", NEEDS_ALL | REDIS_FAULT, .on_span = storm},
     {"W's next request will be lost", REDIS_FAULT, .trap = TRAP_LOSE_REQUEST},
     {"W's next reply will be lost", REDIS_FAULT, .trap = TRAP_LOSE_REPLY},
     {"W's next reply will be cut in half", REDIS_FAULT, .trap = TRAP_CUT_REPLY},
     {"W's next reply will be delayed", REDIS_FAULT, .trap = TRAP_DELAY_REPLY},
+    {"W's next request to S will be lost", REDIS_FAULT, .trap = TRAP_LOSE_REQUEST},
+    {"W's next reply from S will be lost", REDIS_FAULT, .trap = TRAP_LOSE_REPLY},
+    {"W's next reply from S will be cut in half", REDIS_FAULT, .trap = TRAP_CUT_REPLY},
+    {"W's next reply from S will be delayed", REDIS_FAULT, .trap = TRAP_DELAY_REPLY},
     {"wait until the fault hits W", NEEDS_REDIS, .on_worker = await_trap},
-    {"W is disconnected", REDIS_FAULT, .on_worker = disconnect},
-    {"W is cut off", REDIS_FAULT, .on_worker = cut_off},
+    {"W is disconnected", REDIS_FAULT, .on_gate = gate_disconnect},
+    {"W is disconnected from S", REDIS_FAULT, .on_gate = gate_disconnect},
+    {"W is cut off", REDIS_FAULT, .on_gate = cut_off},
+    {"W is cut off from S", REDIS_FAULT, .on_gate = cut_off},
     {"W is stopped", IS_FAULT, .on_worker = stop},
     {"W is killed", IS_FAULT, .on_worker = crash},
     {"W's faults end", 0, .on_worker = recover},
-    {"the server is stopped", REDIS_FAULT, .on_backend = backend_stop},
-    {"the server is killed", REDIS_FAULT, .on_backend = backend_kill},
-    {"the server runs out of memory", REDIS_FAULT, .on_backend = backend_fill},
-    {"the server recovers", NEEDS_REDIS, .on_backend = backend_restore},
-    {"the server forgets its scripts", REDIS_FAULT, .on_backend = backend_flush_scripts},
-    {"the server restarts empty", REDIS_FAULT, .on_backend = backend_restart_empty},
-    {"the server evicts keys", REDIS_FAULT, .on_backend = backend_evict},
-    {"the server's clock jumps N leases forward", CLOCK_FAULT, .on_span = jump_forward},
-    {"the server's clock jumps N leases back", CLOCK_FAULT, .on_span = jump_back},
-    {"the server gets a replica", NEEDS_REDIS, .on_backend = backend_add_replica},
-    {"the replica is cut off", REDIS_FAULT, .on_backend = backend_cut_replica_off},
-    {"the replica takes over", REDIS_FAULT, .on_stage = fail_over},
+    {"S is stopped", REDIS_FAULT, .on_backend = backend_stop},
+    {"S is killed", REDIS_FAULT, .on_backend = backend_kill},
+    {"S runs out of memory", REDIS_FAULT, .on_backend = backend_fill},
+    {"S replies N leases late", REDIS_FAULT, .on_server = slow_down},
+    {"S recovers", NEEDS_REDIS, .on_server = recover_server},
+    {"S forgets its scripts", REDIS_FAULT, .on_backend = backend_flush_scripts},
+    {"S restarts empty", REDIS_FAULT, .on_backend = backend_restart_empty},
+    {"S evicts keys", REDIS_FAULT, .on_backend = backend_evict},
+    {"S's clock jumps N leases forward", CLOCK_FAULT, .on_server = jump_forward},
+    {"S's clock jumps N leases back", CLOCK_FAULT, .on_server = jump_back},
+    {"the server gets a replica", REPLICA, .on_backend = backend_add_replica},
+    {"the replica is cut off", REPLICA | IS_FAULT, .on_backend = backend_cut_replica_off},
+    {"the replica takes over", REPLICA | IS_FAULT, .on_stage = fail_over},
     {0},
 };
+
+static bool names_server(const struct step *step, int server, int servers)
+{
+    bool in_minority = server < servers - majority_of(servers);
+    switch (step->servers) {
+    case ALL_SERVERS:
+        return true;
+    case THE_MINORITY:
+        return in_minority;
+    case THE_MAJORITY:
+        return !in_minority;
+    case THE_LAST_SERVER:
+        return server == servers - 1;
+    default:
+        return server == step->servers - 1;
+    }
+}
+
+/* `worker` is NULL if the step names none. */
+static bool play_on_servers(struct stage *stage, const struct step *step, struct worker *worker,
+                            int64_t span)
+{
+    const struct phrase *phrase = step->phrase;
+    bool good = true;
+    for (int i = 0; i < stage->timeline->servers && good; i++) {
+        if (!names_server(step, i, stage->timeline->servers)) {
+            continue;
+        }
+        if (worker == NULL) {
+            good = phrase->on_server != NULL ? phrase->on_server(stage, i, span)
+                                             : phrase->on_backend(&stage->backends[i]);
+        } else if (phrase->on_gate != NULL) {
+            phrase->on_gate(&worker->gates[i]);
+        } else {
+            worker->gates[i].trap = phrase->trap;
+            worker->traps = count_traps(stage, worker);
+        }
+    }
+    return good;
+}
 
 static bool play_step(struct stage *stage, const struct step *step)
 {
     const struct phrase *phrase = step->phrase;
     struct timeline *timeline = stage->timeline;
+    int64_t span = (int64_t)(step->leases * (double)timeline->lease);
     enum event_kind kind = (phrase->traits & IS_FAULT) != 0 ? STORY_FAULT : STORY_STEP;
     timeline_add(timeline, kind, NO_WORKER, "%s", step->text);
     if (phrase->on_span != NULL) {
-        return phrase->on_span(stage, (int64_t)(step->leases * (double)timeline->lease));
+        return phrase->on_span(stage, span);
     }
     if (phrase->on_stage != NULL) {
         return phrase->on_stage(stage);
     }
-    if (phrase->on_backend != NULL) {
-        return phrase->on_backend(&stage->backend);
+    if (step->worker == NO_WORKER) {
+        return play_on_servers(stage, step, NULL, span);
     }
     int index = step->worker == THE_HOLDER ? find_holder(stage) : step->worker;
     if (index == NO_WORKER || stage->workers[index].process.pid == 0) {
@@ -367,14 +546,22 @@ static bool play_step(struct stage *stage, const struct step *step)
     if (phrase->on_worker != NULL) {
         return phrase->on_worker(stage, &stage->workers[index]);
     }
-    stage->workers[index].gate.trap = phrase->trap;
-    return true;
+    return play_on_servers(stage, step, &stage->workers[index], span);
+}
+
+static bool recover_servers(struct stage *stage)
+{
+    bool good = true;
+    for (int i = 0; i < stage->timeline->servers && good; i++) {
+        good = recover_server(stage, i, 0);
+    }
+    return good;
 }
 
 static void serve_all(struct stage *stage)
 {
     timeline_add(stage->timeline, STORY_STEP, NO_WORKER, "all faults end, and all calls finish");
-    bool good = backend_restore(&stage->backend);
+    bool good = recover_servers(stage);
     for (int i = 0; i < WORKERS; i++) {
         recover(stage, &stage->workers[i]);
     }
@@ -393,7 +580,8 @@ static void serve_last_worker(struct stage *stage)
     for (int i = 0; i < LAST_WORKER; i++) {
         worker_kill(&stage->workers[i]);
     }
-    if (acquire(stage, last)) {
+    /* If a waiter has starved, a minority may still be down. */
+    if (recover_servers(stage) && acquire(stage, last)) {
         release(stage, last);
     }
 }

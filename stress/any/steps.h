@@ -8,10 +8,12 @@ enum {
     IS_FAULT = 1,
     NEEDS_REDIS = 2,
     NEEDS_CLOCK = 4,
-    NEEDS_ALL = 8   /* the workers A, B and C */
+    NEEDS_ALL = 8,   /* the workers A, B and C */
+    NEEDS_ONE_SERVER = 16
 };
 
-/* In the pattern, W stands for a worker and N for a number of leases. One action is set. */
+/* In the pattern, W stands for a worker, S for servers, and N for a number of leases. One action is
+ * set. The last four apply to each server in S, or to all servers if the pattern has no S. */
 struct phrase {
     const char *pattern;
     unsigned traits;
@@ -19,6 +21,8 @@ struct phrase {
     bool (*on_span)(struct stage *stage, int64_t span);
     bool (*on_stage)(struct stage *stage);
     bool (*on_backend)(struct backend *backend);
+    bool (*on_server)(struct stage *stage, int server, int64_t span);
+    void (*on_gate)(struct gate *gate);
     enum trap trap;
 };
 
@@ -27,9 +31,13 @@ extern const struct phrase phrases[];
 
 enum { THE_HOLDER = -2 };
 
+/* The minority is the first servers, as many as may fail. The majority is the rest. */
+enum { ALL_SERVERS = 0, THE_MINORITY = -1, THE_MAJORITY = -2, THE_LAST_SERVER = -3 };
+
 struct step {
     const struct phrase *phrase;
     int worker;   /* an index, NO_WORKER or THE_HOLDER */
+    int servers;  /* a server's number, from 1, or one of the above */
     double leases;
     char text[80];
 };

@@ -7,10 +7,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { LEASES_MAX = 1000, FILE_MAX = 16384 };
 
-/* These two return the text after the placeholder, or NULL if it does not match. */
+/* These three return the text after the placeholder, or NULL if it does not match. */
 static const char *match_worker(const char *text, struct step *step)
 {
     static const char holder[] = "the holder";
@@ -20,6 +21,30 @@ static const char *match_worker(const char *text, struct step *step)
     }
     step->worker = *text - worker_letter(0);
     return step->worker >= 0 && step->worker < LAST_WORKER ? text + 1 : NULL;
+}
+
+static const char *match_servers(const char *text, struct step *step)
+{
+    static const char numbered[] = "server ";
+    static const struct {
+        const char *name;
+        int servers;
+    } groups[] = {{"the server", ALL_SERVERS},
+                  {"the minority", THE_MINORITY},
+                  {"the majority", THE_MAJORITY},
+                  {"the last server", THE_LAST_SERVER}};
+    for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++) {
+        if (strncmp(text, groups[i].name, strlen(groups[i].name)) == 0) {
+            step->servers = groups[i].servers;
+            return text + strlen(groups[i].name);
+        }
+    }
+    if (strncmp(text, numbered, strlen(numbered)) != 0) {
+        return NULL;
+    }
+    text += strlen(numbered);
+    step->servers = *text - '0';
+    return step->servers >= 1 && step->servers <= SERVERS_MAX ? text + 1 : NULL;
 }
 
 static const char *match_number(const char *text, struct step *step)
@@ -33,9 +58,12 @@ static bool match(struct step *step)
 {
     const char *text = step->text;
     step->worker = NO_WORKER;
+    step->servers = ALL_SERVERS;
     for (const char *pattern = step->phrase->pattern; *pattern != '\0' && text != NULL; pattern++) {
         if (*pattern == 'W') {
             text = match_worker(text, step);
+        } else if (*pattern == 'S') {
+            text = match_servers(text, step);
         } else if (*pattern == 'N') {
             text = match_number(text, step);
         } else {
@@ -56,6 +84,9 @@ static bool add_step(struct story *story, const char *text, int length, int line
     for (step->phrase = phrases; step->phrase->pattern != NULL; step->phrase++) {
         if (match(step)) {
             story->traits |= step->phrase->traits;
+            if (step->servers != ALL_SERVERS) {
+                story->servers = MAX(story->servers, MAX(step->servers, QUORUM_MIN));
+            }
             for (int i = 0; i < LAST_WORKER; i++) {
                 story->cast[i] |= step->worker == i || (story->traits & NEEDS_ALL) != 0;
             }

@@ -11,8 +11,11 @@ struct story {
     struct step steps[STEPS_MAX];
     int count;
     unsigned traits;   /* of all its steps */
+    int servers;       /* the least number that its steps need */
     bool cast[WORKERS];
 };
+
+enum { QUORUM_MIN = 3 };
 
 /* Loads a built-in scenario, or else the file of that name. Complains if it fails. */
 bool story_load(struct story *story, const char *name);

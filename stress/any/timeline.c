@@ -74,6 +74,20 @@ struct event *timeline_add(struct timeline *timeline, enum event_kind kind, int 
     return event;
 }
 
+struct event *timeline_add_at(struct timeline *timeline, enum event_kind kind, int worker,
+                              int server, const char *format, ...)
+{
+    char text[TEXT_MAX];
+    int length = timeline->servers > 1 ? snprintf(text, sizeof text, "#%d ", server + 1) : 0;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text + length, sizeof text - (size_t)length, format, arguments);
+    va_end(arguments);
+    struct event *event = timeline_add(timeline, kind, worker, "%s", text);
+    event->server = server;
+    return event;
+}
+
 bool timeline_end(struct timeline *timeline, enum ending ending, const char *format, ...)
 {
     if (timeline->ending == END_COMPLETE) {

@@ -8,6 +8,7 @@
 
 /* Stories have the workers A, B and C. Worker D comes when they have gone. */
 enum { NO_WORKER = -1, LAST_WORKER = 3, WORKERS = 4 };
+enum { SERVERS_MAX = 9 };
 enum { TEXT_MAX = 200, MS = 1000 };   /* all times are in microseconds */
 
 /* A command or a fault is recorded before it takes effect, and an answer after it was given. The
@@ -28,12 +29,16 @@ enum event_kind {
     WORKER_KILLED,
     WORKER_EXITED,     /* by itself, at some time after its last line                  */
     WORKER_UNSERVED,   /* it did not get the lock, although no other worker claimed it */
+    WORKER_KEPT_OUT,   /* it had to wait, although no other worker wanted the lock     */
+    WORKER_ASLEEP,     /* inside its call, so the library has not decided yet          */
     PROXY_FORWARDED,   /* a request that names the key                                 */
     PROXY_DELIVERED,   /* a reply that it had delayed                                  */
     PROXY_STRUCK,
     SERVER_RAN,
     SERVER_REPLIED,
-    SERVER_FORGOT,   /* leases may have ended early */
+    SERVER_FULL,      /* it refuses writes                                  */
+    SERVER_FORGOT,    /* leases may have ended early                        */
+    SERVER_EMPTIED,   /* the same, by a restart, which its uptime gives away */
     STORY_FAULT,
     STORY_STEP
 };
@@ -46,6 +51,8 @@ struct event {
     bool fenced;    /* SAID_ACQUIRED came with a fence                           */
     uint64_t fence;
     int64_t lag;    /* of an answer: how much of the call the machine was busy   */
+    int server;     /* of an event of a proxy or a server; from 0                */
+    bool on_key;    /* SERVER_REPLIED to a request that names the key, no error  */
     char text[TEXT_MAX];
 };
 
@@ -58,6 +65,7 @@ enum ending {
 };
 
 struct timeline {
+    int servers;   /* more than one are a quorum */
     int64_t lease;
     int64_t began;
     struct event *events;
@@ -76,9 +84,20 @@ int64_t timeline_now(const struct timeline *timeline);
 __attribute__((format(printf, 4, 5))) struct event *
 timeline_add(struct timeline *timeline, enum event_kind kind, int worker, const char *format, ...);
 
+/* The same for an event at one server. On a quorum, its text begins with the server's number. */
+__attribute__((format(printf, 5, 6))) struct event *timeline_add_at(struct timeline *timeline,
+                                                                    enum event_kind kind,
+                                                                    int worker, int server,
+                                                                    const char *format, ...);
+
 /* Ends the run early; the first reason is kept. Returns false, for the caller to pass on. */
 __attribute__((format(printf, 3, 4))) bool
 timeline_end(struct timeline *timeline, enum ending ending, const char *format, ...);
+
+static inline int majority_of(int servers)
+{
+    return servers / 2 + 1;
+}
 
 static inline char worker_letter(int worker)
 {

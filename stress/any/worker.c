@@ -47,9 +47,18 @@ const char *worker_expected(const struct worker *worker)
     return calls[worker->call].expected;
 }
 
+int64_t worker_replies(const struct worker *worker)
+{
+    int64_t replies = 0;
+    for (int i = 0; i < worker->timeline->servers; i++) {
+        replies += worker->gates[i].replies;
+    }
+    return replies;
+}
+
 int64_t worker_waited(const struct worker *worker)
 {
-    return worker->slept + worker->gate.replies * POLL_WORTH;
+    return worker->slept + worker_replies(worker) * POLL_WORTH / worker->timeline->servers;
 }
 
 /* The rest of a line that begins with this word, or NULL. */
@@ -66,6 +75,15 @@ static bool parse_fence(const char *text, uint64_t *fence)
     errno = 0;
     *fence = strtoull(text, &end, 10);
     return isdigit((unsigned char)*text) && errno == 0 && end[strspn(end, " ")] == '\0';
+}
+
+/* A library for a quorum has short timeouts. If a slow machine can have made its acquire fail, the
+ * wait so far proves nothing. */
+static bool failed_slowly(const struct worker *worker, const struct event *answer)
+{
+    const struct timeline *timeline = worker->timeline;
+    return timeline->servers > 1 && worker->wants && answer->lag > timeline->lease / 10 &&
+           answer->lag > (answer->time - worker->asked) / 2;
 }
 
 /* Returns false if the line is not this answer. */
@@ -93,6 +111,9 @@ static bool accept_answer(struct worker *worker, const struct answer *answer, co
     event->fence = fence;
     event->routine = worker->wants && worker->attempts > 1;
     event->lag = event->time - worker_waited(worker) - worker->old_lag;
+    if (failed_slowly(worker, event)) {
+        worker->old_waited = worker_waited(worker);
+    }
     worker->answered = event->time;
     worker->call = CALL_NONE;
     return true;
@@ -136,6 +157,7 @@ void worker_ask(struct worker *worker, enum call call)
                                        "> %s %s%s", calls[call].verb, worker->key, lease);
     event->routine = call == CALL_ACQUIRE && worker->attempts > 1;
     worker->call = call;
+    worker->asked = event->time;
     worker->holds = worker->holds && call != CALL_RELEASE;
     worker->old_lag = event->time - worker_waited(worker);
 
@@ -156,7 +178,7 @@ void worker_want(struct worker *worker)
     if (!worker->wants && !worker->holds) {
         worker->wants = true;
         worker->attempts = 0;
-        worker->old_replies = worker->gate.replies;
+        worker->old_replies = worker_replies(worker);
         worker->old_waited = worker_waited(worker);
         ask_if_due(worker);
     }
@@ -179,16 +201,24 @@ void worker_run(struct worker *worker)
     }
 }
 
-bool worker_start(struct worker *worker, const char *command, const char *path)
+bool worker_start(struct worker *worker, const char *command, const struct backend *backends)
 {
-    char url[32];
-    if (!gate_open(&worker->gate, worker->timeline, worker->index, path)) {
-        return false;
+    char urls[SERVERS_MAX * 32] = "";
+    char first[32];
+    for (int i = 0; i < worker->timeline->servers; i++) {
+        struct gate *gate = &worker->gates[i];
+        if (!gate_open(gate, worker->timeline, worker->index, i, backends[i].master.socket)) {
+            return false;
+        }
+        gate->key = worker->key;
+        size_t length = strlen(urls);
+        snprintf(urls + length, sizeof urls - length, "%sredis://127.0.0.1:%d", i > 0 ? " " : "",
+                 gate->port);
     }
-    worker->gate.key = worker->key;
+    snprintf(first, sizeof first, "%.*s", (int)strcspn(urls, " "), urls);
     worker->call = CALL_START;
-    snprintf(url, sizeof url, "redis://127.0.0.1:%d", worker->gate.port);
-    return (setenv("REDIS_URL", url, 1) == 0 && process_start(&worker->process, command)) ||
+    return (setenv("REDIS_URL", first, 1) == 0 && setenv("REDIS_URLS", urls, 1) == 0 &&
+            process_start(&worker->process, command)) ||
            timeline_end(worker->timeline, END_FATAL, "cannot start a worker: %s", strerror(errno));
 }
 
@@ -198,7 +228,9 @@ void worker_kill(struct worker *worker)
         timeline_add(worker->timeline, WORKER_KILLED, worker->index, "gets SIGKILL");
     }
     process_end(&worker->process);
-    gate_close(&worker->gate);
+    for (int i = 0; i < SERVERS_MAX; i++) {
+        gate_close(&worker->gates[i]);
+    }
     worker->wants = worker->holds = worker->stopped = false;
     worker->call = CALL_NONE;
 }

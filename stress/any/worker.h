@@ -2,7 +2,7 @@
 #ifndef ANY_WORKER_H
 #define ANY_WORKER_H
 
-#include "stress/any/gate.h"
+#include "stress/any/backend.h"
 #include "stress/any/process.h"
 
 enum { KEY_MAX = 32 };
@@ -13,7 +13,7 @@ struct worker {
     int index;
     struct timeline *timeline;
     struct process process;
-    struct gate gate;
+    struct gate gates[SERVERS_MAX];
     char title[TEXT_MAX];   /* the NAME and VERSION that it announced                      */
     char key[KEY_MAX];
     enum call call;         /* that it has not answered yet                                */
@@ -23,15 +23,17 @@ struct worker {
     bool fenced;            /* its last grant had a fence                                  */
     bool stopped;
     int attempts;           /* since it began to want the lock                             */
-    int64_t old_replies;    /* gate.replies at that time                                   */
-    int64_t old_waited;     /* worker_waited at that time                                  */
+    int traps;              /* that were armed after the story last set one                */
+    int64_t old_replies;    /* worker_replies at that time                                 */
+    int64_t old_waited;     /* worker_waited at that time, or when it last failed slowly   */
     int64_t answered;       /* the time of its last answer                                 */
+    int64_t asked;          /* the time of its last command                                */
     int64_t slept;          /* the stage adds the time for which it had nothing to do      */
     int64_t old_lag;        /* the time minus worker_waited, when the call began           */
 };
 
-/* `path` is the unix socket of the server. A failure ends the timeline. */
-bool worker_start(struct worker *worker, const char *command, const char *path);
+/* It gets a gate to each server. A failure ends the timeline. */
+bool worker_start(struct worker *worker, const char *command, const struct backend *backends);
 void worker_kill(struct worker *worker);
 void worker_set_stopped(struct worker *worker, bool stopped);
 
@@ -43,6 +45,9 @@ void worker_ask(struct worker *worker, enum call call);
 
 /* Makes it acquire the lock as soon as it can, unless it holds the lock. */
 void worker_want(struct worker *worker);
+
+/* The replies of all servers to its requests that name the key. */
+int64_t worker_replies(const struct worker *worker);
 
 /* A clock that advances only while the worker waits by its own choice: while it sleeps or polls,
  * but not while it or the server needs a processor. */

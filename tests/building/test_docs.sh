@@ -67,14 +67,13 @@ done
 sed -n '/^USE IT/,/^[A-VX-Z]/s/^        //p' "$work/preamble" | here >"$work/preamble-1.c"
 
 # This script runs every sample in C and C++, and those in other languages that are named here.
-# test_any_usage.sh compares the samples of any-lock.md with the workers, and workflows.sh checks
-# the YAML. test_command_maintenance.sh runs those of operations.md. The README's first block names
-# make's targets.
+# workflows.sh checks the YAML. test_command_maintenance.sh runs those of operations.md. The
+# README's first block names make's targets.
 untested=
 for file in "$work"/*-*.*; do
     case ${file##*/} in
     *.c | *.cc | command-*.sh | holders-*.sh | fuzzing-*.sh | building-1.cmake | building-1.ini) ;;
-    building-1.meson | *.yaml | any-lock-1.* | README-1.sh | operations-*.sh) ;;
+    building-1.meson | *.yaml | README-1.sh | operations-*.sh) ;;
     *) untested="$untested ${file##*/}" ;;
     esac
 done

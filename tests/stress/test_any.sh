@@ -5,10 +5,12 @@
 dlock=$(realpath "${2:?the second argument is the worker, such as build/debug/any-dlock}")
 . "$(dirname "$0")/any.sh"
 
-# begin NAME WORKER
+# begin NAME WORKER OPTION...
 begin() {
-    TMPDIR=$home "$any" --lease-ms 600 --attempts 8 --lock "$2" >"$work/$1.out" 2>&1 &
-    echo $! >"$work/$1.pid"
+    name=$1
+    shift
+    TMPDIR=$home "$any" --lease-ms 600 --attempts 8 --lock "$@" >"$work/$name.out" 2>&1 &
+    echo $! >"$work/$name.pid"
     children="$children $!"
 }
 
@@ -27,6 +29,30 @@ for defect in no-lock any-owner trusting; do
 done
 begin flock "$workers/flock.sh"
 begin dlock "'$dlock' waiting"
+begin redlock "$control none" --quorum 3
+shared_home=$home
+
+while read -r defect scenario violation; do
+    judge "$control $defect" --quorum 3 --scenario "$scenario" --patience-ms 200
+    check "$defect: $scenario finds $violation" caught "$scenario" "$violation"
+done <<END
+unanimous dead-minority starved
+patient slow-minority starved
+trusting late-minority expired
+unanimous cut-minority starved
+all-busy dead-majority false-busy
+reachable split-brain overlap
+forgetful restart-bare empty-vote
+one-vote clock-one overlap
+absolute clock-skew overlap
+untidy partial-fail starved
+endless partial-kill starved
+END
+
+judge "'$dlock'" --quorum 3 --scenario dead-minority,restart-bare,partial-fail
+check 'dlock passes on a quorum' counts 0 '3 passed'
+leaves_nothing 'a quorum'
+home=$shared_home
 
 collect no-lock
 check 'no lock at all is caught' caught calm overlap
@@ -48,6 +74,11 @@ check 'a lock without a lease is not blamed' says 'stop-holder     skipped: the 
 collect dlock
 check 'dlock passes' ends 0 'verdict: good: no violation in 28 runs'
 check 'and skips nothing' is "$(grep -cE 'skipped|not proven' "$out")" 0
+
+collect redlock
+check 'a sound Redlock passes' counts 0 '37 passed, 3 unavoidable, 1 skipped'
+check 'and a restart excuses nothing on a quorum' \
+    is "$(with unavoidable)" 'eviction clock-forward clock-bare'
 
 children=
 leaves_nothing 'all runs'

@@ -13,23 +13,32 @@ enum { A, B, C, D };
 #define AT(ms, who, what) {.time = (ms) * MS, .worker = (who), .kind = (what)}
 #define FAILS(ms, who, lag_ms) {(ms) * MS, SAID_ERROR, (who), .lag = (lag_ms) * MS}
 #define FENCE(ms, who, value) {(ms) * MS, SAID_ACQUIRED, (who), .fenced = true, .fence = (value)}
+#define ON(ms, who, what, at) {(ms) * MS, (what), (who), .server = (at), .on_key = true}
 /* clang-format on */
 #define ASKS(ms, who) AT(ms, who, ASKED_ACQUIRE)
 #define GETS(ms, who) AT(ms, who, SAID_ACQUIRED)
 #define TAKES(ms, who) ASKS(ms, who), GETS((ms) + 1, who)
 #define FREES(ms, who) AT(ms, who, ASKED_RELEASE), AT((ms) + 1, who, PROXY_FORWARDED)
 
-#define FINDS(expected, ...) \
+#define REACHES(ms, who, at) ON(ms, who, PROXY_FORWARDED, at), ON(ms, who, SERVER_REPLIED, at)
+#define JUMPS(ms, at) AT(ms, NO_WORKER, STORY_FAULT), ON(ms, NO_WORKER, SERVER_FORGOT, at)
+#define EMPTIES(ms, at) ON(ms, NO_WORKER, SERVER_EMPTIED, at)
+#define A_HAS_TWO ASKS(0, A), REACHES(1, A, 0), REACHES(1, A, 1), GETS(2, A)
+#define A_HAS_THREE A_HAS_TWO, REACHES(3, A, 2)
+
+#define FINDS(...) FINDS_ON(1, __VA_ARGS__)
+#define FINDS_ON(servers, expected, ...) \
     do { \
         struct event events[] = {__VA_ARGS__}; \
-        assert_string_equal(findings(events, sizeof events / sizeof events[0]), expected); \
+        size_t count = sizeof events / sizeof events[0]; \
+        assert_string_equal(findings(servers, events, count), expected); \
     } while (0)
 
-static const char *findings(struct event *events, size_t count)
+static const char *findings(int servers, struct event *events, size_t count)
 {
     static char text[TEXT_MAX];
     struct ruling ruling;
-    struct timeline timeline = {.lease = 1000 * MS, .events = events, .count = count};
+    struct timeline timeline = {servers, .lease = 1000 * MS, .events = events, .count = count};
     judge_timeline(&timeline, &ruling);
     int length = sprintf(text, "%s", ruling.doubt != NULL ? "doubt" : "");
     for (int rule = 0; rule < RULES; rule++) {
@@ -127,6 +136,55 @@ static void old_fences_and_false_losses_are_noted(void **state)
     FINDS("", TAKES(0, A), AT(2, A, ASKED_RELEASE), AT(1100, A, SAID_LOST));
 }
 
+static void a_quorum_is_excused_only_if_the_losses_free_a_majority(void **state)
+{
+    (void)state;
+    FINDS_ON(3, "overlap", A_HAS_THREE, JUMPS(5, 0), TAKES(10, B));
+    FINDS_ON(3, "overlap", A_HAS_THREE, ASKS(4, B), JUMPS(5, 0), GETS(10, B));
+    FINDS_ON(3, "data-loss", A_HAS_THREE, JUMPS(5, 0), JUMPS(5, 1), TAKES(10, B));
+    FINDS_ON(3, "data-loss", A_HAS_TWO, JUMPS(5, 0), TAKES(10, B));
+    FINDS_ON(3, "overlap", A_HAS_TWO, JUMPS(5, 2), TAKES(10, B));
+    FINDS_ON(5, "data-loss", A_HAS_THREE, JUMPS(5, 0), TAKES(10, B));
+    FINDS_ON(4, "overlap", TAKES(0, A), JUMPS(5, 0), TAKES(10, B));
+}
+
+static void a_server_that_may_have_refused_does_not_count_for_the_holder(void **state)
+{
+    (void)state;
+    FINDS_ON(3, "data-loss", ON(0, C, PROXY_FORWARDED, 2), A_HAS_THREE, JUMPS(5, 0), TAKES(10, B));
+    FINDS_ON(3, "data-loss", ON(0, NO_WORKER, SERVER_FULL, 2), A_HAS_THREE, JUMPS(5, 0),
+             TAKES(10, B));
+    FINDS_ON(3, "doubtdata-loss", A_HAS_TWO, ON(3, A, PROXY_FORWARDED, 2), JUMPS(5, 0),
+             TAKES(10, B));
+}
+
+static void only_a_quorum_can_survive_a_restart_without_data(void **state)
+{
+    (void)state;
+    FINDS("data-loss", TAKES(0, A), EMPTIES(5, 0), TAKES(10, B));
+    FINDS_ON(3, "empty-vote", A_HAS_TWO, EMPTIES(5, 0), TAKES(10, B));
+    FINDS_ON(3, "empty-vote", A_HAS_THREE, EMPTIES(5, 0), JUMPS(5, 1), TAKES(10, B));
+    FINDS_ON(3, "overlap", A_HAS_THREE, EMPTIES(5, 0), TAKES(10, B));
+}
+
+static void a_late_minority_counts_only_if_the_library_waited_for_it(void **state)
+{
+    (void)state;
+    FINDS_ON(3, "", ASKS(0, A), TAKES(1100, B), ON(1199, A, PROXY_DELIVERED, 0), GETS(1200, A));
+    FINDS_ON(3, "expired", ASKS(0, A), TAKES(1100, B), AT(1199, A, WORKER_ASLEEP), GETS(1200, A));
+    FINDS_ON(3, "expired", ASKS(0, A), TAKES(1100, B), ON(1199, A, PROXY_DELIVERED, 0),
+             ON(1199, A, PROXY_DELIVERED, 1), GETS(1200, A));
+}
+
+static void a_lease_on_a_quorum_can_begin_during_the_hold_before_it(void **state)
+{
+    (void)state;
+    FINDS_ON(3, "", TAKES(0, A), ASKS(2, B), REACHES(400, B, 0), FREES(900, A), REACHES(902, B, 1),
+             GETS(903, B), TAKES(1500, C));
+    FINDS_ON(3, "overlap", TAKES(0, A), ASKS(2, B), REACHES(400, B, 0), REACHES(800, B, 0),
+             FREES(900, A), REACHES(902, B, 1), GETS(903, B), TAKES(1500, C));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,6 +199,11 @@ int main(void)
         cmocka_unit_test(busy_and_error_must_not_be_confused),
         cmocka_unit_test(the_last_worker_tells_starved_from_stuck),
         cmocka_unit_test(old_fences_and_false_losses_are_noted),
+        cmocka_unit_test(a_quorum_is_excused_only_if_the_losses_free_a_majority),
+        cmocka_unit_test(a_server_that_may_have_refused_does_not_count_for_the_holder),
+        cmocka_unit_test(only_a_quorum_can_survive_a_restart_without_data),
+        cmocka_unit_test(a_late_minority_counts_only_if_the_library_waited_for_it),
+        cmocka_unit_test(a_lease_on_a_quorum_can_begin_during_the_hold_before_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,6 +60,7 @@ while IFS='|' read -r steps text; do
 done <<END
 |the story has no steps
 A acquires; D acquires|story:2: unknown step "D acquires"
+server 0 is killed|unknown step
 -1 leases pass|unknown step
 A releases|must let A acquire first
 B must wait|has no holder
@@ -67,6 +68,16 @@ A is killed; A acquires|has no worker for "A acquires"
 the replica takes over|needs a replica
 A is cut off; A acquires|fault keeps A from acquiring
 END
+
+# --- a quorum ---
+
+refuses '--quorum takes a number' true --quorum 2
+refuses 'used 1 of 3 servers' "REDIS_URLS=\$REDIS_URL $control none" --quorum 3 --scenario calm
+refuses 'used 0 of 3 servers' "$workers/flock.sh" --quorum 3 --scenario calm
+refuses 'skipped: the story needs --quorum 3' "$control none" --scenario split-brain
+refuses 'skipped: the story is for a single server' "$control none" --quorum 3 --scenario failover
+story 'server 4 is killed'
+refuses 'skipped: the story needs --quorum 4' "$control none" --quorum 3 --scenario "$work/story"
 
 # --- bad workers ---
 
@@ -133,12 +144,8 @@ check 'a test that does not start replaces the old reports' reported 0 1
 # --- the page ---
 
 page=docs/any-lock.md
-sample() { awk -v head="### $1" '$0 == head { on = 1 } on && /^```/ { n++; next } n == 1' $page; }
-for pair in Shell=flock.sh Python=redis_py.py Node=semaphore.js; do
-    check "the page shows ${pair#*=}" is "$(sample "${pair%=*}")" "$(cat "$workers/${pair#*=}")"
-done
-missing=$({ "$any" --list | sed -n 's/^\([a-z][a-z-]*\) .*/\1/p' && "$any" --steps | sed 1d; } |
-    while read -r name; do grep -qF "\`$name\`" $page || echo "$name"; done)
-check "the page has every scenario and step $missing" is "$missing" ''
+story "$(grep -A 1 '^    server 1 is killed' $page)"
+judge "$control none" --quorum 5 --scenario "$work/story"
+check "the page's story for a quorum passes" counts 0 '1 passed'
 
 conclude

@@ -32,3 +32,14 @@ int gettimeofday(struct timeval *restrict result, void *restrict zone)
     *result = (struct timeval){.tv_sec = us / 1000000, .tv_usec = us % 1000000};
     return 0;
 }
+
+/* They use this call for the time of their start, from which they count their uptime. */
+time_t time(time_t *result)
+{
+    struct timeval now;
+    gettimeofday(&now, NULL);
+    if (result != NULL) {
+        *result = now.tv_sec;
+    }
+    return now.tv_sec;
+}

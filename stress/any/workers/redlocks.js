@@ -1,4 +1,5 @@
-// The workers for three npm packages: node redlocks.js redlock | redlock5 | redlock-universal
+// The workers for npm's Redlock packages, on one server or a quorum:
+// node redlocks.js redlock | redlock5 | redlock-universal | redis-semaphore
 const readline = require('readline');
 const Redis = require('ioredis');
 
@@ -19,8 +20,8 @@ let lock;
 const keep = (acquired) => { lock = acquired; };
 
 const libraries = {
-    redlock(Redlock, client) {
-        const redlock = new Redlock([client]);
+    redlock(Redlock, clients) {
+        const redlock = new Redlock(clients);
         const answer = classifier(redlock, 'clientError');
         return {
             acquire: (key, ttl) => answer(redlock.lock(key, ttl).then(keep), 'acquired', 'busy'),
@@ -28,8 +29,8 @@ const libraries = {
             held: () => 'unknown',
         };
     },
-    redlock5({ default: Redlock }, client) {
-        const redlock = new Redlock([client]);
+    redlock5({ default: Redlock }, clients) {
+        const redlock = new Redlock(clients);
         const answer = classifier(redlock, 'error');
         return {
             acquire: (key, ms) => answer(redlock.acquire([key], ms).then(keep), 'acquired', 'busy'),
@@ -37,35 +38,63 @@ const libraries = {
             held: () => (lock.expiration > Date.now() ? 'yes' : 'no'),
         };
     },
-    'redlock-universal'({ createLock, IoredisAdapter }, client) {
-        const adapter = new IoredisAdapter(client);
-        const refusal = (e) => (/already held/.test(e.cause ?? e) ? 'busy' : Promise.reject(e));
-        let simple;
+    // On a quorum, it reports a held lock and a server's failure with the same error.
+    'redlock-universal'({ createLock, createRedlock, IoredisAdapter }, clients) {
+        const adapters = clients.map((client) => new IoredisAdapter(client));
+        const isBusy = (e) => /already held|quorum not achieved/.test(e.cause ?? e);
+        const refusal = (e) => (isBusy(e) ? 'busy' : Promise.reject(e));
+        let mutex;
         return {
             acquire(key, ttl) {
-                simple = createLock({ adapter, key, ttl });
-                return simple.acquire().then(keep).then(() => 'acquired', refusal);
+                mutex = adapters.length > 1
+                    ? createRedlock({ adapters, key, ttl })
+                    : createLock({ adapter: adapters[0], key, ttl });
+                return mutex.acquire().then(keep).then(() => 'acquired', refusal);
             },
-            release: async () => ((await simple.release(lock)) ? 'released' : 'lost'),
+            release: async () => ((await mutex.release(lock)) ? 'released' : 'lost'),
             held: () => 'unknown',
+        };
+    },
+    // semaphore.js tests its Mutex, which is for one server.
+    'redis-semaphore'({ RedlockMutex, TimeoutError }, clients) {
+        const refusal = (e) => (e instanceof TimeoutError ? 'busy' : Promise.reject(e));
+        return {
+            acquire(key, lockTimeout) {
+                const onLockLost = () => console.log(`lost ${key}`);
+                lock = new RedlockMutex(clients, key, { lockTimeout, onLockLost });
+                return lock.acquire().then(() => 'acquired', refusal);
+            },
+            release: () => lock.release().then(() => 'done'),
+            held: () => (lock.isAcquired ? 'yes' : 'no'),
         };
     },
 };
 
+// Redlock needs a timeout for each server, and these libraries leave it to the Redis client.
+function limitRequests(clients, leaseMs) {
+    for (const client of clients) {
+        client.options.commandTimeout = leaseMs / 5;
+    }
+}
+
 async function main(module) {
-    const client = new Redis(process.env.REDIS_URL).on('error', (e) => console.error(e.message));
-    const library = libraries[module](require(module), client);
+    const connect = (url) => new Redis(url).on('error', (e) => console.error(e.message));
+    const clients = process.env.REDIS_URLS.split(' ').map(connect);
+    const library = libraries[module](require(module), clients);
     const { name, version } = require(`${process.env.NODE_PATH}/${module}/package.json`);
     console.log('ready', name, version.replace(/^v/, ''));
     for await (const line of readline.createInterface({ input: process.stdin })) {
         const [verb, key, leaseMs] = line.split(' ');
+        if (verb === 'acquire' && clients.length > 1) {
+            limitRequests(clients, Number(leaseMs));
+        }
         try {
             console.log(await library[verb](key, Number(leaseMs)));
         } catch (error) {
             console.log('error', error.message.replace(/\n/g, ' '));
         }
     }
-    client.disconnect();
+    clients.forEach((client) => client.disconnect());
 }
 
 main(process.argv[2]);
