@@ -30,7 +30,7 @@ Test := check test-all test-rest test-cxx test-programs test-windows asan tsan m
     coverage
 Measure := bench bench-quick bench-peers
 Change_dlock := header lint format deps clean help
-Package := dist deb uninstall
+Package := library dist deb uninstall
 COMMANDS := $(foreach group,$(GROUPS),$($(group)))
 .PHONY: $(COMMANDS)
 

@@ -76,8 +76,8 @@ UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 NEEDS_cli := promtool=prometheus tmux=tmux python3=python3 zsh=zsh fish=fish \
     systemd-analyze=systemd $(NEEDS_certificates)
 NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(NEEDS_linters) \
-    $(NEEDS_build_systems) git=git dpkg-deb=dpkg musl-gcc=musl-tools luac5.1=lua5.1 lua54 \
-    cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
+    $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
+    lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
     glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
 
 # make test. Two slow engine suites are left to test-rest.
@@ -97,6 +97,7 @@ REST_SANITIZED := $(call CLI,debug,$(SELF_BUILT)) \
 REST_WAITING := $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
     'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
+    'tests/examples/test_python.sh build/debug/any build/debug/any-dlock build/debug/dlock' \
     'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \
     'tests/stress/test_network.sh build/debug/network' \
     'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \

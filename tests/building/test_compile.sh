@@ -63,6 +63,8 @@ suite() {
     [ "$QUICK" ] && [ "$c" = gcc ] || macros
     flags='-O3 -fPIC -fvisibility=hidden'
     works "$c: $flags" calls.c
+    ! said=$(readelf -sW "$place/calls.c.o" | grep -E '(GLOBAL|WEAK) +DEFAULT .* dlock')
+    verdict $? "$c: a shared library would then export nothing of dlock" "$said"
 
     cxx_std='c++17'
     flags=

@@ -74,6 +74,7 @@ for file in "$work"/*-*.*; do
     case ${file##*/} in
     *.c | *.cc | command-*.sh | holders-*.sh | fuzzing-*.sh | building-1.cmake | building-1.ini) ;;
     building-1.meson | *.yaml | README-1.sh | operations-*.sh) ;;
+    building-1.python) ;; # test_python.sh
     *) untested="$untested ${file##*/}" ;;
     esac
 done

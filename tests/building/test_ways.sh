@@ -141,14 +141,21 @@ does 'the command still builds from examples/dlock, as earlier docs say' \
     cc -I. examples/dlock/*.c -o '$work/by hand' -lhiredis -lssl -lcrypto -lpthread"
 does 'make deb' "cd '$work/unpacked/dlock-$version'
     make deb
-    dpkg-deb -x build/dlock_${version}_$(dpkg --print-architecture).deb '$root'
     make install DESTDIR='$work/a build' PREFIX=/usr"
+built=$work/unpacked/dlock-$version/build
+package=$built/dlock_${version}_$(dpkg --print-architecture).deb
+dpkg-deb -x "$package" "$root"
 # shellcheck disable=SC2086 # words
-check 'make deb: all files are in the package' has "$root/usr" $files $command \
-    share/zsh/vendor-completions/_dlock
+check 'make deb: the package dlock has only the command' has "$root/usr" $command \
+    share/zsh/vendor-completions/_dlock share/doc/dlock/copyright
+run 60 dpkg-deb --field "$package" Depends
+check 'make deb: it needs libraries, but no development package' \
+    eval 'says libhiredis && says libssl && ! says -dev'
+dpkg-deb -x "$built/libdlock-dev_${version}_all.deb" "$root"
+check 'make deb: libdlock-dev has its own licence' rm -r "$root/usr/share/doc/libdlock-dev"
 check 'make install: pkg-config gets PREFIX without DESTDIR' \
     grep -qx prefix=/usr "$work/a build/usr/share/pkgconfig/dlock.pc"
-check 'make install: the same files' diff -r "$work/a build" "$root"
+check 'make install: the same files as both packages' diff -r "$work/a build" "$root"
 does 'the command of the package runs' "'$root/usr/bin/dlock' --version"
 check 'it is of this version' says "dlock $version"
 does 'make uninstall: where nothing was built' \

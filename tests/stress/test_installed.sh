@@ -14,6 +14,10 @@ mkdir -p "$copy/build/release"
 cp -R Makefile dlock.h bench cli docs examples fuzz stress tests tools "$copy"
 cp "$any" "$copy/build/release/any"
 cp "$mutex" "$copy/build/release/mutex"
+mkdir "$copy/docs/pictures"
+: >"$copy/docs/pictures/new.svg"
+printf '![A picture](pictures/new.svg), and [a file\nof the sources](../Makefile#top)\n' \
+    >"$copy/docs/new.md"
 cd "$work" || exit 1
 in_copy() { run 300 make --no-print-directory -C "$copy" "$@" DESTDIR="$work/root" PREFIX=/opt; }
 
@@ -31,6 +35,20 @@ check 'make install-stress succeeds' is "$status" 0
 check 'it changes nothing in build/' is "$(built)" "$before"
 check 'a program that is up to date is copied' cmp "$mutex" root/opt/bin/dlock-stress
 check 'an old one is not' eval "! cmp -s '$any' root/opt/bin/dlock-stress-any"
+
+dead_links() {
+    find root -name '*.md' | while read -r page; do
+        cmark-gfm --unsafe -e table "$page" | grep -oE '<(a href|img src)="[^"#][^"]*' |
+            sed 's/^[^"]*"//; s/#.*//; /^https\?:/d' | while read -r link; do
+            [ -e "${page%/*}/$link" ] || echo "$page: $link"
+        done
+    done
+}
+dead_links >"$out" 2>&1
+check 'no installed page has a dead link' [ ! -s "$out" ]
+check 'a link to an installed file stays, and any other becomes text' \
+    is "$(cat root/opt/share/doc/dlock/new.md)" '![A picture](pictures/new.svg), and a file
+of the sources'
 
 cp -R root/opt 'moved prefix'
 in_copy uninstall

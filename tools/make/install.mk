@@ -11,11 +11,12 @@ INSTALLED_COMMAND := cli/dlock.1=share/man/man1/dlock.1 \
     cli/dlock.bash=share/bash-completion/completions/dlock \
     cli/dlock.zsh=share/zsh/$(if $(IN_DEBIANS_USR),vendor-completions,site-functions)/_dlock \
     cli/dlock.fish=share/fish/vendor_completions.d/dlock.fish
-# The workers come before the manual, so that uninstall finds the manual's directory empty.
-INSTALLED_STRESS := $(foreach file,$(wildcard stress/any/workers/*), \
+# The manuals of the stress programs link to other pages and to pictures, so all of docs/ comes too.
+INSTALLED_STRESS = $(foreach file,$(wildcard stress/any/workers/*.*), \
     $(file)=share/doc/dlock/workers/$(notdir $(file))) \
-    $(foreach page,any-lock stress,docs/$(page).md=share/doc/dlock/$(page).md) \
-    docs/stress.svg=share/doc/dlock/stress.svg
+    $(foreach file,$(shell find docs -type f),$(file)=$(file:docs/%=share/doc/dlock/%))
+# For sed -z. In an installed page, a link to any other file of the sources becomes plain text.
+RELINK := s,\]\(\.\./stress/any/workers,](workers,g; s,!?\[([^][]*)\]\(\.\./[^)]*\),\1,g
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
 # $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no
@@ -66,6 +67,8 @@ install-stress:  ## install dlock-stress and dlock-stress-any in DESTDIR/PREFIX
 	install -m 755 "$$work/any" "$$root/bin/dlock-stress-any"; \
 	install -m 644 "$$work/clock" "$$root/lib/dlock/any-clock.so"; \
 	$(call COPY,$(INSTALLED_STRESS)); chmod 755 "$$root"/share/doc/dlock/workers/*.sh; \
+	for page in docs/*.md; do \
+	    sed -zE '$(RELINK)' "$$page" >"$$root/share/doc/dlock/$${page#docs/}"; done; \
 	echo "installed in $$root/bin: dlock-stress and dlock-stress-any"
 
 uninstall:  ## remove what install and install-stress copied to DESTDIR/PREFIX
@@ -74,8 +77,9 @@ uninstall:  ## remove what install and install-stress copied to DESTDIR/PREFIX
 	    =share/pkgconfig/dlock-tls.pc $(INSTALLED_STRESS) =bin/dlock-stress =bin/dlock-stress-any \
 	    =lib/dlock/any-clock.so; do \
 	    file=$$root/$${pair#*=}; rm -f "$$file" || exit 1; \
-	    case $${pair#*=} in */dlock/*) rmdir "$${file%/*}" 2>/dev/null ;; esac; \
-	done; true
+	done; \
+	cd "$$root" 2>/dev/null && find share/doc/dlock share/cmake/dlock lib/dlock -depth -type d \
+	    -exec rmdir {} + 2>/dev/null; true
 
 $(call TARGET,dist,git=git)
 dist: deps  ## pack the last commit as a tarball in build/
@@ -83,16 +87,48 @@ dist: deps  ## pack the last commit as a tarball in build/
 	@git diff --quiet HEAD || echo 'not in it: changes that are not committed' >&2
 	@echo build/dlock-$(VERSION).tar.gz
 
-# The -dev packages bring the libraries, too, of the release that the package was made on.
-$(call TARGET,deb,build/release/dlock dpkg-deb=dpkg)
-deb: deps  ## build a Debian package in build/
+# $(call DEB,package,architecture,fields) packs the files in build/deb/PACKAGE.
+DEB = printf '%s\n' 'Package: $(1)' 'Version: $(VERSION)' "Architecture: $(2)" \
+    'Maintainer: the maintainers of dlock.h' 'Priority: optional' $(3) \
+    >build/deb/$(1)/DEBIAN/control; \
+    package=build/$(1)_$(VERSION)_$(2).deb; \
+    dpkg-deb --root-owner-group --build build/deb/$(1) $$package >/dev/null; echo $$package
+# The package dlock once had the header too.
+DEB_HEADER := 'Section: libdevel' 'Depends: libhiredis-dev, libssl-dev' \
+    'Replaces: dlock (<< $(VERSION))' 'Breaks: dlock (<< $(VERSION))' \
+    'Description: a lock shared by many machines, on Redis (header for C and C++)'
+DEB_COMMAND := 'Section: utils' "Depends: $${libraries\#*=}" 'Recommends: ca-certificates' \
+    'Suggests: libdlock-dev' 'Description: a lock shared by many machines, on Redis (command)'
+
+# dpkg-shlibdeps finds the packages of the command's libraries. It insists on a debian/control.
+$(call TARGET,deb,build/release/dlock dpkg-shlibdeps=dpkg-dev)
+deb: deps  ## build the Debian packages dlock (the command) and libdlock-dev in build/
 	@rm -rf build/deb
-	@$(MAKE) --no-print-directory install DESTDIR=build/deb PREFIX=/usr >/dev/null
-	@set -e; umask 022; architecture=$$(dpkg --print-architecture); \
-	mkdir build/deb/DEBIAN; \
-	printf '%s\n' 'Package: dlock' 'Version: $(VERSION)' "Architecture: $$architecture" \
-	    'Maintainer: the maintainers of dlock.h' 'Section: libdevel' 'Priority: optional' \
-	    'Depends: libhiredis-dev, libssl-dev' 'Description: a lock shared by many machines, on Redis' \
-	    >build/deb/DEBIAN/control; \
-	package=build/dlock_$(VERSION)_$$architecture.deb; \
-	dpkg-deb --root-owner-group --build build/deb $$package >/dev/null; echo $$package
+	@$(MAKE) --no-print-directory install DESTDIR=build/deb/dlock PREFIX=/usr >/dev/null
+	@set -e; umask 022; cd build/deb; \
+	mkdir -p debian dlock/DEBIAN libdlock-dev/DEBIAN libdlock-dev/usr/share/doc; \
+	mv dlock/usr/include libdlock-dev/usr; \
+	mv dlock/usr/share/cmake dlock/usr/share/pkgconfig libdlock-dev/usr/share; \
+	cp -R dlock/usr/share/doc/dlock libdlock-dev/usr/share/doc/libdlock-dev; \
+	: >debian/control; \
+	libraries=$$(dpkg-shlibdeps -O --ignore-missing-info dlock/usr/bin/dlock); \
+	cd ../..; architecture=$$(dpkg --print-architecture); \
+	$(call DEB,libdlock-dev,all,$(DEB_HEADER)); \
+	$(call DEB,dlock,$$architecture,$(DEB_COMMAND))
+
+ifeq ($(MAC),)
+ONLY_PUBLIC := -Wl,--version-script=build/public.map
+else
+ONLY_PUBLIC := '-Wl,-exported_symbol,_dlock_*'
+endif
+# The library is built each time, because OpenSSL may have been installed since the last.
+$(call TARGET,library,$(NEEDS_cc))
+library: deps  ## build build/libdlock.so, for other languages
+	@mkdir -p build; echo '{ global: dlock_*; local: *; };' >build/public.map
+	$(Q)set -e; tls='-DDLOCK_TLS $(TLS_LIBS)'; with='with TLS'; \
+	missing=$$(sh tools/deps.sh missing $(USES_openssl)); \
+	[ -z "$$missing" ] || { tls=; with="without TLS, which needs $$missing"; }; \
+	$(CC) -std=gnu11 $(release_FLAGS) -shared -fPIC $(ONLY_PUBLIC) -DDLOCK_IMPLEMENTATION \
+	    $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -o build/libdlock.so -x c dlock.h \
+	    -x none $$tls $(HIREDIS_LIBS) -lpthread $(LDLIBS); \
+	echo "build/libdlock.so, $$with"

@@ -128,11 +128,12 @@ is-formatted: | deps
 # "lint/" stands for each lint/FILE.
 $(call TARGET,lint/,$(NEEDS_cc) $(NEEDS_linters))
 $(call TARGET,lint,$(NEEDS_cc) $(NEEDS_linters) $(NEEDS_compilers) support model openssl libuv \
-    libevent benchmark clang-format=clang-format luacheck=lua-check flake8=flake8)
+    libevent benchmark clang-format=clang-format luacheck=lua-check flake8=flake8 mypy=mypy)
 lint: header-is-fresh $(TOGETHER) $(PATTERNS) is-formatted $(LINT_FILES)
 lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run the linters
 	@luacheck --quiet --formatter plain src/scripts || bad=1; \
 	flake8 --max-line-length 100 $(shell find $(FOLDERS) -name '*.py') || bad=1; \
+	mypy --strict --cache-dir=/dev/null examples/dlock.py || bad=1; \
 	sh tools/mutants.sh --check || bad=1; \
 	! LC_ALL=C.UTF-8 grep -nE '.{101}' $(SOURCES) $(SCRIPTS) Makefile $(MAKEFILE_PARTS) || bad=1; \
 	for file in $(SCRIPTS); do $$(sed -n "1s/^#!//p" $$file) -n $$file || bad=1; done; \
