@@ -93,6 +93,7 @@ static int dlocki_urls_split(const char *text, dlocki_part urls[DLOCKI_QUORUM_MA
         url.to = url.to < rest.to ? url.to : rest.to;
         rest.from = url.to + strspn(url.to, blanks);
         (void)dlocki_strip(&url, "", ",");
+        dlocki_url_trim(&url);   /* each means what it means alone */
         if (dlocki_seek(url, ":/") == url.to && !dlocki_begins(url, "/")) {
             return 0;
         }
