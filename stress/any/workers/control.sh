@@ -23,7 +23,7 @@
 #     absolute     the key expires at a time of day that the client computes
 #     untidy       an acquire that fails does not release what it got
 defect=${1:?usage: control.sh DEFECT}
-read -ra urls <<<"$REDIS_URLS"
+read -ra urls <<<"${REDIS_URLS:-$REDIS_URL}"
 servers=${#urls[@]}
 majority=$((servers / 2 + 1))
 compare_and_delete="if redis.call('GET', KEYS[1]) == ARGV[1] then \

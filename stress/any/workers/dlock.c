@@ -69,7 +69,7 @@ int main(int argc, char **argv)
 {
     const dlock_options waiting = {
         .wait_ms = DLOCK_FOREVER, .auto_renew = true, .on_lost = on_lost};
-    const char *urls = getenv("REDIS_URLS");
+    const char *urls = getenv(getenv("REDIS_URLS") != NULL ? "REDIS_URLS" : "REDIS_URL");
     bool waits = argc == 2 && strcmp(argv[1], "waiting") == 0;
     if (urls == NULL || (argc > 1 && !waits)) {
         fprintf(stderr, "usage: REDIS_URLS='URL...' %s [waiting]\n", argv[0]);

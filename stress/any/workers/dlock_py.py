@@ -5,7 +5,7 @@ import sys
 
 import dlock
 
-locks = dlock.Locks(os.environ["REDIS_URL"])
+locks = dlock.Locks(os.environ["REDIS_URLS"])
 print("ready dlock.py 1", flush=True)
 for line in sys.stdin:
     verb, key, *lease_ms = line.split()
