@@ -30,6 +30,8 @@ struct owner {
     int64_t seats[GRANTS];   /* that came with them; -1 = none */
     int64_t holders;         /* that it asked with */
     int releases;   /* that were sent, less the probes that got their replies */
+    bool queued;    /* it has asked with a ticket */
+    bool has_held;  /* by a reply, or by a message after it queued: its release is no probe */
 };
 
 struct sent {
@@ -175,8 +177,10 @@ static inline void owner_lasts(struct owner *owner, int64_t from, int64_t span)
     owner->ends = ends > owner->ends ? ends : owner->ends;
 }
 
-static inline void owner_given(struct owner *owner, uint64_t fence, int64_t seat)
+/* No server hands a lock to an owner that never queued, so the library ignores such a message. */
+static inline void owner_given(struct owner *owner, uint64_t fence, int64_t seat, bool by_message)
 {
+    owner->has_held |= !by_message || owner->queued;
     if (!owner_was_given(owner, fence, seat)) {
         owner->seats[owner->grants % GRANTS] = seat;
         owner->fences[owner->grants % GRANTS] = fence;
@@ -214,6 +218,7 @@ static inline void witness_command(struct world *world, struct socket *socket,
         FUZZ_CHECK(world->owners[sent->owner].releases == 0);   /* never used again */
         world->owners[sent->owner].expiry_ms = command->expiry_ms;
         world->owners[sent->owner].holders = command->holders;
+        world->owners[sent->owner].queued |= command->letter != 0;
     } else if (command->kind == DLOCKI_COMMAND_RELEASE ||
                (command->exactly && command->expiry_ms == 0)) {
         world->owners[sent->owner].releases++;
@@ -252,18 +257,18 @@ static inline void witness_answer(struct world *world, struct socket *socket,
     socket->count--;
     socket->answered -= socket->answered > 0;
     if (sent->kind == DLOCKI_COMMAND_SET && reply->type == '+' && fuzz_word_is(reply, 0, "OK")) {
-        owner_given(owner, 0, -1);
+        owner_given(owner, 0, -1, false);
         owner_lasts(owner, sent->at, sent->expiry_ms);
     } else if (sent->kind == DLOCKI_COMMAND_ASK && reply->type == ':' && n[0] > 0 && sent->fenced) {
-        owner_given(owner, (uint64_t)n[0], owner->holders > 0 ? 0 : -1);
+        owner_given(owner, (uint64_t)n[0], owner->holders > 0 ? 0 : -1, false);
         owner_lasts(owner, sent->at, sent->expiry_ms);
     } else if ((sent->kind == DLOCKI_COMMAND_ASK || sent->kind == DLOCKI_COMMAND_ADOPT) &&
                reply->type == '*' && reply->count >= 4 && n[0] == 1) {
         bool extended = sent->kind == DLOCKI_COMMAND_ADOPT;   /* its reply has the key's lease */
         int64_t lease = !extended && n[2] >= 0 && n[2] < sent->expiry_ms ? n[2] : sent->expiry_ms;
-        owner_given(owner, sent->fenced ? (uint64_t)n[1] : 0, reply->count > 4 ? n[4] : -1);
+        owner_given(owner, sent->fenced ? (uint64_t)n[1] : 0, reply->count > 4 ? n[4] : -1, false);
         owner_lasts(owner, sent->at, lease);
-    } else if (sent->kind == DLOCKI_COMMAND_RELEASE && sent->plain && owner->grants == 0) {
+    } else if (sent->kind == DLOCKI_COMMAND_RELEASE && sent->plain && !owner->has_held) {
         owner->releases--;   /* it has only found out whether the server knows the command */
     } else if (sent->kind == DLOCKI_COMMAND_EXTEND &&
                (sent->plain ? fuzz_word_is(reply, 0, "OK") : reply->type == ':' && n[0] == 1)) {
@@ -287,7 +292,7 @@ static inline void witness_message(struct world *world, int server, const struct
     if (text[0] == 'g' && index >= 0 &&
         sscanf(text + 38, " %" SCNu64 " %*s %" SCNd64, &fence, &seat) >= 1) {
         struct owner *owner = &world->owners[index];
-        owner_given(owner, fence, seat);
+        owner_given(owner, fence, seat, true);
         owner_lasts(owner, world->now, owner->expiry_ms);
     }
 }
