@@ -25,6 +25,8 @@
 #define DLOCKI_NEWS_MAX 4
 #undef DLOCKI_RECORDS
 #define DLOCKI_RECORDS 16
+#undef DLOCKI_RESERVE_MAX
+#define DLOCKI_RESERVE_MAX 100
 
 /* Listings. */
 #undef DLOCKI_NAMES_MAX
