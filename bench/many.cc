@@ -405,8 +405,7 @@ int answer(const scene &with)
     others.begin(with.home->processor_seconds());
     bool good = true;
     uint64_t lost = 0;
-    bool measured = measure_threads(with) &&
-                    measure_locks<by_loop>(with, true, &good, &lost) &&
+    bool measured = measure_threads(with) && measure_locks<by_loop>(with, true, &good, &lost) &&
                     measure_locks<by_thread>(with, false, &good, &lost);
     double share = others.share(with.home->processor_seconds());
     with.shown->clear();
