@@ -325,8 +325,72 @@ same 'reentering: the inner command runs' "$status $(workers)" '0 inner'
 
 # --- a client that hangs up
 
-check 'hanging up: compiles' "${CC:-cc}" -I. -I"$work" -Wall -Wextra -Werror \
-    -o "$work/hang_up" tests/building/hang_up.c "$work/dlock.o" -lhiredis -lpthread
+# A server around the sample. Three clients ask for one lock, and hang up one by one.
+cat >"$work/hang_up.c" <<'END'
+#include "dlock.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "hang_up.h"
+
+static const char KEY[] = "lock:orders:42";
+
+static struct client *connect_client(dlock_factory *factory)
+{
+    struct client *client = calloc(1, sizeof *client);
+    client->fd = dup(STDOUT_FILENO);
+    on_request(factory, client, KEY);
+    return client;
+}
+
+static void run_loop(dlock_factory *factory)
+{
+    struct pollfd loop = {dlock_fd(factory), POLLIN, 0};
+    if (poll(&loop, 1, 50) > 0) {
+        dlock_process(factory);
+    }
+}
+
+static void await_answer(dlock_factory *factory, const struct client *client)
+{
+    while (dlock_is_pending(&client->lock)) {
+        run_loop(factory);
+    }
+}
+
+static void await_state(dlock_factory *factory, bool held, int64_t waiters)
+{
+    dlock_info info = DLOCK_INIT;
+    while (dlock_inspect(factory, KEY, 0, &info, NULL) != held || info.waiters != waiters) {
+        run_loop(factory);
+    }
+}
+
+int main(void)
+{
+    dlock_factory *factory = dlock_open(getenv("DLOCK_URL"), NULL, NULL);
+    struct client *holder = connect_client(factory);
+    await_answer(factory, holder);
+    struct client *impatient = connect_client(factory);
+    await_state(factory, true, 1);
+    struct client *patient = connect_client(factory);
+    await_state(factory, true, 2);
+
+    on_hang_up(impatient);
+    await_state(factory, true, 1);
+    on_hang_up(holder);
+    await_answer(factory, patient);
+    on_hang_up(patient);
+    await_state(factory, false, 0);
+    dlock_close(factory);
+    return 0;
+}
+END
+check 'hanging up: compiles' "${CC:-cc}" -I. -Wall -Wextra -Werror \
+    -o "$work/hang_up" "$work/hang_up.c" "$work/dlock.o" -lhiredis -lpthread
 run 60 env MALLOC_PERTURB_=165 "$work/hang_up"
 same 'hanging up: a waiter leaves the queue, and a holder releases' "$status $(xargs <"$out")" \
     '0 acquired acquired'
