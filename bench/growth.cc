@@ -294,10 +294,9 @@ bool measure(const scene &with, const char *what, const std::vector<size_t> &cou
             found.server > 0 ? bench::number("%.1f us", found.server) : "not known";
         *good = *good && met;
         with.shown->clear();
-        printf("%18zu %10.1f us %6.2f %11s %9.2f %9.0f  %-13s %6.0f %6s\n", count,
-               found.here, ratio, server.c_str(), found.commands, found.rate,
-               has_target ? target.c_str() : "", found.memory,
-               count < 1000 ? "-" : bench::number("%.0f", found.remembers).c_str());
+        printf("%18zu %10.1f us %6.2f %11s %9.2f %9.0f  %-13s %6.0f %6s\n", count, found.here,
+               ratio, server.c_str(), found.commands, found.rate, has_target ? target.c_str() : "",
+               found.memory, count < 1000 ? "-" : bench::number("%.0f", found.remembers).c_str());
         fflush(stdout);
     }
     return true;

@@ -461,10 +461,9 @@ std::string verdict(double value, double target, const char *format, bool *good)
 void print_gap(const std::string &title, const measured &base, const measured &other)
 {
     bench::ratio ratio = bench::ratio_of(other.middle, base.middle);
-    printf("%-26s %8.1f %8.1f %8.1f %8.1f  %-22s %.2f\n", title.c_str(),
-           bench::median(base.middle), bench::median(base.late), bench::median(other.middle),
-           bench::median(other.late), ratio.text.c_str(),
-           bench::ratio_of(other.late, base.late).middle);
+    printf("%-26s %8.1f %8.1f %8.1f %8.1f  %-22s %.2f\n", title.c_str(), bench::median(base.middle),
+           bench::median(base.late), bench::median(other.middle), bench::median(other.late),
+           ratio.text.c_str(), bench::ratio_of(other.late, base.late).middle);
 }
 
 std::string title_of(const scenario &each)
@@ -519,8 +518,8 @@ bool print_rates(const std::vector<scenario> &scenarios)
     bool good = true;
     printf("\n%-26s %-18s  %-30s  %s\n", "", "hand-offs a second", "commands per acquisition",
            "most / least served");
-    printf("%-26s %7s %10s  %7s %7s %-14s  %7s %7s %s\n", "", "token", "dlock",
-           "INFO", "_stats", "target", "token", "dlock", "target");
+    printf("%-26s %7s %10s  %7s %7s %-14s  %7s %7s %s\n", "", "token", "dlock", "INFO", "_stats",
+           "target", "token", "dlock", "target");
     for (const scenario &each : scenarios) {
         if (each.hold_ms > 0) {
             continue;
@@ -534,9 +533,9 @@ bool print_rates(const std::vector<scenario> &scenarios)
         if (served_each(each) >= SERVED_LEAST && each.of[OURS].middle.size() >= ROUNDS_ENOUGH) {
             fair = verdict(unfair, 1.05, "%.2f", &good);
         }
-        printf("%-26s %7.0f %10.0f  %7.2f %7.2f %-14s  %7.3f %7.3f %s\n",
-               title_of(each).c_str(), bench::median(each.of[FLOOR].handoffs), rate,
-               asked, said, frugal.c_str(), spread(each.of[FLOOR].served), unfair, fair.c_str());
+        printf("%-26s %7.0f %10.0f  %7.2f %7.2f %-14s  %7.3f %7.3f %s\n", title_of(each).c_str(),
+               bench::median(each.of[FLOOR].handoffs), rate, asked, said, frugal.c_str(),
+               spread(each.of[FLOOR].served), unfair, fair.c_str());
     }
     return good;
 }
