@@ -403,9 +403,9 @@ done
 same "README.md has the header's version" "$version" \
     "$(sed -n 's/^This is version \([0-9.]*[0-9]\).*/\1/p' README.md)"
 
-stated=$(sed -n 's/^The header has about \([0-9]*\),000 lines.*/\1000/p' README.md)
+stated=$(tr '\n' ' ' <README.md | sed -n 's/.*The header has about \([0-9]*\),\([0-9]*\).*/\1\2/p')
 error=$(($(wc -l <dlock.h) - ${stated:-0}))
-check "README.md has the header's size" [ "${error#-}" -lt 1000 ]
+check "README.md has the header's size" [ "${error#-}" -lt 500 ]
 
 # The structs that users fill in have a table in the reference, with the same members.
 sed '/^#endif .* DLOCK_H /q' dlock.h >"$work/public.h"
