@@ -172,7 +172,7 @@ finds first-vote '/^static void dlocki_votes_count/,/^}/{
     s/dlocki_votes_close_at(node, &best)/best.votes > 0 \&\& best.witness == 0 ? 0 : &/
     }' --sentinels
 check 'first-vote: an old master is asked' says 'asks the old master'
-finds unwarned 's/out, "+try-failover")/out, "+try-nothing")/' --sentinels
+finds unwarned 's/"SUBSCRIBE +try-failover"/"SUBSCRIBE +try-nothing"/' --sentinels
 check 'unwarned: a planned failover loses a lock' says 'which a planned failover has lost'
 
 echo "$passed passed, $failed failed"
