@@ -35,10 +35,10 @@ RENEWAL
     After a blocking acquire, a thread renews the lease. After dlock_acquire_start(), that is left
     to dlock_process(), so a blocked event loop can lose its locks.
 
-    A holder learns of dlock_break() at once with auto_renew, or in an event loop if it waited,
-    unless it has adopted the lock. It learns of a deleted key at its next renewal. Without
-    auto_renew, on_lost needs dlock_process() or another call on the factory. With on_lost, release,
-    forget or abandon a handle before you free it.
+    A holder with auto_renew learns of dlock_break() at once. So does a holder in an event loop, if
+    it waited for the lock. Neither applies to an adopted lock. A holder learns of a deleted key at
+    its next renewal. Without auto_renew, on_lost needs dlock_process() or another call on the
+    factory. With on_lost, release, forget or abandon a handle before you free it.
 
     margin_ms protects a storage that cannot check fences from a write that is still on its way. The
     validity ends that much earlier, renewals come after (expiry_ms - margin_ms) / 3, and
@@ -64,8 +64,8 @@ THREADS
     code. Your code has the signal mask of the thread whose call started them, so block the signals
     for sigwait() first, as for any thread.
 
-    on_lost and on_event run one at a time, on_lost first. If there is a callback thread, only that
-    runs them. Otherwise a call runs those that became due during it, and only a few more. If
+    on_lost and on_event run one at a time, on_lost first. Only the callback thread runs them, if
+    there is one. Otherwise a call runs those that became due during it, and at most 8 more. If
     on_event cannot keep up, events are dropped and counted. `done` runs in the thread that calls
     dlock_process() or dlock_close(). No mutex is held during a callback, and it may call any dlock
     function. Renewals continue meanwhile, or between callbacks if there is no renewal thread.
@@ -79,7 +79,7 @@ THREADS
 
     In a callback, dlock_close() cancels all waits, stops renewals, and returns. The same thread
     does the rest after the callback, before the call that ran it returns; other threads' calls may
-    return earlier. What callbacks are to receive must stay valid until then.
+    return earlier. Data that callbacks will receive must stay valid until then.
 
     A factory belongs to the process that opened it. After fork(), the child holds no locks, and its
     calls fail with ARGUMENT. The child should call dlock_close(), which sends nothing there, and

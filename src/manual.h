@@ -75,6 +75,8 @@ CONCEPTS
     queue     the waiters for a key, stored on the server; each has one entry, its ticket
     inbox     a factory's second connection, for notifications; opened at the first wait or renewal
     hand-off  a release that grants the lock to the first waiter, and notifies that waiter
+    seat      a holder's number, from 0, in a lock that allows several holders
+    abstain   a quorum does not use a restarted server until its forgotten locks have expired
     debt      a release that the server has not confirmed yet, and that the factory will retry
 
 MACROS                       (define before the include)

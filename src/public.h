@@ -305,7 +305,7 @@ DLOCK_DEF void dlock_close(dlock_factory *factory);
  * at a time: a second, concurrent call returns false and does not change dlock_why(). */
 
 /* Tries to acquire the lock `key`, and returns true on success.
- * `key` is NUL-terminated, or `options->key_length` bytes long: 1 to DLOCK_KEY_MAX less any prefix.
+ * `key` is NUL-terminated, or `options->key_length` bytes long: 1 to DLOCK_KEY_MAX with any prefix.
  * `key` and `options` are copied. NULL options select all defaults.
  * Errors: BUSY TIMEOUT CANCELLED UNREACHABLE REFUSED PROTOCOL MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
@@ -359,9 +359,9 @@ DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms);
 
 /* For a job that must succeed once: acquire an exclusive lock, begin, work, finish, and release.
  * Returns 0 if the job `id` is done already, and -1 on failure. Otherwise it returns this holder's
- * attempt, from 1; more means that earlier holders began the job and did not finish it.
- * The server remembers the attempt until `remember_ms` after the present lease; 0 = 30 days, the
- * most. Both functions extend the lock as dlock_extend(lock, 0) does, and may be repeated.
+ * attempt, from 1; above 1 means that earlier holders began the job and did not finish it.
+ * The server remembers the attempt until `remember_ms` after the present lease; 0 = the maximum,
+ * 30 days. Both functions extend the lock as dlock_extend(lock, 0) does, and may be repeated.
  * Readers, seats, a quorum, a degraded lock and a server without scripts give ARGUMENT.
  * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF int dlock_once_begin(dlock_lock *lock, const char *id, int64_t remember_ms);
