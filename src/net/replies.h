@@ -109,6 +109,7 @@ static void dlocki_name_keys(const dlocki_record *lock, dlock_error *why)
     for (i = 0; i < lock->_key_length && i < sizeof key - 1; i++) {
         key[i] = (char)(lock->_key[i] != 0 ? lock->_key[i] : '?');
     }
+    memset(key + sizeof key - 4, '.', i < lock->_key_length ? 3 : 0);
     dlocki_append(why, " Its keys are %s, %s%s%s and %s%s%s.", key, names->head, key, names->queue,
                   names->head, key, names->fence);
 }
@@ -123,6 +124,9 @@ static void dlocki_say_verdict(const dlocki_node *node, const dlocki_flight *fli
         dlocki_append(why, " A job also uses the keys {KEY}:once and {KEY}:once:ID.");
     } else if (verdict->cause == DLOCKI_CAUSE_DENIED && flight->kind != DLOCKI_COMMAND_EXTEND &&
                flight->kind != DLOCKI_COMMAND_RELEASE) { /* their texts need the space */
+        if (flight->holders != 0) {
+            dlocki_append(why, " Several holders need more commands.");
+        }
         dlocki_name_keys(flight->lock, why);
     } else if (verdict->cause == DLOCKI_CAUSE_SCRIPTLESS && !DLOCKI_HOLDS(flight->lock->_phase)) {
         dlocki_append(why,

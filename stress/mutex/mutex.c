@@ -465,6 +465,9 @@ static bool prepare(void)
     }
     if (!worker_probe(&run.work, why, sizeof why)) {
         complain("%s", why);
+        if (strstr(why, " Its keys are ") != NULL) {   /* a right is missing, without a prefix */
+            complain("if this user may use only some keys, add ?prefix= and their start to --url");
+        }
         return false;
     }
     run.has_keys = true;

@@ -231,6 +231,8 @@ check 'the ACL user of the docs: the report names what needs more rights' \
 check 'the ACL user of the docs: our keys are gone' no_key_but_theirs
 run 60 "$mutex" --url "$locker" --seconds 20 --processes 2 --faults kill-clients
 check 'the ACL user of the docs: a named fault is not left out' is "$status" 2
+run 60 "$mutex" --url "${locker%\?*}"
+check 'the ACL user of the docs: is told of a missing prefix' says 'add ?prefix='
 
 # restarts PROGRAM HOW: the server restarts during a run, after SHUTDOWN HOW.
 is_observed() { [ -n "$(redis keys '*:seen')" ]; }

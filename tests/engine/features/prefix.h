@@ -128,6 +128,29 @@ static void a_denied_right_names_the_patterns_for_the_prefix(void **state)
     }
 }
 
+/* The user of the docs has both patterns, and still lacks some commands. */
+static void a_denied_sharer_learns_that_it_needs_more_commands(void **state)
+{
+    (void)state;
+    const dlock_options two = {.holders = 2};
+    dlock_lock lock = DLOCK_INIT;
+    dlock_factory *factory = join_under("app:");
+    world_answer(&the_world, ASK, "-ERR ACL failure in script: no permissions to run 'zcount'\r\n");
+    assert_no(dlock_acquire(factory, &lock, "k", &two), &lock, DLOCK_REFUSED);
+    assert_says(dlock_why(&lock), "Several holders need more commands");
+    assert_says(dlock_why(&lock), " need ~app:* and ~{app:* in the ACL.");
+}
+
+static void a_denied_key_that_is_cut_off_ends_with_dots(void **state)
+{
+    (void)state;
+    dlock_lock lock = DLOCK_INIT;
+    dlock_factory *factory = join_under("");
+    world_answer(&the_world, ASK, "-NOPERM no permissions to access one of the keys\r\n");
+    assert_no(dlock_acquire(factory, &lock, "0123456789abcdefghi", NULL), &lock, DLOCK_REFUSED);
+    assert_says(dlock_why(&lock), "are 0123456789abcde..., {0123456789abcde...}:queue and");
+}
+
 static void the_stored_key_outlives_its_record_and_its_factory(void **state)
 {
     (void)state;
@@ -159,6 +182,8 @@ static int prefix_tests(void)
         SCENE(the_urls_of_a_quorum_have_one_prefix),
         SCENE(the_prefix_and_the_key_share_the_longest_length),
         SCENE(a_denied_right_names_the_patterns_for_the_prefix),
+        SCENE(a_denied_sharer_learns_that_it_needs_more_commands),
+        SCENE(a_denied_key_that_is_cut_off_ends_with_dots),
         SCENE(the_stored_key_outlives_its_record_and_its_factory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
