@@ -159,6 +159,61 @@ static void test_a_change_excuses_nothing_on_another_master(void **state)
     assert_bad(FINDING_OVERLAP, 1);
 }
 
+static void assert_not_written(void (*writes)(FILE *out, const struct verdict *verdict),
+                               const char *words)
+{
+    char *text = written(writes);
+    assert_null(strstr(text, words));
+    free(text);
+}
+
+/* A run of 40 s with three acquisitions, at these seconds. */
+static void acquire_at(int64_t first, int64_t second, int64_t third)
+{
+    const int64_t seconds[] = {first, second, third};
+    clear(3, 1);
+    paper.history.ended = 40000000;
+    for (int i = 0; i < 3; i++) {
+        int64_t at = seconds[i] * 1000000;
+        hold(2 - i, at - 10, at, at + 10, (uint64_t)i + 1);
+    }
+}
+
+static void test_a_long_time_without_acquisitions_is_reported(void **state)
+{
+    (void)state;
+    acquire_at(1, 9, 39);
+    write_fault(FAULT_FAILOVER, -1, 7000000, 39000000);
+    assert_good();
+    assert_written(verdict_say, "no violation; but nothing was acquired for 30.0 s\n");
+    assert_written(verdict_print, "\nSTALLED, so that time proves nothing\n"
+                                  "  nothing was acquired from 9.0 s to 39.0 s\n");
+    assert_written(verdict_json, "\"longest_stall_us\": 30000000,");
+}
+
+static void test_a_stall_at_either_end_of_the_run_is_reported(void **state)
+{
+    (void)state;
+    acquire_at(1, 2, 9);
+    assert_good();
+    assert_written(verdict_print, "nothing was acquired from 9.0 s to 40.0 s\n");
+    acquire_at(25, 30, 39);
+    assert_good();
+    assert_written(verdict_print, "nothing was acquired from 0.0 s to 25.0 s\n");
+}
+
+static void test_a_pause_that_a_failover_or_a_lease_explains_is_no_stall(void **state)
+{
+    (void)state;
+    acquire_at(10, 20, 30);
+    assert_good();
+    assert_not_written(verdict_print, "nothing was acquired");
+    acquire_at(1, 9, 39);
+    paper.history.expiry_ms = 10000;
+    assert_good();
+    assert_not_written(verdict_print, "nothing was acquired");
+}
+
 /* ---------------------------------------------------------------------------------- the picture */
 
 static size_t occurrences(const char *text, const char *what)
@@ -392,6 +447,9 @@ int main(void)
         cmocka_unit_test(test_a_change_is_named_with_the_findings_that_it_explains),
         cmocka_unit_test(test_a_change_that_dlock_must_survive_excuses_nothing),
         cmocka_unit_test(test_a_change_excuses_nothing_on_another_master),
+        cmocka_unit_test(test_a_long_time_without_acquisitions_is_reported),
+        cmocka_unit_test(test_a_stall_at_either_end_of_the_run_is_reported),
+        cmocka_unit_test(test_a_pause_that_a_failover_or_a_lease_explains_is_no_stall),
         cmocka_unit_test(test_the_picture_shows_the_whole_of_a_short_run),
         cmocka_unit_test(test_the_picture_is_a_close_up_of_the_first_violation),
         cmocka_unit_test(test_the_close_up_of_a_lost_lock_shows_who_else_held_it),

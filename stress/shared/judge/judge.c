@@ -926,6 +926,28 @@ static size_t holds_of_key(const struct hold *holds, size_t left, size_t *entere
     return count;
 }
 
+/* A fault excuses every wait, however long. So this is measured with or without faults. */
+static void measure_stall(struct court *court)
+{
+    struct verdict *verdict = court->verdict;
+    int64_t *instants = court->waits;   /* not in use yet */
+    int64_t from = court->history->began;
+    size_t count = 0;
+    for (size_t i = 0; i < court->hold_count; i++) {
+        if (court->holds[i].entered < court->history->ended) {
+            instants[count++] = court->holds[i].entered;
+        }
+    }
+    instants[count++] = court->history->ended;
+    qsort(instants, count, sizeof *instants, compare_spans);
+    for (size_t i = 0; i < count; from = instants[i++]) {
+        if (instants[i] - from > verdict->stall_to - verdict->stall_from) {
+            verdict->stall_from = from;
+            verdict->stall_to = instants[i];
+        }
+    }
+}
+
 static void judge_keys(struct court *court)
 {
     size_t first = 0;
@@ -1269,6 +1291,7 @@ bool judge(const struct history *history, struct verdict *verdict)
             bool guarded = court.charges[i].note->kind == NOTE_GUARDED;
             (guarded ? hear_guarded : hear_charge)(&court, &court.charges[i]);
         }
+        measure_stall(&court);
         judge_keys(&court);
         judge_ledgers(&court);
         verdict->exercised[SITUATION_OVERSTAY] = verdict->found[FINDING_OVERSTAY];

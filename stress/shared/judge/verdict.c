@@ -424,9 +424,35 @@ static void print_not_exercised(FILE *out, const struct verdict *verdict)
     print_faults(out, verdict, false, "faults that were chosen, but did NOT happen in this run");
 }
 
+/* A failover can take 12 s, and a stopped holder can block its key for almost three leases. */
+static bool has_stalled(const struct verdict *verdict)
+{
+    enum { FAILOVER_MS = 12000, LEASES = 3 };
+    return verdict->acquisitions > 0 && verdict->stall_to - verdict->stall_from >
+                                            (FAILOVER_MS + LEASES * verdict->expiry_ms) * 1000;
+}
+
+static void print_stall(FILE *out, const struct verdict *verdict)
+{
+    if (has_stalled(verdict)) {
+        fprintf(out,
+                "\nSTALLED, so that time proves nothing\n"
+                "  nothing was acquired from %.1f s to %.1f s\n",
+                (double)(verdict->stall_from - verdict->began) / 1e6,
+                (double)(verdict->stall_to - verdict->began) / 1e6);
+    }
+}
+
 void verdict_say(FILE *out, const struct verdict *verdict)
 {
-    verdict_tell(out, verdict->acquisitions, verdict_violations(verdict));
+    if (verdict_good(verdict) && has_stalled(verdict)) {
+        fprintf(out,
+                "verdict: good: %" PRIu64
+                " acquisitions, no violation; but nothing was acquired for %.1f s\n",
+                verdict->acquisitions, (double)(verdict->stall_to - verdict->stall_from) / 1e6);
+    } else {
+        verdict_tell(out, verdict->acquisitions, verdict_violations(verdict));
+    }
 }
 
 void verdict_tell(FILE *out, uint64_t acquisitions, uint64_t violations)
@@ -445,6 +471,7 @@ void verdict_print(FILE *out, const struct verdict *verdict)
 {
     verdict_say(out, verdict);
     print_findings(out, verdict, true, "violations");
+    print_stall(out, verdict);
     print_changes(out, verdict);
     print_exercised(out, verdict);
     print_not_exercised(out, verdict);
@@ -583,6 +610,7 @@ void verdict_json(FILE *out, const struct verdict *verdict)
     json_number(out, "turned_away", verdict->turned_away);
     json_number(out, "quiet_us", (uint64_t)verdict->quiet);
     json_number(out, "longest_wait_us", (uint64_t)verdict->longest_wait);
+    json_number(out, "longest_stall_us", (uint64_t)(verdict->stall_to - verdict->stall_from));
     fprintf(out, "\n");
     json_spread(out, "waits", &verdict->waits);
     json_spread(out, "gaps", &verdict->gaps);

@@ -151,6 +151,8 @@ struct verdict {
     /* times, in microseconds */
     int64_t quiet;              /* for so long no fault was on, nor just over           */
     int64_t longest_wait;       /* in there, of who stands in line                      */
+    int64_t stall_from;         /* the longest time in which nothing was acquired       */
+    int64_t stall_to;
     struct spread gaps;         /* LEAVING to ENTERED of the next, who waited           */
     struct spread waits;        /* ASKED to ENTERED                                     */
 
