@@ -678,6 +678,7 @@ static int say_verdict(void)
         .fenced_ledger = ledgers[1],
         .lost_acquires = run.history.lost_acquires,
         .lost_releases = run.history.lost_releases,
+        .stall_state = run.history.stall_state,
     };
     if (!reach_verdict(&history, &verdict)) {
         return COULD_NOT_RUN;

@@ -2,6 +2,7 @@
 
 #include "stress/mutex/maintenance.h"
 #include "stress/mutex/missing.h"
+#include "stress/mutex/stall.h"
 #include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/link.h"
 #include "stress/shared/servers/proxy.h"
@@ -239,6 +240,7 @@ struct nemesis {
     struct strike strike;
     struct maintenance maintenance;
     struct missing missing;
+    struct stall stall;
     redisContext *link;
     uint64_t link_dice;
     int deck[FAULT_COUNT];    /* how often each fault may still be chosen in this round */
@@ -1074,6 +1076,7 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
     nemesis->began = nemesis->began != 0 ? nemesis->began : now;
     look_after(nemesis);
     watch_fleet(nemesis, now);
+    stall_watch(&nemesis->stall, &nemesis->options, now);
     bool busy = nemesis_is_busy(nemesis, now);
     if (busy) {
         struct history history = {.began = nemesis->began};
@@ -1107,6 +1110,7 @@ void nemesis_count(const struct nemesis *nemesis, struct history *history)
 {
     history->lost_acquires = proxy_lost(&nemesis->proxy, PROXY_GRANT);
     history->lost_releases = proxy_lost(&nemesis->proxy, PROXY_RELEASE);
+    history->stall_state = nemesis->stall.worst;
 }
 
 static bool any_active(const struct nemesis *nemesis)

@@ -71,7 +71,7 @@ bool nemesis_is_busy(const struct nemesis *nemesis, int64_t now);
  * NULL: all goes as it should. */
 const char *nemesis_trouble(const struct nemesis *nemesis);
 
-/* Writes the numbers of lost replies into the history. */
+/* Writes the numbers of lost replies, and the state in a stall, into the history. */
 void nemesis_count(const struct nemesis *nemesis, struct history *history);
 
 /* Ends all faults, and returns when everybody runs again, the server answers and the proxy lets

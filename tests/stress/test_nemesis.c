@@ -6,6 +6,7 @@
 #include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/link.h"
 #include "stress/mutex/nemesis.h"
+#include "stress/mutex/stall.h"
 #include "stress/shared/servers/proxy.h"
 #include "stress/shared/workers/witness.h"
 #include "tests/servers/servers.h"
@@ -1631,6 +1632,31 @@ static void strike_fleet(struct fleet *fleet, const char *name, int fault)
     }
 }
 
+static void a_stall_is_explained_by_the_state_of_the_fleet(void **state)
+{
+    const int64_t second = 1000000;
+    struct fleet *fleet = &world.fleet;
+    struct work work = {.witness = witness_open(1, 1)};
+    const struct nemesis_options options = {.fleet = fleet, .work = &work, .processes = 1};
+    struct stall stall = {0};
+    char said[64];
+    (void)state;
+    assert_non_null(work.witness);
+    open_fleet(fleet);
+    assert_true(member_ask(fleet, &fleet->members[0], said, sizeof said, "REPLICAOF 127.0.0.1 %d",
+                           fleet->members[1].port));
+    stall_watch(&stall, &options, 1 * second);
+    stall_watch(&stall, &options, 9 * second);
+    assert_null(stall.worst);
+    stall_watch(&stall, &options, 30 * second);
+    member_kill(&fleet->members[0]);
+    atomic_store(&work.witness->acquired[0], 1);
+    stall_watch(&stall, &options, 31 * second);
+    stall_watch(&stall, &options, 45 * second);
+    assert_string_equal(stall.state, "the master did not reply");
+    assert_non_null(strstr(stall.worst, "named a replica as the master"));
+}
+
 static void a_fleet_is_struck_and_recovers(void **state)
 {
     struct fleet *fleet = &world.fleet;
@@ -1669,6 +1695,7 @@ int main(void)
         WITH_SERVER(a_seed_repeats_the_choices),
         WITH_SERVER(each_fault_comes_before_any_is_repeated),
         WITH_SERVER(an_exposed_holder_is_stopped_first),
+        WITH_SERVER(a_stall_is_explained_by_the_state_of_the_fleet),
         WITH_SERVER(a_fleet_is_struck_and_recovers),
         WITH_SERVER(a_server_that_refuses_is_trouble),
         WITH_SERVER(a_server_that_ends_is_trouble),

@@ -184,10 +184,12 @@ static void test_a_long_time_without_acquisitions_is_reported(void **state)
     (void)state;
     acquire_at(1, 9, 39);
     write_fault(FAULT_FAILOVER, -1, 7000000, 39000000);
+    paper.history.stall_state = "the master did not reply";
     assert_good();
     assert_written(verdict_say, "no violation; but nothing was acquired for 30.0 s\n");
     assert_written(verdict_print, "\nSTALLED, so that time proves nothing\n"
-                                  "  nothing was acquired from 9.0 s to 39.0 s\n");
+                                  "  nothing was acquired from 9.0 s to 39.0 s\n"
+                                  "  the master did not reply\n");
     assert_written(verdict_json, "\"longest_stall_us\": 30000000,");
 }
 

@@ -199,6 +199,7 @@ struct history {
     const uint64_t *fenced_ledger;
     uint64_t lost_acquires;             /* replies that the proxy has dropped or cut */
     uint64_t lost_releases;
+    const char *stall_state;            /* of the servers, in the longest stall; NULL = unknown */
 };
 
 #endif /* HISTORY_H */

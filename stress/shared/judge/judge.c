@@ -939,6 +939,7 @@ static void measure_stall(struct court *court)
         }
     }
     instants[count++] = court->history->ended;
+    verdict->stall_state = court->history->stall_state;
     qsort(instants, count, sizeof *instants, compare_spans);
     for (size_t i = 0; i < count; from = instants[i++]) {
         if (instants[i] - from > verdict->stall_to - verdict->stall_from) {

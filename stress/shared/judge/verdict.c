@@ -440,6 +440,9 @@ static void print_stall(FILE *out, const struct verdict *verdict)
                 "  nothing was acquired from %.1f s to %.1f s\n",
                 (double)(verdict->stall_from - verdict->began) / 1e6,
                 (double)(verdict->stall_to - verdict->began) / 1e6);
+        if (verdict->stall_state != NULL) {
+            fprintf(out, "  %s\n", verdict->stall_state);
+        }
     }
 }
 

@@ -153,6 +153,7 @@ struct verdict {
     int64_t longest_wait;       /* in there, of who stands in line                      */
     int64_t stall_from;         /* the longest time in which nothing was acquired       */
     int64_t stall_to;
+    const char *stall_state;    /* as in struct history                                 */
     struct spread gaps;         /* LEAVING to ENTERED of the next, who waited           */
     struct spread waits;        /* ASKED to ENTERED                                     */
 
