@@ -944,7 +944,7 @@ static void a_refused_call_beside_a_renewal_is_no_race(void **state)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options options = renewed(300, NULL);
+    dlock_options options = renewed(900, NULL);
     assert_yes(dlock_acquire(live->factory, &lock, "k", &options), &lock);
     for (int64_t end = now_ms() + 20000; stats_of(live->factory).renewed < 5;) {
         assert_true(now_ms() < end);

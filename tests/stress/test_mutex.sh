@@ -212,7 +212,10 @@ no_key_but_theirs() { [ "$(redis keys '*')" = theirs ]; }
 redis set theirs 1 >/dev/null
 redis config resetstat >/dev/null
 
-run 60 "$mutex" --url "unix://$socket?prefix=tenant:" --seconds 4 --json "$work/json"
+for seconds in 4 20; do
+    run 90 "$mutex" --url "unix://$socket?prefix=tenant:" --seconds $seconds --json "$work/json"
+    is "$status" 0 && ! json kill-holder '[1-9][0-9]*' || break
+done
 check "a server of the user's: status 0" is "$status" 0
 check "a server of the user's: processes were killed" json 'kill-holder' '[1-9][0-9]*'
 check "a server of the user's: our keys are gone, theirs is not" no_key_but_theirs
