@@ -96,6 +96,84 @@ static void test_a_kill_does_not_end_a_fault_of_the_proxy(void **state)
     assert_non_null(strstr(draw(), "width='640.0' height='22.0'"));
 }
 
+/* The width of the first red frame, in whole pixels. */
+static long frame_width(const char *picture)
+{
+    const char *frame = strstr(picture, "fill='none' stroke='#d00000' stroke-width='3'");
+    assert_non_null(frame);
+    while (*frame != '<') {
+        frame--;
+    }
+    return strtol(strstr(frame, "width='") + strlen("width='"), NULL, 10);
+}
+
+static void test_a_short_overlap_within_a_long_hold_is_wide_enough_to_see(void **state)
+{
+    (void)state;
+    for (int64_t length = 1; length <= 10000; length *= 10) {
+        clear(2, 1);
+        enter(0, 0, 10, 20, 500000, 1);
+        leave(0, 0, 800000, 800005, DLOCK_LOST);
+        hold(1, 30000, 37000, 37000 + length, 2);
+        assert_in_range(frame_width(draw()), 120, 640);
+    }
+}
+
+/* Process 0 learns at 5 ms that it has lost its lock. Process 1 gets the lock at 9 ms. */
+static void write_lost_lock(void)
+{
+    clear(4, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    leave(0, 0, 4000, 5000, DLOCK_LOST);
+    hold(1, 8000, 9000, 9500, 2);
+}
+
+static void test_a_lost_lock_is_shown_with_its_lease_its_release_and_the_next_holder(void **state)
+{
+    (void)state;
+    write_lost_lock();
+    const char *picture = draw();
+    assert_non_null(strstr(picture, "The first violation: a lock was lost during its lease"));
+    assert_non_null(strstr(picture, ">the release returned LOST, with 15.0 ms of the lease left<"));
+    assert_non_null(strstr(picture, ">process 1 acquired the lock during that lease<"));
+    assert_non_null(strstr(picture, ">process 1<"));
+    assert_true(lease_width(picture) > 320);
+    assert_null(strstr(picture, "dead holder"));
+}
+
+static void test_a_holder_after_the_lost_lease_is_not_named(void **state)
+{
+    (void)state;
+    clear(2, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    leave(0, 0, 18000, 19000, DLOCK_LOST);
+    hold(1, 19000, 21000, 22000, 2);
+    assert_null(strstr(draw(), "acquired the lock during"));
+}
+
+static void test_two_holders_are_shown_rather_than_an_earlier_lost_lock(void **state)
+{
+    (void)state;
+    write_lost_lock();
+    hold(2, 50000, 50010, 52000, 3);
+    hold(3, 50000, 51000, 53000, 4);
+    assert_non_null(strstr(draw(), "A later violation: two processes held"));
+}
+
+/* The release of process 0 returns OK long after its lease, so the judge counts an overlap. */
+static void test_an_overlap_of_two_valid_leases_is_preferred(void **state)
+{
+    (void)state;
+    clear(4, 1);
+    hold(0, 10, 20, 40000, 1);
+    hold(1, 30000, 30010, 31000, 2);
+    assert_non_null(strstr(draw(), ">the later release of process 0 returned OK, so it still"));
+    hold(2, 50000, 50010, 52000, 3);
+    hold(3, 50000, 51000, 53000, 4);
+    assert_non_null(strstr(draw(), "at 0.051 s, key 0, processes 2 and 3"));
+    assert_null(strstr(draw(), "returned OK"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -104,6 +182,11 @@ int main(void)
         cmocka_unit_test(test_a_long_run_shows_the_whole_lease_of_a_dead_holder),
         cmocka_unit_test(test_a_long_run_shows_a_fault_of_one_process),
         cmocka_unit_test(test_a_kill_does_not_end_a_fault_of_the_proxy),
+        cmocka_unit_test(test_a_short_overlap_within_a_long_hold_is_wide_enough_to_see),
+        cmocka_unit_test(test_a_lost_lock_is_shown_with_its_lease_its_release_and_the_next_holder),
+        cmocka_unit_test(test_a_holder_after_the_lost_lease_is_not_named),
+        cmocka_unit_test(test_two_holders_are_shown_rather_than_an_earlier_lost_lock),
+        cmocka_unit_test(test_an_overlap_of_two_valid_leases_is_preferred),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -312,8 +312,8 @@ static void test_the_close_up_of_a_lost_lock_shows_who_else_held_it(void **state
     hold(1, 900, 1002, 1100, 2);
     hold(2, 900, 9000, 9100, 3);
     char *text = drawn();
-    assert_int_equal(occurrences(text, ">process "), 2);
     assert_non_null(strstr(text, ">process 1<"));
+    assert_null(strstr(text, ">process 2<"));
     free(text);
 }
 

@@ -53,6 +53,17 @@ struct panel {
     char why[200];
 };
 
+struct lease {
+    int64_t entered;
+    int64_t until;
+};
+
+/* What explains a lock that was lost during its lease. All 0 in other pictures. */
+struct lost_lock {
+    struct lease lease;
+    struct bar next;   /* the next hold of another process during that lease; all 0 = none */
+};
+
 struct painter {
     const struct history *history;
     const struct verdict *verdict;
@@ -63,6 +74,7 @@ struct painter {
     int panel_count;
     const struct panel *panel; /* that is being painted       */
     bool close_up;             /* one event, in the only panel */
+    struct lost_lock lost;
     int key;                   /* the only one that is shown; -1 = all */
     int *row_of;               /* each process's; -1 = it is not shown */
     int rows;
@@ -101,6 +113,12 @@ static inline bool in_panel(const struct panel *panel, int64_t from, int64_t to)
     return from <= panel->to && to >= panel->from;
 }
 
+/* The kind of an excused finding is the one that it would have had. */
+static inline int plain_kind(const struct finding *event)
+{
+    return event->kind == FINDING_EXCUSED ? event->excused : event->kind;
+}
+
 /* picture_events.c */
 bool is_kill(const struct fault_note *note);
 int64_t fault_end(const struct painter *painter, const struct fault_note *note);
@@ -114,6 +132,7 @@ bool same_event(const struct finding *a, const struct finding *b);
 struct finding fault_event(const struct painter *painter, const struct fault_note *note);
 
 /* picture_bars.c */
+struct lease lease_at(const struct painter *painter, int process, int64_t at);
 void collect(struct painter *painter);
 void paint_bars(struct painter *painter, int kind, int colour);
 

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+static const char dead_lease[] = "remaining lease of a dead holder";
+
 static void paint_legend(struct painter *painter)
 {
     double x = LEFT;
@@ -38,8 +40,8 @@ static void paint_legend(struct painter *painter)
         {"<rect width='22' height='11' fill='#0072b2'/>", "holding", 88},
         {"<path d='M0 5.5h22' stroke='#0072b2' stroke-width='11' stroke-dasharray='3 2'/>",
          "still working after its lease", 200},
-        {"<rect y='-2' width='22' height='15' fill='#0072b2' fill-opacity='0.35'/>",
-         "remaining lease of a dead holder", 230},
+        {"<rect y='-2' width='22' height='15' fill='#0072b2' fill-opacity='0.35'/>", dead_lease,
+         230},
         {"<rect y='-2' width='22' height='15' fill='#000' fill-opacity='0.25'/>",
          "fault in one process", 160},
         {"<rect y='-2' width='22' height='15' fill='#000' fill-opacity='0.08'/>", "fault for all",
@@ -50,8 +52,9 @@ static void paint_legend(struct painter *painter)
         {"<path d='M11 12l-7 -12h14z' fill='" INK "'/>", "the event in the title", 130},
     };
     for (size_t i = 0; i < sizeof entries / sizeof *entries; i++) {
+        bool is_alive = painter->lost.lease.until > 0 && entries[i].text == dead_lease;
         fprintf(out, "<g transform='translate(%.1f %.1f)'>%s<text x='27' y='10'>%s</text></g>\n", x,
-                y, entries[i].shape, entries[i].text);
+                y, entries[i].shape, is_alive ? "remaining lease" : entries[i].text);
         x += entries[i].room;
     }
     painter->y = y + 30;
@@ -115,7 +118,9 @@ static void write_head(FILE *file, const struct painter *painter)
     for (int i = 0; i < painter->panel_count; i++) {
         shown += painter->panels[i].to - painter->panels[i].from;
     }
-    if (shown < verdict->lasted) {
+    if (shown < verdict->lasted && shown < 10000) {
+        snprintf(part, sizeof part, ", of which %.3f ms are shown", (double)shown / 1e3);
+    } else if (shown < verdict->lasted) {
         snprintf(part, sizeof part, ", of which %.3f s are shown", (double)shown / 1e6);
     }
     fprintf(file,

@@ -69,11 +69,36 @@ static void collect_process(struct painter *painter, int process)
     end_doing(painter, process, &doing, painter->history->ended);
 }
 
+/* The lease of the hold that this process had asked for by that time, with all its renewals. */
+struct lease lease_at(const struct painter *painter, int process, int64_t at)
+{
+    const struct tape *tape = &painter->history->tapes[process];
+    uint32_t count = atomic_load_explicit(&tape->count, memory_order_acquire);
+    struct lease lease = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        const struct note *note = &tape->notes[i];
+        if (note->kind == NOTE_ASKED && note->at > at) {
+            break;
+        }
+        if (note->kind == NOTE_ENTERED) {
+            lease = (struct lease){note->at, note->until};
+        } else if (note->kind == NOTE_RENEWED && note->until > lease.until) {
+            lease.until = note->until;
+        }
+    }
+    return lease;
+}
+
 void collect(struct painter *painter)
 {
+    const struct finding *event = &painter->panel->event;
     painter->bar_count = 0;
     for (int process = 0; process < painter->history->processes; process++) {
         collect_process(painter, process);
+    }
+    if (painter->lost.lease.until > 0 && event->kind != NOTHING) {
+        add_bar(painter, BAR_LEASE, event->process, event->key, event->from,
+                painter->lost.lease.until);
     }
 }
 

@@ -3,6 +3,11 @@
 
 #include <stdlib.h>
 
+enum {
+    OVERLAP_REACH = 2,       /* shown on each side of an overlap, in lengths of the overlap */
+    NEXT_HOLDER_REACH = 20   /* searched after a lost lock, in lengths of its hold          */
+};
+
 /* How many bars this part has. */
 static size_t bars_between(struct painter *painter, int64_t from, int64_t to)
 {
@@ -179,6 +184,34 @@ static void choose_rows(struct painter *painter, const struct panel *panel)
     painter->row = painter->rows <= COLOURS ? CLOSE_UP_ROW : painter->row;
 }
 
+/* Widens the panel to the next holder, unless the lost hold would then be too small to see. */
+static void include_next_holder(struct painter *painter, struct panel *panel)
+{
+    struct lost_lock *lost = &painter->lost;
+    int64_t reach = panel->event.to + NEXT_HOLDER_REACH * (panel->event.to - lost->lease.entered);
+    reach = reach < lost->lease.until ? reach : lost->lease.until;
+    size_t count = bars_between(painter, lost->lease.entered, reach);
+    for (size_t i = 0; i < count && i < BARS_MAX; i++) {
+        const struct bar *bar = &painter->bars[i];
+        if (bar->kind == BAR_HOLD && bar->process != panel->event.process &&
+            bar->from >= lost->lease.entered &&
+            (lost->next.to == 0 || bar->from < lost->next.from)) {
+            lost->next = *bar;
+        }
+    }
+    int64_t to = lost->next.to < reach ? lost->next.to : reach;
+    panel->to = to > panel->to ? to : panel->to;
+}
+
+/* A stopped holder can hold its lock a thousand times longer than the overlap lasts. */
+static void zoom_to_overlap(struct panel *panel)
+{
+    const struct finding *event = &panel->event;
+    int64_t reach = OVERLAP_REACH * (event->to - event->from);
+    panel->from = panel->from > event->from - reach ? panel->from : event->from - reach;
+    panel->to = panel->to < event->to + reach ? panel->to : event->to + reach;
+}
+
 /* The only panel: the holds that this event is about, and a little before and after them. */
 void show_close_up(struct painter *painter, const struct finding *event)
 {
@@ -199,16 +232,39 @@ void show_close_up(struct painter *painter, const struct finding *event)
     if (panel->from == panel->to) {
         panel->from -= history->expiry_ms * 1000;
     }
+    int kind = plain_kind(event);
+    bool overlaps =
+        event->to > event->from &&
+        (kind == FINDING_OVERLAP || kind == FINDING_SEAT_TWICE || kind == FINDING_SPLIT_FENCE);
+    if (overlaps) {
+        zoom_to_overlap(panel);
+    } else if (kind == FINDING_GONE) {
+        painter->lost.lease = lease_at(painter, event->process, event->from);
+        include_next_holder(painter, panel);
+    }
     choose_rows(painter, panel);
-    int64_t margin = (panel->to - panel->from) / 4 + CLOSE_UP_MIN_US;
+    int64_t margin = (panel->to - panel->from) / 4 + (overlaps ? 1 : CLOSE_UP_MIN_US);
     panel->from = panel->from - margin > history->began ? panel->from - margin : history->began;
     panel->to += margin;
+}
+
+/* Two holders at once are the easiest violation to see, above all if both leases are valid. */
+static struct finding clearest_violation(const struct painter *painter)
+{
+    uint64_t count = painter->verdict->found[FINDING_OVERLAP];
+    for (uint64_t i = 0; i < count && i < VERDICT_EXAMPLES; i++) {
+        const struct finding *overlap = &painter->verdict->examples[FINDING_OVERLAP][i];
+        if (lease_at(painter, overlap->process, overlap->from).until > overlap->from) {
+            return within_run(painter, overlap);
+        }
+    }
+    return first_finding(painter, count > 0 ? FINDING_OVERLAP : NOTHING);
 }
 
 /* What the reader has come for: a violation, or else what a change of the servers has caused. */
 struct finding main_event(const struct painter *painter)
 {
-    struct finding event = first_finding(painter, NOTHING);
+    struct finding event = clearest_violation(painter);
     struct finding excused = first_finding(painter, FINDING_EXCUSED);
     event = event.kind != NOTHING ? event : worst_idle(painter);
     return event.kind == NOTHING && excused.change > 0 ? excused : event;

@@ -67,14 +67,28 @@ const char *event_text(const struct finding *event)
                                                        : finding_means(event->kind);
 }
 
+static bool is_first_violation(const struct painter *painter, const struct finding *event)
+{
+    const struct verdict *verdict = painter->verdict;
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        if (finding_bad(kind) && verdict->found[kind] > 0 &&
+            finding_instant(&verdict->examples[kind][0]) < finding_instant(event)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void name_event(const struct painter *painter, const struct finding *event, char *text, size_t size)
 {
     char who[60] = "";
     char which[30] = "";
+    const char *first =
+        is_first_violation(painter, event) ? "The first violation" : "A later violation";
     const char *what = event->kind == A_FAULT ? (event->change > 0 ? "On your servers" : "A fault")
                        : event->kind == FINDING_EXCUSED ? "Not a violation (the server lost a lock)"
                        : event->kind == IDLE            ? "The worst violation"
-                       : is_violation(event)            ? "The first violation"
+                       : is_violation(event)            ? first
                                              : "Not a violation (no lock can prevent it)";
     if (event->other >= 0) {
         snprintf(who, sizeof who, ", processes %d and %d", event->process, event->other);

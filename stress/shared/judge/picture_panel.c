@@ -6,7 +6,7 @@
 
 /* ------------------------------------------------------------------------------------- labels */
 
-enum { NAMED, FAULTY };
+enum { NAMED, DETAIL, FAULTY };
 
 /* What is said above the rows. Each label takes the first lane in which it does not touch another;
  * those that find none are counted. */
@@ -111,8 +111,9 @@ static void paint_label(struct painter *painter, const struct label *label, doub
 {
     bool named = label->rank == NAMED;
     const char *red = event_ink(&painter->panel->event);
-    const char *fill = label->rank != FAULTY ? red : label->upon ? "#ddd" : "#999";
-    const char *ink = label->rank == FAULTY ? "#333" : label->upon ? "#fff" : red;
+    const char *plain = label->upon ? "#ddd" : label->rank == DETAIL ? colours[0] : "#999";
+    const char *fill = named ? red : plain;
+    const char *ink = !named ? "#333" : label->upon ? "#fff" : red;
     fprintf(painter->out,
             "<rect x='%.1f' y='%.1f' width='%.1f' height='%d' fill='%s'/>"
             "<text x='%.1f' y='%.1f' fill='%s'%s%s>%s</text>\n",
@@ -139,11 +140,45 @@ static void paint_labels(struct painter *painter, const struct labels *labels)
     }
 }
 
+/* Without these words, a lost lock looks like any other hold. */
+static void explain_lost_lock(struct painter *painter, struct labels *labels)
+{
+    const struct finding *event = &painter->panel->event;
+    const struct lost_lock *lost = &painter->lost;
+    char text[sizeof labels->list->text];
+    snprintf(text, sizeof text, "the release returned LOST, with %.1f ms of the lease left",
+             (double)(lost->lease.until - event->to) / 1000);
+    add_label(painter, labels, event->from, event->to, text, -1, DETAIL);
+    if (lost->next.to > 0) {
+        snprintf(text, sizeof text, "process %d acquired the lock during that lease",
+                 lost->next.process);
+        add_label(painter, labels, lost->next.from, lost->next.to, text, -1, DETAIL);
+    }
+}
+
+/* Work after a lease is no violation, unless the release then says that the lock was still held. */
+static void explain_late_overlap(struct painter *painter, struct labels *labels)
+{
+    const struct finding *event = &painter->panel->event;
+    char text[sizeof labels->list->text];
+    if (lease_at(painter, event->process, event->from).until <= event->from) {
+        snprintf(text, sizeof text,
+                 "the later release of process %d returned OK, so it still held the lock",
+                 event->process);
+        add_label(painter, labels, event->from, event->to, text, -1, DETAIL);
+    }
+}
+
 static void collect_labels(struct painter *painter, struct labels *labels)
 {
     const struct finding *event = &painter->panel->event;
     if (event->kind != NOTHING) {
         add_label(painter, labels, event->from, event->to, event_text(event), -1, NAMED);
+    }
+    if (painter->lost.lease.until > 0) {
+        explain_lost_lock(painter, labels);
+    } else if (plain_kind(event) == FINDING_OVERLAP) {
+        explain_late_overlap(painter, labels);
     }
     for (uint32_t i = 0; i < fault_count(painter); i++) {
         struct finding fault = fault_event(painter, &painter->history->faults->notes[i]);
