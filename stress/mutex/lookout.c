@@ -48,7 +48,8 @@ static const char beat_script[] = "local old = redis.call('GET', KEYS[1]) "
 struct sighting {
     struct change change;
     struct fault_note note;
-    int64_t promoted_at;   /* of a planned Sentinel failover; else 0 */
+    int64_t promoted_at;   /* of a planned Sentinel failover; else 0   */
+    bool agreed;           /* all sentinels have named the new master  */
 };
 
 /* In memory that the parent shares. It reads the sightings after the process has ended. */
@@ -191,8 +192,8 @@ static struct sighting judge_failover(struct post *post, int64_t kept)
         return sighting_of(CHANGE_FAILOVER, FAULT_FLUSHALL, post->beat_at);
     }
     if (warned) {
-        enum plan plan = plan_measured(kept < news.warning.at, news.named_at - news.warning.at);
-        seen.note.plan = plan == PLAN_KEPT && news.warning.may_be_missed ? PLAN_UNWARNED : plan;
+        enum plan plan = news.warning.may_be_missed ? PLAN_UNWARNED : PLAN_KEPT;
+        seen.note.plan = kept < news.warning.at ? PLAN_LAGGED : plan;   /* prolong() times it */
         seen.note.from = news.warning.at;
         seen.promoted_at = news.named_at;
         return seen;
@@ -257,11 +258,16 @@ static void prolong(struct post *post)
 {
     int needed = post->lookout->replicas;
     struct sighting *open = post->open;
-    if (sentinels_news(&sentinels).agreed &&
-        (needed == 0 || confirming_replicas(post, needed, CONFIRM_MS) >= needed)) {
+    struct news news = sentinels_news(&sentinels);
+    int64_t took_us = news_spread_until(&news, now_us()) - open->note.from;
+    if (news.agreed && (needed == 0 || confirming_replicas(post, needed, CONFIRM_MS) >= needed)) {
         post->open = NULL;
     }
     (void)pthread_mutex_lock(&sightings_mutex);
+    if (open->promoted_at != 0 && !open->agreed) {
+        open->note.plan = plan_timed(open->note.plan, took_us);
+        open->agreed = news.agreed;
+    }
     int64_t to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
     open->note.to = to > open->note.to ? to : open->note.to;
     (void)pthread_mutex_unlock(&sightings_mutex);

@@ -6,7 +6,7 @@
 
 enum {
     STEP_MS = 100,
-    WATCH_MS = 20,           /* between two steps while the promotion is timed                 */
+    WATCH_MS = 20,           /* between two steps while a failover is timed                    */
     PREPARE_MS = 300,        /* lets a process begin a long hold before the failover           */
     RECONNECT_MS = 10000,    /* dlock needs up to 6 s to reconnect to a restarted sentinel     */
     STOP_LEASES = 3,         /* no process is stopped for longer                               */
@@ -82,6 +82,18 @@ static void plan_for_cluster(struct maintenance *maintenance, bool rolling)
 
 /* ------------------------------------------------------------------------------------ the notes */
 
+static void time_failover(struct maintenance *maintenance)
+{
+    struct fault_note *note = &maintenance->failover;
+    note->plan = plan_timed(note->plan, now_us() - note->from);
+}
+
+/* The clock of a Sentinel failover runs until the other sentinels know the new master, too. */
+static bool is_spreading(const struct maintenance *maintenance)
+{
+    return maintenance->stage == STAGE_AGREEING && maintenance->options->fleet != NULL;
+}
+
 static void note_failover(struct maintenance *maintenance)
 {
     if (maintenance->failover.from != 0) {
@@ -93,6 +105,9 @@ static void note_failover(struct maintenance *maintenance)
 
 static void finish(struct maintenance *maintenance)
 {
+    if (is_spreading(maintenance)) {
+        time_failover(maintenance);
+    }
     note_failover(maintenance);
     if (maintenance->whole.fault == FAULT_ROLLING_RESTART && maintenance->task_count > 0) {
         maintenance->whole.to = now_us();
@@ -288,7 +303,7 @@ static void watch(struct maintenance *maintenance)
     enum promotion promotion = maintenance->options->fleet != NULL ? watch_sentinel(maintenance)
                                                                    : watch_cluster(maintenance);
     if (promotion != PROMOTION_AWAITED) {
-        note->plan = plan_measured(note->plan == PLAN_LAGGED, now_us() - note->from);
+        time_failover(maintenance);
         note->unfinished = promotion == PROMOTION_ABORTED;
         maintenance->done += promotion == PROMOTION_DONE;
         enter(maintenance, STAGE_AGREEING);
@@ -301,6 +316,9 @@ static void agree(struct maintenance *maintenance)
     const struct nemesis_options *options = maintenance->options;
     if (options->fleet != NULL ? fleet_master(options->fleet) == maintenance->master
                                : nodes_settle(options->nodes, 0)) {
+        if (is_spreading(maintenance)) {
+            time_failover(maintenance);
+        }
         if (!options->replicated) {
             note_failover(maintenance);
         }
@@ -379,7 +397,8 @@ bool maintenance_step(struct maintenance *maintenance, bool hurry)
 
 int64_t maintenance_rest_us(const struct maintenance *maintenance)
 {
-    return (maintenance->stage == STAGE_PROMOTING ? WATCH_MS : STEP_MS) * INT64_C(1000);
+    bool is_timed = maintenance->stage == STAGE_PROMOTING || is_spreading(maintenance);
+    return (is_timed ? WATCH_MS : STEP_MS) * INT64_C(1000);
 }
 
 bool maintenance_forbids_kills(const struct maintenance *maintenance)

@@ -115,24 +115,34 @@ static void await_warning(struct ear *ear)
 }
 
 /* Only a sentinel that changes its mind brings news. One that repeats itself may be outdated. */
+void sentinels_note_master(struct sentinels *sentinels, int nth, const char *master, int64_t now)
+{
+    struct listener *listener = &sentinels->listeners[nth];
+    struct news *news = &sentinels->news;
+    (void)pthread_mutex_lock(&sentinels->mutex);
+    listener->replies = master != NULL;
+    if (listener->replies) {
+        bool switched = listener->master[0] != '\0' && strcmp(master, listener->master) != 0;
+        if (news->master[0] == '\0' || (switched && strcmp(master, news->master) != 0)) {
+            (void)snprintf(news->master, sizeof news->master, "%s", master);
+            news->named_at = now;
+        }
+        news->spread_at = switched ? now : news->spread_at;
+        (void)snprintf(listener->master, sizeof listener->master, "%s", master);
+    }
+    (void)pthread_mutex_unlock(&sentinels->mutex);
+}
+
 static void ask_for_master(struct ear *ear, bool first)
 {
-    struct listener *listener = ear->listener;
-    struct sentinels *all = listener->all;
+    struct sentinels *all = ear->listener->all;
     char master[LINK_ADDRESS_MAX];
     redisReply *reply =
         guest_ask(&ear->commands, "SENTINEL GET-MASTER-ADDR-BY-NAME %s", all->setup.master);
     (void)snprintf(master, sizeof master, "%s:%s", text_at(reply, 0), text_at(reply, 1));
+    sentinels_note_master(all, (int)(ear->listener - all->listeners),
+                          text_at(reply, 1)[0] != '\0' ? master : NULL, now_us());
     (void)pthread_mutex_lock(&all->mutex);
-    listener->replies = text_at(reply, 1)[0] != '\0';
-    if (listener->replies) {
-        bool switched = listener->master[0] != '\0' && strcmp(master, listener->master) != 0;
-        if (all->news.master[0] == '\0' || (switched && strcmp(master, all->news.master) != 0)) {
-            memcpy(all->news.master, master, sizeof master);
-            all->news.named_at = now_us();
-        }
-        memcpy(listener->master, master, sizeof master);
-    }
     all->news.refused = all->news.refused || ear->refused;
     all->news.tried += first;
     (void)pthread_mutex_unlock(&all->mutex);
@@ -176,6 +186,11 @@ struct news sentinels_news(struct sentinels *sentinels)
     }
     (void)pthread_mutex_unlock(&sentinels->mutex);
     return news;
+}
+
+int64_t news_spread_until(const struct news *news, int64_t now)
+{
+    return news->agreed ? news->spread_at : now;
 }
 
 /* -------------------------------------------------------------------------------------- cluster */

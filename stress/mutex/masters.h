@@ -18,7 +18,8 @@ struct warning {
 
 struct news {
     char master[LINK_ADDRESS_MAX];   /* the latest that a sentinel has switched to; "" = none */
-    int64_t named_at;
+    int64_t named_at;                /* when the first sentinel switched to it                */
+    int64_t spread_at;               /* when the latest sentinel did                          */
     struct warning warning;          /* the latest                                            */
     bool agreed;                     /* each sentinel that replies names this master          */
     bool refused;                    /* a sentinel does not let us hear its warnings          */
@@ -43,7 +44,13 @@ struct sentinels {
 bool sentinels_listen(struct sentinels *sentinels, const char *url,
                       _Atomic int64_t *no_kills_until);
 
+/* The nth sentinel names this master; NULL: it does not reply. */
+void sentinels_note_master(struct sentinels *sentinels, int nth, const char *master, int64_t now);
+
 struct news sentinels_news(struct sentinels *sentinels);
+
+/* When the sentinels agreed on the master; `now` if they still disagree. */
+int64_t news_spread_until(const struct news *news, int64_t now);
 
 /* One slot of a cluster. */
 struct shard {

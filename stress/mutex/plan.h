@@ -10,11 +10,12 @@ enum {
     PLAN_TOLD_MS = 500      /* after the sentinels agree, every process knows the new master */
 };
 
-/* `lagged`: the new master may lack a write from before the sentinel's warning. `took_us`: from the
- * warning to the promotion. */
-static inline enum plan plan_measured(bool lagged, int64_t took_us)
+/* `plan` is what has been measured so far. `took_us` runs from the warning until every sentinel
+ * that replies names the new master, or until now if they still disagree. After its pause, a
+ * process that reaches only outdated sentinels uses the old master again. */
+static inline enum plan plan_timed(enum plan plan, int64_t took_us)
 {
-    return took_us >= PLAN_PAUSE_MS * INT64_C(1000) ? PLAN_SLOW : lagged ? PLAN_LAGGED : PLAN_KEPT;
+    return took_us >= PLAN_PAUSE_MS * INT64_C(1000) ? PLAN_SLOW : plan;
 }
 
 #endif /* PLAN_H */

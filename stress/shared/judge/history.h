@@ -112,7 +112,7 @@ enum fault {
     X(NONE, "unplanned", "not planned, or not announced") \
     X(KEPT, "planned", "planned, and within the conditions for keeping every lock") \
     X(LAGGED, "lagged", "planned, but replication may have lagged behind the warning") \
-    X(SLOW, "slow", "planned, but the promotion took 2 s or more") \
+    X(SLOW, "slow", "planned, but the sentinels took 2 s or more to agree on the new master") \
     X(UNWARNED, "unwarned", "planned, but a process was just connecting, and may not be warned")
 
 #define PLAN(name, text, means) PLAN_##name,
