@@ -24,7 +24,6 @@ enum {
     CONFIRM_MS = 250,        /* as long as dlock waits for the replicas by default            */
     COUNT_MS = 1000,
     ABORTED_MS = 10000,      /* a warning without a new master                                */
-    CONNECTING_MS = 100,     /* after its first reply, a process may still be subscribing     */
     END_MS = 3000,
     TICK_MS = 5,
     WHY_MAX = 256
@@ -580,31 +579,20 @@ struct lookout *lookout_open(const struct work *work, bool flushes, bool (*is_in
     return lookout;
 }
 
-/* Was a process connecting at some time between these two? It is from its birth until it has the
- * first reply, which gives the note after its first NOTE_ASKED. */
-static bool was_connecting(const struct tape *tape, int64_t from, int64_t to)
-{
-    uint32_t count = atomic_load(&tape->count);
-    for (uint32_t first = 0; first + 1 < count; first++) {
-        const struct note *death = first > 0 ? &tape->notes[first - 1] : NULL;
-        if ((death == NULL || (death->kind == NOTE_DIED && death->at <= to)) &&
-            tape->notes[first + 1].at + CONNECTING_MS * INT64_C(1000) >= from) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The test's own failovers wait until every process is connected. The user's cannot. */
-static enum plan final_plan(const struct work *work, const struct sighting *seen)
+static void excuse_keys_at_risk(const struct work *work, struct sighting *seen)
 {
-    for (int i = 0; seen->note.plan == PLAN_KEPT && seen->promoted_at != 0 && i < work->processes;
-         i++) {
-        if (was_connecting(&work->witness->tapes[i], seen->note.from, seen->promoted_at)) {
-            return PLAN_UNWARNED;
-        }
+    uint64_t keys = 0;
+    if (seen->note.plan != PLAN_KEPT || seen->promoted_at == 0) {
+        return;
     }
-    return seen->note.plan;
+    for (int i = 0; i < work->processes; i++) {
+        keys |= plan_keys_at_risk(&work->witness->tapes[i], seen->note.from, seen->promoted_at);
+    }
+    if (keys != 0) {
+        seen->note.plan = PLAN_UNWARNED;
+        seen->note.spared = ~keys;
+    }
 }
 
 static int compare_sightings(const void *left, const void *right)
@@ -638,7 +626,7 @@ void lookout_close(struct lookout *lookout, struct fault_tape *tape, struct sigh
     for (int i = 0; i < lookout->count; i++) {
         struct sighting *seen = &lookout->sightings[i];
         seen->note.change = i + 1;
-        seen->note.plan = final_plan(lookout->work, seen);
+        excuse_keys_at_risk(lookout->work, seen);
         sightings->changes[i] = seen->change;
         sightings->several_masters =
             sightings->several_masters || seen->change.kind == CHANGE_FAILOVER;

@@ -18,4 +18,11 @@ static inline enum plan plan_timed(enum plan plan, int64_t took_us)
     return took_us >= PLAN_PAUSE_MS * INT64_C(1000) ? PLAN_SLOW : plan;
 }
 
+/* A process that is connecting between the warning and the promotion may miss the warning, and
+ * write to the old master. Returns the keys that it used meanwhile: bit k for key k.
+ *
+ * The process itself need not be the one that suffers. For example, its release on the old master
+ * hands the lock to a waiter there. */
+uint64_t plan_keys_at_risk(const struct tape *tape, int64_t warned_at, int64_t promoted_at);
+
 #endif /* PLAN_H */

@@ -113,7 +113,9 @@ enum fault {
     X(KEPT, "planned", "planned, and within the conditions for keeping every lock") \
     X(LAGGED, "lagged", "planned, but replication may have lagged behind the warning") \
     X(SLOW, "slow", "planned, but the sentinels took 2 s or more to agree on the new master") \
-    X(UNWARNED, "unwarned", "planned, but a process was just connecting, and may not be warned")
+    X(UNWARNED, "unwarned", \
+      "planned, but a process was still connecting and may have missed the sentinel's " \
+      "announcement")
 
 #define PLAN(name, text, means) PLAN_##name,
 enum plan { PLANS(PLAN) PLAN_COUNT };
@@ -151,7 +153,7 @@ struct fault_note {
     int32_t process;   /* whom it struck; -1 = the server, or everybody */
     enum plan plan;    /* FAILOVER */
     bool unfinished;   /* it was aborted or cut short: it disturbs, but is not counted */
-    uint64_t spared;   /* bit k: key k is on another master, and cannot have been lost */
+    uint64_t spared;   /* bit k: key k cannot have been lost, as on another master */
     int change;        /* 0 = injected; else observed, and its place in history.changes, from 1.
                           `fault` is then the fault with the same effect. */
 };

@@ -69,9 +69,10 @@ static void paint_changes(struct painter *painter)
         verdict_name_change(verdict, i, name);
         verdict_weigh_change(verdict, i, weight);
         fprintf(painter->out,
-                "<text x='%d' y='%.1f'><tspan font-weight='bold'>Event %d, %s</tspan>; %s</text>\n",
-                LEFT, painter->y + 10, i + 1, name, weight);
-        painter->y += LANE + (i + 1 == verdict->change_count ? LANE : 0);
+                "<text x='%d' y='%.1f' font-weight='bold'>Event %d, %s</text>\n"
+                "<text x='%d' y='%.1f'>%s</text>\n",
+                LEFT, painter->y + 10, i + 1, name, LEFT + 20, painter->y + 10 + LANE, weight);
+        painter->y += 2 * LANE + (i + 1 == verdict->change_count ? LANE : 0);
     }
 }
 

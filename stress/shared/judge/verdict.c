@@ -1,6 +1,7 @@
 #include "stress/shared/judge/verdict.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "dlock.h"
 
@@ -356,6 +357,22 @@ static const char *why_it_excuses_nothing(const struct judged_change *judged)
     }
 }
 
+/* Appends a remark if a process that was connecting has used only some of the keys. */
+static void name_keys_at_risk(const struct verdict *verdict, const struct fault_note *note,
+                              char text[VERDICT_LINE_MAX])
+{
+    size_t length = strlen(text);
+    int count = 0;
+    for (int key = 0; note->plan == PLAN_UNWARNED && key < verdict->keys; key++) {
+        count += (note->spared >> key & 1) == 0;
+    }
+    if (count > 0 && count < verdict->keys) {
+        snprintf(text + length, VERDICT_LINE_MAX - length,
+                 "; only the keys that this process used can be excused: %d of %d", count,
+                 verdict->keys);
+    }
+}
+
 void verdict_weigh_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX])
 {
     const struct judged_change *judged = &verdict->changes[index];
@@ -368,8 +385,19 @@ void verdict_weigh_change(const struct verdict *verdict, int index, char text[VE
         snprintf(text, VERDICT_LINE_MAX, "explains %" PRIu64 " finding%s: %s", count,
                  count == 1 ? "" : "s",
                  planned ? plan_means[judged->note.plan] : "it can lose locks");
+        name_keys_at_risk(verdict, &judged->note, text);
     } else {
         snprintf(text, VERDICT_LINE_MAX, "excuses nothing: %s", why_it_excuses_nothing(judged));
+    }
+}
+
+/* Each part between semicolons gets a line of its own. */
+static void print_clauses(FILE *out, const char *text)
+{
+    while (*text != '\0') {
+        size_t length = strcspn(text, ";");
+        fprintf(out, "    %.*s\n", (int)length, text);
+        text += length + strspn(text + length, "; ");
     }
 }
 
@@ -382,7 +410,7 @@ static void print_changes(FILE *out, const struct verdict *verdict)
         verdict_name_change(verdict, i, text);
         fprintf(out, "  %s\n", text);
         verdict_weigh_change(verdict, i, text);
-        fprintf(out, "    %s\n", text);
+        print_clauses(out, text);
         for (int kind = 0; kind < FINDING_COUNT; kind++) {
             uint32_t count = verdict->changes[i].explains[kind];
             if (count > 0) {
