@@ -179,6 +179,22 @@ static void assert_not_written(void (*writes)(FILE *out, const struct verdict *v
     free(text);
 }
 
+static void test_a_planned_failover_warns_of_leases_that_are_shorter_than_its_pause(void **state)
+{
+    (void)state;
+    for (int observed = 0; observed < 2; observed++) {
+        struct fault_note *note = overlap_after(CHANGE_PLANNED, FAULT_FAILOVER);
+        note->plan = PLAN_KEPT;
+        note->change = observed;
+        judged();
+        assert_written(verdict_print, " leases of 20 ms may expire while dlock pauses");
+        assert_written(verdict_print, " use --expiry-ms 4000\n");
+        paper.history.expiry_ms = 4000;
+        judged();
+        assert_not_written(verdict_print, "may expire");
+    }
+}
+
 /* A run of 40 s with three acquisitions, at these seconds. */
 static void acquire_at(int64_t first, int64_t second, int64_t third)
 {
@@ -462,6 +478,7 @@ int main(void)
         cmocka_unit_test(test_a_change_that_dlock_must_survive_excuses_nothing),
         cmocka_unit_test(test_a_change_excuses_nothing_on_another_master),
         cmocka_unit_test(test_a_connecting_process_excuses_only_its_keys),
+        cmocka_unit_test(test_a_planned_failover_warns_of_leases_that_are_shorter_than_its_pause),
         cmocka_unit_test(test_a_long_time_without_acquisitions_is_reported),
         cmocka_unit_test(test_a_stall_at_either_end_of_the_run_is_reported),
         cmocka_unit_test(test_a_pause_that_a_failover_or_a_lease_explains_is_no_stall),

@@ -15,9 +15,6 @@ enum { SETTLE_US = 1000000, INBOX_US = 7000000 };
  * wanted it all the time. */
 enum { IDLE_US = 3000000, GHOST_US = 2000000, GLANCE_US = 20000, AGAIN_US = 100000 };
 
-/* A renewed lease of this length outlasts the pause of a planned failover. */
-enum { OUTLASTS_PAUSE_MS = 4000 };
-
 static bool shares(const struct hold *hold)
 {
     return hold->holders != 0;

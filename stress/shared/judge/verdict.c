@@ -353,7 +353,7 @@ static const char *why_it_excuses_nothing(const struct judged_change *judged)
     default:
         return judged->change.kind == CHANGE_FAILOVER || judged->note.plan != PLAN_KEPT
                    ? "all replicas confirm each lock, so none may be lost"
-                   : "dlock promises to keep every lock";
+                   : "dlock promises to keep every lock for its lease";
     }
 }
 
@@ -373,6 +373,18 @@ static void name_keys_at_risk(const struct verdict *verdict, const struct fault_
     }
 }
 
+/* Appends a remark that explains releases that return LOST in a healthy planned failover. */
+static void name_short_leases(const struct verdict *verdict, char text[VERDICT_LINE_MAX])
+{
+    size_t length = strlen(text);
+    if (verdict->expiry_ms < OUTLASTS_PAUSE_MS) {
+        snprintf(text + length, VERDICT_LINE_MAX - length,
+                 "%sleases of %" PRId64 " ms may expire while dlock pauses for the failover; "
+                 "to test that locks outlast the pause, use --expiry-ms %d",
+                 length > 0 ? "; " : "", verdict->expiry_ms, OUTLASTS_PAUSE_MS);
+    }
+}
+
 void verdict_weigh_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX])
 {
     const struct judged_change *judged = &verdict->changes[index];
@@ -388,15 +400,18 @@ void verdict_weigh_change(const struct verdict *verdict, int index, char text[VE
         name_keys_at_risk(verdict, &judged->note, text);
     } else {
         snprintf(text, VERDICT_LINE_MAX, "excuses nothing: %s", why_it_excuses_nothing(judged));
+        if (planned) {
+            name_short_leases(verdict, text);
+        }
     }
 }
 
 /* Each part between semicolons gets a line of its own. */
-static void print_clauses(FILE *out, const char *text)
+static void print_clauses(FILE *out, int indent, const char *text)
 {
     while (*text != '\0') {
         size_t length = strcspn(text, ";");
-        fprintf(out, "    %.*s\n", (int)length, text);
+        fprintf(out, "%*s%.*s\n", indent, "", (int)length, text);
         text += length + strspn(text + length, "; ");
     }
 }
@@ -410,7 +425,7 @@ static void print_changes(FILE *out, const struct verdict *verdict)
         verdict_name_change(verdict, i, text);
         fprintf(out, "  %s\n", text);
         verdict_weigh_change(verdict, i, text);
-        print_clauses(out, text);
+        print_clauses(out, 4, text);
         for (int kind = 0; kind < FINDING_COUNT; kind++) {
             uint32_t count = verdict->changes[i].explains[kind];
             if (count > 0) {
@@ -434,6 +449,12 @@ static void print_failovers(FILE *out, const struct verdict *verdict)
         if (verdict->failovers[plan] > 0) {
             print_title(out, &title);
             fprintf(out, "%8" PRIu64 "  %s\n", verdict->failovers[plan], plan_means[plan]);
+        }
+        /* The user's failovers have the remark among the events. */
+        if (plan == PLAN_KEPT && verdict->failovers[plan] > 0 && verdict->change_count == 0) {
+            char remark[VERDICT_LINE_MAX] = "";
+            name_short_leases(verdict, remark);
+            print_clauses(out, 10, remark);
         }
     }
 }

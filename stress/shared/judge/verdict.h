@@ -75,6 +75,9 @@ enum {
     VERDICT_LINE_MAX = 256
 };
 
+/* A renewed lease of this length outlasts the pause of a planned failover. */
+enum { OUTLASTS_PAUSE_MS = 4000 };
+
 /* A change of the user's servers, and what it explains. */
 struct judged_change {
     struct change change;
