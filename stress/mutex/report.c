@@ -23,8 +23,8 @@ static const struct rule {
 
 enum {
     RULES = sizeof rules / sizeof *rules,
-    CASES_MAX = RULES + SITUATION_COUNT + CHANGES_MAX + VERDICT_LIMITS + 1,
-    LINE_MAX_BYTES = VERDICT_LINE_MAX,
+    CASES_MAX = RULES + SITUATION_COUNT + CHANGES_MAX + VERDICT_LIMITS + 2,
+    LINE_MAX_BYTES = 2 * VERDICT_LINE_MAX,   /* has room for the names of all faults */
     FINDINGS_MAX_BYTES = 4096,   /* a finding has at most four lines */
     REPORT_MAX_BYTES = 16384 + 1024 * CHANGES_MAX
 };
@@ -34,6 +34,7 @@ static struct {
     struct summary_case cases[CASES_MAX];
     char messages[CASES_MAX][LINE_MAX_BYTES];
     char changes[CHANGES_MAX][VERDICT_LINE_MAX];
+    char limits[VERDICT_LIMITS][VERDICT_LINE_MAX];
     char findings[RULES][FINDINGS_MAX_BYTES];
     char verdict[LINE_MAX_BYTES];
     char report[REPORT_MAX_BYTES];
@@ -49,25 +50,63 @@ static char *add_case(const char *group, const char *name, enum outcome outcome,
     return message;
 }
 
+static void append(char *message, const char *between, const char *text)
+{
+    size_t length = strlen(message);
+    (void)snprintf(message + length, LINE_MAX_BYTES - length, "%s%s", length > 0 ? between : "",
+                   text);
+}
+
+static void append_count(char *message, uint64_t count, const char *noun, const char *rest)
+{
+    char text[VERDICT_LINE_MAX];
+    if (count > 0) {
+        (void)snprintf(text, sizeof text, "%" PRIu64 " %s%s%s", count, noun, count == 1 ? "" : "s",
+                       rest);
+        append(message, "; ", text);
+    }
+}
+
 static bool add_rule(const struct verdict *verdict, const struct rule *rule, char *details)
 {
     uint64_t found = 0;
+    uint64_t excused = 0;
     FILE *out = fmemopen(details, FINDINGS_MAX_BYTES - 1, "w");
     if (out == NULL) {
         return false;
     }
     for (int kind = rule->first; kind <= rule->last; kind++) {
         found += verdict->found[kind];
+        excused += verdict->excused[kind];
         verdict_print_finding(out, verdict, kind);
     }
-    if (found > 0) {
-        (void)snprintf(add_case("rules", rule->name, OUTCOME_FAILED, details), LINE_MAX_BYTES,
-                       "%" PRIu64 " violation%s", found, found == 1 ? "" : "s");
+    if (found == 0 && verdict->acquisitions == 0) {
+        append(add_case("rules", rule->name, OUTCOME_SKIPPED, NULL), "", "nothing was acquired");
     } else {
-        enum outcome outcome = verdict->acquisitions > 0 ? OUTCOME_PASSED : OUTCOME_SKIPPED;
-        (void)add_case("rules", rule->name, outcome, NULL);
+        char *message = found > 0 ? add_case("rules", rule->name, OUTCOME_FAILED, details)
+                                  : add_case("rules", rule->name, OUTCOME_PASSED, NULL);
+        append_count(message, found, "violation", "");
+        append_count(message, excused, "finding", " excused, because a server may have lost locks");
     }
     return fclose(out) == 0;
+}
+
+static void add_missed_faults(const struct verdict *verdict)
+{
+#define FAULT_TEXT(name, text, means, outside) text,
+    static const char *const names[] = {FAULTS(FAULT_TEXT)};
+#undef FAULT_TEXT
+    char missed[LINE_MAX_BYTES] = "";
+    for (int fault = 0; fault < FAULT_COUNT; fault++) {
+        if (verdict->chosen[fault] && verdict->faults[fault] == 0) {
+            append(missed, ", ", names[fault]);
+        }
+    }
+    if (missed[0] != '\0') {
+        char *message = add_case("faults", "every chosen fault happens", OUTCOME_SKIPPED, NULL);
+        append(message, "", "did not happen in this run");
+        append(message, ": ", missed);
+    }
 }
 
 static void add_situation(const struct verdict *verdict, int situation)
@@ -91,8 +130,12 @@ static void add_changes(const struct verdict *verdict)
         verdict_weigh_change(verdict, i, add_case(group, texts.changes[i], OUTCOME_PASSED, NULL));
     }
     for (int i = 0; i < VERDICT_LIMITS; i++) {
-        if (verdict->limits[i] != NULL) {
-            (void)add_case(group, verdict->limits[i], OUTCOME_SKIPPED, NULL);
+        const char *limit = verdict->limits[i];   /* "what was not possible: why" */
+        if (limit != NULL) {
+            size_t length = strcspn(limit, ":");
+            (void)snprintf(texts.limits[i], VERDICT_LINE_MAX, "%.*s", (int)length, limit);
+            (void)snprintf(add_case(group, texts.limits[i], OUTCOME_SKIPPED, NULL), LINE_MAX_BYTES,
+                           "not possible%s", limit + length);
         }
     }
 }
@@ -131,6 +174,7 @@ bool report_write(const struct report *report, const struct verdict *verdict)
     for (int i = 0; i < SITUATION_COUNT; i++) {
         add_situation(verdict, i);
     }
+    add_missed_faults(verdict);
     if (!good) {
         complain("no memory for the reports");
         return false;

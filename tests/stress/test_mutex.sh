@@ -182,7 +182,7 @@ leaves_nothing '--demo'
 
 in_the_middle() { grep -q 's: [1-9][0-9]* acquisitions' "$out"; }
 ends_early "$mutex" --seconds 20 --json "$work/json" --junit "$work/xml"
-check 'SIGINT: JUnit has an error' junit 0 1 '[0-5]'
+check 'SIGINT: JUnit has an error' junit 0 1 '[0-6]'
 check 'SIGINT: the report says so' says 'it was interrupted'
 check 'SIGINT: within 20 s' fast 20
 check 'SIGINT: a verdict all the same' json verdict '"good"'
@@ -301,7 +301,7 @@ broken() {
     rm -f "$work/mutex" "$work/json"
     check "$defect: builds" builds
     run 60 "$work/mutex" --json "$work/json" --svg "$work/svg" --junit "$work/xml" "$@"
-    check "$defect: JUnit has a failure" junit '[1-6]' 0 '[0-5]'
+    check "$defect: JUnit has a failure" junit '[1-6]' 0 '[0-6]'
     check "$defect: status 1" is "$status" 1
     check "$defect: the verdict says so" json verdict '"bad"'
     check "$defect: so does the picture" svg_has_the_verdict

@@ -121,9 +121,11 @@ static void test_a_change_is_named_with_the_findings_that_it_explains(void **sta
     write_change(2, CHANGE_LOSSY_RESTART, FAULT_LOSE_SERVER, 50000, 60000);
     assert_good();
     assert_written(verdict_print, "0.002 s to 0.003 s: db:6379 became the master in an unplanned "
-                                  "failover\n    explains 1 finding: it can lose locks\n"
+                                  "failover\n    excuses 1 finding: "
+                                  "an unplanned failover can lose locks\n"
                                   "       1  two processes held the lock at the same time\n");
-    assert_written(verdict_print, "restarted, and lost data\n    explains 0 findings");
+    assert_written(verdict_print, "restarted, and lost data\n    excuses 0 findings: "
+                                  "a server that loses data can lose locks\n");
     assert_written(verdict_json, "\"from_us\": 2000, \"to_us\": 3000, \"excuses\": true, "
                                  "\"explains\": {\"overlaps\": 1}}");
     assert_written(verdict_json, "\"server_event\": 0}");
@@ -354,7 +356,7 @@ static void test_the_picture_names_each_change(void **state)
         char *text = drawn();
         assert_non_null(strstr(text, ">planned-failover<"));
         assert_non_null(strstr(text, "Event 2, 0.500 s to 0.600 s: db:6379 restarted with its"));
-        assert_int_equal(strstr(text, ">explains 1 finding") == NULL, bad);
+        assert_int_equal(strstr(text, ">excuses 1 finding") == NULL, bad);
         free(text);
     }
 }

@@ -67,6 +67,9 @@ void verdict_add(struct verdict *verdict, const struct finding *finding)
     if (place < VERDICT_EXAMPLES) {
         examples[place] = *finding;
     }
+    if (finding->kind == FINDING_EXCUSED) {
+        verdict->excused[finding->excused]++;
+    }
     if (finding->kind == FINDING_EXCUSED && finding->change > 0) {
         verdict->changes[finding->change - 1].explains[finding->excused]++;
     }
@@ -341,6 +344,18 @@ void verdict_name_change(const struct verdict *verdict, int index, char text[VER
              change_kinds[judged->change.kind].means);
 }
 
+static const char *why_it_excuses(const struct judged_change *judged)
+{
+    switch (judged->change.kind) {
+    case CHANGE_PLANNED:
+        return plan_means[judged->note.plan];
+    case CHANGE_FAILOVER:
+        return "an unplanned failover can lose locks";
+    default:
+        return "a server that loses data can lose locks";
+    }
+}
+
 static const char *why_it_excuses_nothing(const struct judged_change *judged)
 {
     switch (judged->note.fault) {
@@ -394,9 +409,8 @@ void verdict_weigh_change(const struct verdict *verdict, int index, char text[VE
         count += judged->explains[kind];
     }
     if (judged->excuses) {
-        snprintf(text, VERDICT_LINE_MAX, "explains %" PRIu64 " finding%s: %s", count,
-                 count == 1 ? "" : "s",
-                 planned ? plan_means[judged->note.plan] : "it can lose locks");
+        snprintf(text, VERDICT_LINE_MAX, "excuses %" PRIu64 " finding%s: %s%s", count,
+                 count == 1 ? "" : "s", planned ? "the failover was " : "", why_it_excuses(judged));
         name_keys_at_risk(verdict, &judged->note, text);
     } else {
         snprintf(text, VERDICT_LINE_MAX, "excuses nothing: %s", why_it_excuses_nothing(judged));

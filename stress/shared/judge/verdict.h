@@ -135,6 +135,7 @@ struct verdict {
 
     /* what was found */
     uint64_t found[FINDING_COUNT];
+    uint64_t excused[FINDING_COUNT];   /* by the kind that each finding would have had */
     struct finding examples[FINDING_COUNT][VERDICT_EXAMPLES];
     bool bad_parts[VERDICT_PARTS];   /* in which something went wrong */
 
@@ -182,7 +183,7 @@ void verdict_print(FILE *out, const struct verdict *verdict);
 /* Its rows for one kind of finding: the number, and the first few. */
 void verdict_print_finding(FILE *out, const struct verdict *verdict, int kind);
 
-/* One line each, without a newline: when a change happened and what it was; what it explains. */
+/* One line each, without a newline: when a change happened and what it was; what it excuses. */
 void verdict_name_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX]);
 void verdict_weigh_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX]);
 
