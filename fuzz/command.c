@@ -8,6 +8,7 @@
  *     url         the file of --url-file
  *     outer       $DLOCK_OWNER and $DLOCK_FENCE, each on one line, and then $DLOCK_OUTER
  *     job         the reply about the jobs of --once
+ *     busy        the value of a busy lock
  *     process     a file of /proc, or the name of a process
  *     label       the text of --label, and perhaps a line "@host" and the host's name
  *
@@ -63,6 +64,7 @@ static size_t count_of(const char *text, char wanted)
 struct arguments {
     int count;
     char *all[ARGUMENTS_MAX + 32];   /* room for the options that settings_write adds */
+    char **argv;                     /* a copy that ends after its NULL */
     struct settings settings;
 };
 
@@ -83,11 +85,13 @@ static __attribute__((format(printf, 2, 3))) void argument_add(struct arguments 
 /* False: dlock would have exited. */
 static bool arguments_read(struct arguments *arguments)
 {
+    size_t size = (size_t)(arguments->count + 1) * sizeof *arguments->all;
+    arguments->argv = (char **)(void *)fuzz_copy(arguments->all, size, 0);
     optind = 0;   /* makes getopt start again */
     if (setjmp(world.exited) != 0) {
         return false;
     }
-    read_arguments(&arguments->settings, arguments->count, arguments->all);
+    read_arguments(&arguments->settings, arguments->count, arguments->argv);
     return true;
 }
 
@@ -96,6 +100,7 @@ static void arguments_free(struct arguments *arguments)
     for (int i = 0; i < arguments->count; i++) {
         free(arguments->all[i]);
     }
+    free(arguments->argv);
     free(arguments->settings.url);
 }
 
@@ -183,6 +188,8 @@ static void settings_check(const struct settings *is)
     const struct settings *other = &again.settings;
     FUZZ_CHECK(is->url != NULL && is->lease_ms >= 100 && 2 * is->grace_ms <= is->lease_ms);
     FUZZ_CHECK(is->grace_ms >= 0 && is->wait_ms >= DLOCK_FOREVER);
+    FUZZ_CHECK(is->lease_ms <= MS_MAX && is->wait_ms <= MS_MAX && is->max_hold_ms <= MS_MAX);
+    FUZZ_CHECK(is->seats <= DLOCK_HOLDERS_MAX && is->busy_status <= 255);
     FUZZ_CHECK((is->keep_ms == 0 && is->max_hold_ms == 0) || is->action == ACTION_RUN);
     FUZZ_CHECK(is->key != NULL ? is->key[0] != 0
                                : is->action == ACTION_STATUS || is->action == ACTION_DOCTOR);
@@ -238,6 +245,9 @@ static void url_file_try(struct fuzz_input file)
 {
     static char url[URL_FILE_MAX + 1];
     static char again[URL_FILE_MAX + 1];
+    char *text = fuzz_copy(file.at, file.left, 1);   /* dlock's buffer would hide a step too far */
+    FUZZ_CHECK(file.left > URL_FILE_MAX || url_text_parse(text, file.left, url) != NULL || *url);
+    free(text);
     world.file = file;
     if (file.left == 0 || url_file_read("file", url) != NULL) {
         return;
@@ -424,6 +434,7 @@ static void key_try(struct fuzz_input key, size_t width)
     size_t length = strlen(escaped);
     escapes_check(escaped, escaped + length, "\\x", 2, key);
     FUZZ_CHECK(text_is_utf8(escaped, length) && strchr(escaped, '\n') == NULL);
+    FUZZ_CHECK(text_is_utf8(bytes, key.left) || strstr(escaped, "\\x") != NULL);
     size_t used = text_print_within(stdout, escaped, width);
     FUZZ_CHECK(used <= width && used == text_width(captured(&world.out)));
     FUZZ_CHECK(text_is_utf8(world.out.text, world.out.length));
@@ -522,6 +533,21 @@ static void label_try(char *text)
     }
 }
 
+/* Looks at a busy lock, with and without scripts. The text is the lock's value. */
+static void busy_try(const char *text)
+{
+    world.value = text;
+    for (int no_scripts = 0; no_scripts < 2; no_scripts++) {
+        const struct settings settings = {.key = "k", .no_scripts = no_scripts};
+        struct look look = {.settings = &settings, .factory = &world_master, .seeks_outer = true};
+        look_start(&look, true);
+        for (int requests = 0; look_continue(&look); requests++) {
+            FUZZ_CHECK(requests < 4);
+        }
+        FUZZ_CHECK(fuzz_ends_with_nul(look.first.owner, sizeof look.first.owner));
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     /* Only the file is worth the time that so long an input takes. */
@@ -554,6 +580,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         process_try(text);
     } else if (how[0] == 'l') {
         label_try(text);
+    } else if (how[0] == 'b') {
+        busy_try(text);
     } else {   /* a number in the first line is a width, and a time */
         uint64_t given = strtoull(how + strcspn(how, "0123456789"), NULL, 10);
         key_try(input, given % 100);

@@ -24,6 +24,7 @@ static struct {
     int status;
     const char *input;           /* with the environment, or with the servers' replies */
     const char *strange_error;   /* for words.c; NULL = none                           */
+    const char *value;           /* for look.c: the reply to each request              */
     struct fuzz_input password;
     struct fuzz_input file;      /* what every path has; none: the section "@file"     */
     char variable[256];
@@ -99,6 +100,7 @@ static int world_gethostname(char *name, size_t size)
 #include "cli/help.c"
 #include "cli/label.c"
 #include "cli/line.c"
+#include "cli/look.c"
 #include "cli/metrics.c"
 #include "cli/once_record.c"
 #include "cli/outer_text.c"
@@ -194,6 +196,75 @@ bool library_secret(const dlock_factory *factory, int i, struct secret *secret)
     (void)factory;
     *secret = (struct secret){(const char *)world.password.at, world.password.left};
     return i == 0;
+}
+
+/* For look.c, each request succeeds at once. fuzz/wire.c has the library's parsers of clients. */
+bool library_inspect_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                           dlock_info *info)
+{
+    (void)factory;
+    (void)request;
+    (void)key;
+    *info = (dlock_info){.held = true, .holders = 1};
+    snprintf(info->owner, sizeof info->owner, "%s", world.value);
+    return true;
+}
+
+bool library_question_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                            enum question question, int server, struct buffer reply)
+{
+    (void)factory;
+    (void)request;
+    (void)key;
+    (void)question;
+    (void)server;
+    snprintf(reply.bytes, reply.size, "%s", world.value);
+    return true;
+}
+
+bool dlock_is_pending(const dlock_lock *lock)
+{
+    (void)lock;
+    return false;
+}
+
+const dlock_error *dlock_why(const dlock_lock *lock)
+{
+    static const dlock_error fine = {.code = DLOCK_OK};
+    (void)lock;
+    return &fine;
+}
+
+bool library_next_sharer(const char **reply, dlock_client *sharer)
+{
+    (void)reply;
+    (void)sharer;
+    return false;
+}
+
+struct clients library_read_clients(const char *reply, dlock_client *first)
+{
+    (void)reply;
+    (void)first;
+    return (struct clients){.has_names = true};
+}
+
+void library_read_name(const char *reply, dlock_client *client)
+{
+    (void)reply;
+    (void)client;
+}
+
+int64_t library_granted_us(const dlock_info *info)
+{
+    (void)info;
+    return 0;
+}
+
+void outer_consider(struct outer_holder *outer, const dlock_client *holder)
+{
+    (void)outer;
+    FUZZ_CHECK(fuzz_ends_with_nul(holder->owner, sizeof holder->owner));
 }
 
 void library_shorten_host(char *host, size_t most)

@@ -43,6 +43,7 @@ struct dialogue {
     size_t read;
     size_t length;
     char *said;   /* all that the servers have sent */
+    int depth;    /* of the deepest array in it     */
     size_t key_length;
     char key[DLOCK_KEY_MAX];   /* the last one of this listing */
 };
@@ -95,6 +96,7 @@ static void dialogue_value(struct dialogue *world, struct fuzz_input *line, int 
         dialogue_scalar(world, line, depth > 0);
         return;
     }
+    world->depth = depth < world->depth ? world->depth : depth + 1;
     if (line->left > 1 && line->at[1] == ']') {
         (void)fuzz_byte(line);
     }
@@ -144,6 +146,19 @@ static bool dialogue_has_named(const struct dialogue *world, const char *host, i
         }
     }
     return false;
+}
+
+/* An announcement lies in a larger buffer. The old master must not come from the bytes after it. */
+static void dialogue_announcements_check(const struct dialogue *world)
+{
+    const dlocki_sentinels *sentinels = world->factory->node.sentinels;
+    for (int i = 0; sentinels != NULL && i < sentinels->count; i++) {
+        const dlocki_place *old = &sentinels->all[i].replaced;
+        char words[sizeof "main " + DLOCKI_HOST_MAX];
+        snprintf(words, sizeof words, "main %s", old->host);
+        FUZZ_CHECK(old->host[0] == 0 || dialogue_has_said(world, words) ||
+                   dialogue_has_named(world, old->host, (int)old->port));
+    }
 }
 
 /* --- the kernel */
@@ -371,11 +386,14 @@ static void dialogue_acquire(struct dialogue *world, dlock_factory *factory, dlo
     (void)fuzz_until(&line, ' ');
     const dlock_options options = {.expiry_ms = 30000, .key_length = line.left};
     const char *key = line.left > 0 ? (const char *)line.at : "k";
+    const int64_t most_debts = dlocki_most(factory->node.debts.count, DLOCK_DEBT_MAX + 1);
     char fence[24];
     if (dlock_acquire(factory, lock, key, &options) && factory->quorums == NULL) {
         snprintf(fence, sizeof fence, ":%" PRIu64 "\r\n", dlock_fence(lock));
         FUZZ_CHECK(dialogue_has_said(world, fence));
     }
+    FUZZ_CHECK(factory->node.topology != &dlocki_one_server ||
+               factory->node.debts.count <= most_debts);
 }
 
 /* An attempt, or that the job is done, must be what a server has said. */
@@ -434,6 +452,8 @@ static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_
                                     : dlock_server_command(factory, "INFO", NULL, reply,
                                                            sizeof reply, &error);
         FUZZ_CHECK(answer == (error.code == DLOCK_OK));
+        /* A listing asks only for the keys that it has found, which a prefix can make too long. */
+        FUZZ_CHECK(error.code != DLOCK_ARGUMENT || factory->prefix_length > 0);
         FUZZ_CHECK(call == 'l' || call == 'd' || memchr(reply, 0, answer ? sizeof reply : 1));
     }
     FUZZ_CHECK(fuzz_is_printable(error.text, sizeof error.text));
@@ -506,6 +526,7 @@ static void dialogue_try(struct fuzz_input input)
             dlock_process(factory);
         }
         fuzz_buffers_check(factory);
+        dialogue_announcements_check(&world);
     }
     dlock_close(factory);
     FUZZ_CHECK(world.memory.blocks == 0 && memchr(world.is_open, true, DIALOGUE_LINKS) == NULL);

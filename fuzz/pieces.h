@@ -10,6 +10,7 @@
 
 enum {
     PIECES_LINES = 4,
+    PIECES_DEPTH = 4,    /* hiredis allocates memory for each level of arrays */
     PIECES_CUTS = 128,   /* a text is also tried with up to this many bytes missing at its end */
     PIECES_ROOM = 2 * DIALOGUE_INPUT
 };
@@ -21,7 +22,7 @@ static size_t pieces_copy(const struct dialogue *world, enum pieces_form form, s
 {
     dlocki_text copy = {fuzz_copy("", 0, size), size, 0, form == PIECES_NAMES};
     dlocki_reply reply;
-    void *parsed;
+    void *parsed = NULL;
     redisReader *reader = dlocki_reader_open(&reply);
     FUZZ_CHECK(reader != NULL && dlocki_reader_feed(reader, world->said, world->length));
     reply.copy = &copy;
@@ -29,6 +30,7 @@ static size_t pieces_copy(const struct dialogue *world, enum pieces_form form, s
     reply.is_map = form == PIECES_MAP;
     fuzz_block_add(&reply, sizeof reply);
     (void)redisReaderGetReply(reader, &parsed);
+    FUZZ_CHECK(parsed == NULL || world->depth <= PIECES_DEPTH);
     fuzz_unwatch(&reply, sizeof reply);
     FUZZ_CHECK(copy.length < size && copy.bytes[copy.length] == 0);
     bool is_map = form == PIECES_MAP && world->said[0] == '*';   /* a string is copied as it is */
@@ -76,7 +78,7 @@ static void pieces_read(dlocki_part part)
     dlocki_part rest = part;
     dlocki_part word;
     int64_t number = 0;
-    FUZZ_CHECK(!dlocki_number(part, 65535, &number) || number <= 65535);
+    FUZZ_CHECK(!dlocki_number(part, 65535, &number) || (number >= 0 && number <= 65535));
     (void)dlocki_is_coded(part);
     (void)dlocki_match(part, "pool_size");
     (void)dlocki_skip(part, " ");
@@ -133,6 +135,7 @@ static void pieces_try(struct fuzz_input input)
         struct fuzz_input line = fuzz_until(&input, '\n');
         pieces_text(line);
         world.length = 0;
+        world.depth = 0;
         dialogue_value(&world, &line, 0);
         pieces_reply(&world);
     }

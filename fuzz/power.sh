@@ -29,7 +29,9 @@ die() {
 # fuzz NUMBER: runs the target with this mutant. Succeeds if it has found nothing.
 fuzz() {
     rm -rf $build/corpus
-    DLOCK_MUTANT=$1 sh fuzz/run.sh $build "$target" >out/said
+    # run.sh gives an input more time on a busy machine, but an endless loop must be found in time.
+    DLOCK_MUTANT=$1 FUZZ_FLAGS="-timeout=15 ${FUZZ_FLAGS:-}" \
+        sh fuzz/run.sh $build "$target" >out/said
 }
 
 prepare() {

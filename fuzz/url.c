@@ -7,7 +7,8 @@
  * anything is sent, and what they allow is not.
  *
  * If the input begins with a line such as "=host", the lines after it are a URL and the value of
- * that text in the config or in the options. The input may have repetitions: see fuzz_expand. */
+ * that text in the config or in the options. After "=limits", the value is added to the limit of
+ * each number in the config. The input may have repetitions: see fuzz_expand. */
 #include "fuzz/fuzz.h"
 
 #include <sys/eventfd.h>
@@ -114,6 +115,7 @@ static char *write_options(char *to, const dlocki_url *url)
     for (const struct dlocki_setting *setting = dlocki_settings; setting->name != NULL; setting++) {
         int64_t number;
         memcpy(&number, (const char *)url + setting->offset, sizeof number);
+        FUZZ_CHECK(number <= setting->most);
         if (number != 0) {
             to += sprintf(to, "&%s=%" PRId64, setting->name, dlocki_most(number, 0));
         }
@@ -655,11 +657,30 @@ static void text_try(const char *name, const char *url, const char *value)
     if (factory != NULL) {
         (void)(owner != NULL ? dlock_adopt(factory, &lock, key, owner, &options)
                              : dlock_acquire(factory, &lock, key, &options));
+        const dlocki_audience audience = {listed_never, NULL, NULL, NULL, 0};
+        char no_room[1];
         (void)dlock_list(factory, key, listed_never, NULL, NULL);
+        (void)dlocki_list_locks(factory, key, false, &audience, NULL);
+        (void)dlock_server_command(factory, "DEL", key, no_room + 1, 0, NULL);
         fuzz_buffers_check(factory);
         dlock_close(factory);
     }
     FUZZ_CHECK(told.memory.blocks == 0);
+}
+
+/* Sets each number of the config in turn to its limit plus `excess`. */
+static void limits_try(const char *url, int16_t excess)
+{
+    const dlock_config configs[] = {{.host = "h", .port = 65535 + excess},
+                                    {.reserve_locks = DLOCKI_RESERVE_MAX + excess},
+                                    {.abstain_ms = DLOCK_EXPIRY_MAX_MS + excess},
+                                    {.fence_keep_ms = DLOCK_EXPIRY_MAX_MS + excess}};
+    for (size_t i = 0; i < sizeof configs / sizeof *configs; i++) {
+        struct nowhere world = {.now = 1000};
+        dlock_factory *factory = dlocki_open_in(&nowhere_kernel, &world, url, &configs[i], NULL);
+        FUZZ_CHECK(factory == NULL || excess <= 0);
+        dlock_close(factory);
+    }
 }
 
 static void lines_try(struct fuzz_input input)
@@ -718,7 +739,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         char *name = line_take(&input);
         char *url = line_take(&input);
         char *value = fuzz_copy(input.at, input.left, 1);
-        text_try(name, url, value);
+        if (strcmp(name, "=limits") == 0) {
+            limits_try(url, (int16_t)strtol(value, NULL, 10));
+        } else {
+            text_try(name, url, value);
+        }
         free(value);
         free(url);
         free(name);

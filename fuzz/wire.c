@@ -6,6 +6,7 @@
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
  * stricter rules, and compared. What is written has to be read as the command that was meant. */
+#define DLOCK_DEBT_MAX 4   /* so that a few calls fill the table */
 #include "fuzz/dialogue.h"
 #include "fuzz/fuzz.h"
 #include "fuzz/pieces.h"
@@ -66,7 +67,8 @@ static void verdict_check(const struct mode *mode, const dlocki_verdict *verdict
     bool has_mark = verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->score != 0;
     int64_t least_ms = verdict->kind == DLOCKI_VERDICT_SEEN ? -2 : -1;
     FUZZ_CHECK(verdict->lease_ms >= (has_mark ? -DLOCKI_MARK_MS : least_ms));
-    FUZZ_CHECK(verdict->now_us >= 0);
+    FUZZ_CHECK(!has_mark || verdict->lease_ms < DLOCKI_NUMBER_MAX);
+    FUZZ_CHECK(verdict->now_us >= 0 && verdict->mark_age_ms <= DLOCKI_MARK_MS);
     FUZZ_CHECK(verdict->seat >= -1 && verdict->seat < DLOCKI_SEATS && verdict->holders >= 0);
     bool is_data =
         verdict->kind == DLOCKI_VERDICT_HELD && verdict->foreign && verdict->lease_ms < 0;
@@ -124,6 +126,10 @@ static bool has_flags(const struct mode *mode, const struct fuzz_reply *reply,
                       const dlocki_verdict *verdict)
 {
     const int64_t *n = reply->numbers;
+    if (verdict->has_attempt) {
+        return mode->kind == DLOCKI_COMMAND_EXTEND && reply->type == '*' && reply->count == 2 &&
+               n[0] == 5 && verdict->attempt == n[1] && n[1] >= 0 && n[1] <= DLOCKI_LUA_ATTEMPT_MAX;
+    }
     if (verdict->score == 0) {
         return reply->type == ':' && verdict->flags == n[0];
     }
@@ -306,6 +312,7 @@ static struct outcome *stream_read(const struct mode *mode, const char *bytes, s
             void *parsed = NULL;
             reply->strange = false;
             outcome->broken = redisReaderGetReply(reader, &parsed) != REDIS_OK;
+            FUZZ_CHECK(reader->ridx <= 1);   /* no array in an array */
             if (parsed == NULL) {
                 break;
             }
@@ -423,6 +430,28 @@ static void command_share(dlocki_command *command, unsigned how)
     command->seat = command->holders - 1;
 }
 
+/* Adds short commands to a connection for as long as it has room, and then a WAIT. A
+ * dialogue cannot get here, because its few calls leave flights and bytes free. */
+static void crowd_try(size_t used)
+{
+    dlock_factory *factory = (dlock_factory *)calloc(1, sizeof *factory);
+    dlocki_acks acks = {.needed = true};
+    FUZZ_CHECK(factory != NULL);
+    dlocki_node *node = &factory->node;
+    dlocki_link *link = &node->link;
+    node->factory = factory;
+    node->acks = &acks;
+    link->node = node;
+    link->state = DLOCKI_LINK_UP;
+    link->out.to = used;
+    while (dlocki_link_has_room(link)) {
+        dlocki_put_ping(link);
+    }
+    dlocki_acks_request(node);
+    FUZZ_CHECK(link->flight_count <= DLOCKI_FLIGHT_MAX && link->out.to <= DLOCKI_OUT_MAX);
+    free(factory);
+}
+
 /* Commands into a buffer that has bytes in it already, some of them sent. */
 static void write_try(struct fuzz_input *input)
 {
@@ -467,6 +496,7 @@ static void write_try(struct fuzz_input *input)
         command_check(&command, (const char *)out->bytes + out->from + unsent,
                       out->to - out->from - unsent);
     }
+    crowd_try(out->to);
     free(key);
     free(owner);
     free(out);
