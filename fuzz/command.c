@@ -505,7 +505,7 @@ static void process_try(char *text)
 /* A job that is shown is the holder's, and is what the reply ends with. */
 static void job_try(const char *text)
 {
-    const struct settings settings = {.key = "k", .once = "v1", .verbose = true};
+    const struct settings settings = {.key = "k", .once = "v1", .remember_ms = 1, .verbose = true};
     struct running_job job;
     dlock_error error;
     char end[sizeof job.id + 16];

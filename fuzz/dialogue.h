@@ -26,6 +26,7 @@ enum {
     DIALOGUE_INPUT = 8192,
     DIALOGUE_SAID = 16 * DIALOGUE_INPUT,   /* a byte of input never takes more in RESP */
     DIALOGUE_DEPTH = 6,
+    DIALOGUE_READS = 8 * DLOCKI_READS_MAX,   /* one turn may read a connection several times */
     DIALOGUE_SPINS = 20000
 };
 
@@ -36,6 +37,7 @@ struct dialogue {
     const dlock_factory *factory;
     int64_t now;
     int spins;
+    int reads;   /* since the library has last looked at the clock */
     unsigned char random;
     bool is_open[DIALOGUE_LINKS];
     int speaker;   /* the connection that gets the unread bytes, or that ends */
@@ -165,7 +167,9 @@ static void dialogue_announcements_check(const struct dialogue *world)
 
 static int64_t dialogue_now(void *context)
 {
-    return ((struct dialogue *)context)->now;
+    struct dialogue *world = (struct dialogue *)context;
+    world->reads = 0;
+    return world->now;
 }
 
 static bool dialogue_random(void *context, unsigned char *bytes, size_t count)
@@ -253,6 +257,7 @@ static long dialogue_receive(void *context, int fd, void *bytes, size_t count)
     if (!dialogue_is_readable(world, fd)) {
         return -EAGAIN;
     }
+    FUZZ_CHECK(world->reads++ < DIALOGUE_READS);
     count = count < world->length - world->read ? count : world->length - world->read;
     memcpy(bytes, world->said + world->read, count);
     world->read += count;

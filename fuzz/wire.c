@@ -430,12 +430,12 @@ static void command_share(dlocki_command *command, unsigned how)
     command->seat = command->holders - 1;
 }
 
-/* Adds short commands to a connection for as long as it has room, and then a WAIT. A
- * dialogue cannot get here, because its few calls leave flights and bytes free. */
-static void crowd_try(size_t used)
+/* Fills a connection that holds back one reply: with this command, then with short commands, and
+ * then with a WAIT. A dialogue cannot do that, because its few calls leave flights free. */
+static void crowd_try(dlocki_command command, size_t used)
 {
     dlock_factory *factory = (dlock_factory *)calloc(1, sizeof *factory);
-    dlocki_acks acks = {.needed = true};
+    dlocki_acks acks = {.needed = true, .count = 1};
     FUZZ_CHECK(factory != NULL);
     dlocki_node *node = &factory->node;
     dlocki_link *link = &node->link;
@@ -444,6 +444,9 @@ static void crowd_try(size_t used)
     link->node = node;
     link->state = DLOCKI_LINK_UP;
     link->out.to = used;
+    while (dlocki_launch(node, &command) != NULL) {
+        FUZZ_CHECK(link->flight_count + acks.count < DLOCKI_FLIGHT_MAX);
+    }
     while (dlocki_link_has_room(link)) {
         dlocki_put_ping(link);
     }
@@ -496,7 +499,7 @@ static void write_try(struct fuzz_input *input)
         command_check(&command, (const char *)out->bytes + out->from + unsent,
                       out->to - out->from - unsent);
     }
-    crowd_try(out->to);
+    crowd_try(command, out->to);
     free(key);
     free(owner);
     free(out);
