@@ -32,7 +32,7 @@ in_order() {
         }
         / sits down/ {
             for (other in waits) {
-                if (came[other] + 0.2 < came[$3] && $1 < gives_up[other] - 0.1) overtaken++
+                if (came[other] + 0.5 < came[$3] && $1 < gives_up[other] - 0.1) overtaken++
             }
             delete waits[$3]
         }

@@ -397,7 +397,7 @@ static void assert_is_replica(bool answer, const dlock_error *why)
 /* The replica never reaches its master, so it has no keys. */
 static void a_replica_cannot_say_that_a_lock_is_free(void **state)
 {
-    const dlock_options briefly = {.wait_ms = 1};
+    const dlock_options briefly = {.wait_ms = SHORT_MS};
     (void)state;
     assert_done(nodes_open(&nodes, &(struct nodes_plan){.servers = 2}));
     (void)ask(1, "ACL SETUSER default -psync -sync");

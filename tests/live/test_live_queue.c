@@ -330,8 +330,9 @@ static void a_hand_over_read_late_is_worth_only_what_is_left_of_it(void **state)
     pause_ms(900);
     assert_true(guests_until(guest, 1, 1, 15000));
     assert_true(guest[0].answer);
+    int64_t stored = server_integer(&live->server, "PTTL k");   /* first: its reply may be slow */
     int64_t remaining = dlock_remaining_ms(&guest[0].lock);
-    assert_true(remaining <= server_integer(&live->server, "PTTL k") + 2);
+    assert_true(remaining <= stored + 2);
     assert_true(remaining <= 3000 - 900);
     guest_leaves(live, guest, "k");
     dlock_close(factory);
@@ -1259,7 +1260,7 @@ static void a_full_server_hands_over_and_lets_nobody_line_up(void **state)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
-    dlock_options brief = {.wait_ms = 400, .fail_open = true};
+    dlock_options brief = {.wait_ms = SHORT_MS, .fail_open = true};
     dlock_lock held = DLOCK_INIT;
     dlock_lock lock = DLOCK_INIT;
     static struct guest guests[2];
@@ -1273,7 +1274,7 @@ static void a_full_server_hands_over_and_lets_nobody_line_up(void **state)
     assert_held(&live->server, &guests[0].lock, "k");
     start = now_ms();
     assert_no(dlock_acquire(factory, &lock, "k", &brief), &lock, DLOCK_TIMEOUT);   /* it is held */
-    assert_took(start, 400, 450);
+    assert_took(start, SHORT_MS, SHORT_MS + 50);
     assert_int_equal(line_length(&live->server, "k"), 0);
     assert_true(guest_start(&guests[1], factory, "k", &patient));
     guests_for(guests, 2, 200);

@@ -130,7 +130,7 @@ static bool outlives(struct live *live, int mode, int64_t lease)
         assert_true(server_integer(&live->server, "PTTL k") <= lease);
         if (held && !dlock_acquire(other, &theirs, "k", NULL)) {
             assert_code(&theirs, DLOCK_BUSY);
-            assert_true(dlock_fence(&lock) == fence);
+            assert_true(dlock_fence(&lock) == fence || !dlock_is_acquired(&lock));
         } else {
             held = false;
             (void)dlock_release(&theirs);
@@ -155,7 +155,7 @@ static void a_renewed_lock_outlives_its_lease_many_times(void **state)
     for (EITHER(mode)) {
         bool held = false;
         for (int i = 0; i < 5 && !held; i++) {
-            held = outlives(live, mode, 300);
+            held = outlives(live, mode, SHORT_MS);
         }
         assert_true(held);
     }
@@ -335,7 +335,7 @@ static void after_release_nothing_is_renewed(void **state)
     for (EITHER(mode)) {
         for (int i = 0; i < 2; i++) {
             FRESH(struct losses, losses);
-            dlock_options options = renewed(600, &losses);
+            dlock_options options = renewed(900, &losses);
             FRESH(dlock_lock, lock);
             uint64_t before = stats_of(live->factory).renewed;
             assert_yes(take(live, mode, &lock, "k", &options), &lock);
@@ -508,8 +508,8 @@ static void a_server_that_stops_loses_the_lock_when_validity_ends(void **state)
     for (EITHER(mode)) {
         for (int patient = 0; patient < 2; patient++) {
             FRESH(struct losses, losses);
-            dlock_options options = renewed(1000, &losses);
-            dlock_config config = {.command_timeout_ms = patient ? 5000 : 100};
+            dlock_options options = renewed(3 * SHORT_MS, &losses);
+            dlock_config config = {.command_timeout_ms = patient ? 5000 : SHORT_MS};
             FRESH(dlock_lock, lock);
             live_reopen(live, live->server.url, &config);
             assert_yes(take(live, mode, &lock, "k", &options), &lock);

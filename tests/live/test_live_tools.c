@@ -87,7 +87,7 @@ static void a_label_names_the_holder_and_nobody_else(void **state)
 {
     static const dlock_options named = {.expiry_ms = 600, .label = "host 7, pid 4711: \"backup\""};
     static const dlock_options renewed = {
-        .expiry_ms = 600, .wait_ms = 10000, .auto_renew = true, .label = "another"};
+        .expiry_ms = 900, .wait_ms = 10000, .auto_renew = true, .label = "another"};
     struct live *live = live_of(state);
     dlock_lock first = DLOCK_INIT;
     dlock_lock second = DLOCK_INIT;

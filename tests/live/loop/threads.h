@@ -188,7 +188,7 @@ static void close_beside_blocked_calls_ends_them_and_waits_until_they_have_left(
     enum { WAITERS = 12, BUSY = 4, FEW = 3 };
     struct live *live = live_of(state);
     for (int stopped = 0; stopped < 2; stopped++) {
-        dlock_config config = {.command_timeout_ms = 400};
+        dlock_config config = {.command_timeout_ms = SHORT_MS};
         dlock_factory *other = open_factory(live->server.url, NULL);
         static struct caller callers[WAITERS + BUSY];
         dlock_lock held = DLOCK_INIT;
