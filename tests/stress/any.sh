@@ -7,6 +7,9 @@ cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
 workers=stress/any/workers
 control=$workers/control.sh
+# On a quorum the control waits a fifth of its lease for a reply, which a busy machine must meet.
+# shellcheck disable=SC2034 # for the scripts that read this one
+roomy=--lease-ms=1500
 
 # judge WORKER OPTION...: a short lease keeps it quick, and it may grow to 51 s on a slow machine.
 judge() {

@@ -29,11 +29,11 @@ for defect in no-lock any-owner trusting; do
 done
 begin flock "$workers/flock.sh"
 begin dlock "'$dlock' waiting"
-begin redlock "$control none" --quorum 3
+begin redlock "$control none" --quorum 3 "$roomy"
 shared_home=$home
 
 while read -r defect scenario violation; do
-    judge "$control $defect" --quorum 3 --scenario "$scenario" --patience-ms 200
+    judge "$control $defect" --quorum 3 "$roomy" --scenario "$scenario" --patience-ms 200
     check "$defect: $scenario finds $violation" caught "$scenario" "$violation"
 done <<END
 unanimous dead-minority starved

@@ -145,7 +145,7 @@ check 'a test that does not start replaces the old reports' reported 0 1
 
 page=docs/any-lock.md
 story "$(grep -A 1 '^    server 1 is killed' $page)"
-judge "$control none" --quorum 5 --scenario "$work/story"
+judge "$control none" --quorum 5 "$roomy" --scenario "$work/story"
 check "the page's story for a quorum passes" counts 0 '1 passed'
 
 conclude
