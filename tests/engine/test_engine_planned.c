@@ -212,6 +212,25 @@ static void a_new_program_learns_of_the_failover_from_the_leader(void **state)
     }
 }
 
+/* The leader knows the master, the second sentinel has missed a failover, and the third is silent.
+ * The warning makes us ask the leader again, at any moment of the wait for the third. */
+static void a_warning_does_not_let_an_outdated_sentinel_decide(void **state)
+{
+    (void)state;
+    for (int warned_at = SETTLE; warned_at < 2 * DLOCKI_MINORITY_MS; warned_at += LATENCY) {
+        struct crowd *crowd = begin();
+        names(0, 1, 1);
+        sentinel(2)->delay_ms = DLOCKI_NEVER;
+        struct call *call = crowd_acquire(crowd, 0, "k", &waits);
+        crowd_run(crowd, warned_at);
+        model_publish(sentinel(0)->model, "+try-failover", "master led host1 6379");
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        assert_int_equal(crowd->world->addresses[0].connects, 0);
+        crowd_close(crowd);
+    }
+}
+
 static void the_pause_begins_before_the_leader_has_replied(void **state)
 {
     static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 100, .fail_open = true};
@@ -523,6 +542,7 @@ int main(void)
         cmocka_unit_test(an_adoption_in_the_pause_is_repeated),
         cmocka_unit_test(only_a_planned_failover_of_our_master_is_waited_for),
         cmocka_unit_test(a_new_program_learns_of_the_failover_from_the_leader),
+        cmocka_unit_test(a_warning_does_not_let_an_outdated_sentinel_decide),
         cmocka_unit_test(the_pause_begins_before_the_leader_has_replied),
         cmocka_unit_test(a_stuck_failover_costs_one_pause_and_no_renewed_lock),
         cmocka_unit_test(a_call_that_cannot_wait_says_why_and_does_not_fail_open),
