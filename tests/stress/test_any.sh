@@ -46,8 +46,12 @@ forgetful restart-bare empty-vote
 one-vote clock-one overlap
 absolute clock-skew overlap
 untidy partial-fail starved
-endless partial-kill starved
 END
+
+# If B is killed in the middle of an attempt, its keys stay too. Then even D cannot get the lock.
+judge "$control endless" --quorum 3 "$roomy" --scenario partial-kill --patience-ms 200
+is_blocked() { caught partial-kill starved || caught partial-kill stuck; }
+check 'endless: partial-kill finds starved or stuck' is_blocked
 
 judge "'$dlock'" --quorum 3 --scenario dead-minority,restart-bare,partial-fail
 check 'dlock passes on a quorum' counts 0 '3 passed'
