@@ -125,12 +125,13 @@ static bool outlives(struct live *live, int mode, int64_t lease)
     bool held = true;
     while (held && now_ms() < end) {
         go_on(live, mode, 20);
+        uint64_t fence_now = dlock_fence(&lock);   /* first: it is 0 once the lock is lost */
         held = dlock_is_acquired(&lock);
         assert_true(dlock_remaining_ms(&lock) <= lease - lease / 100 - 2);
         assert_true(server_integer(&live->server, "PTTL k") <= lease);
         if (held && !dlock_acquire(other, &theirs, "k", NULL)) {
             assert_code(&theirs, DLOCK_BUSY);
-            assert_true(dlock_fence(&lock) == fence || !dlock_is_acquired(&lock));
+            assert_true(fence_now == fence);
         } else {
             held = false;
             (void)dlock_release(&theirs);
