@@ -177,7 +177,6 @@ void library_renew(dlock_lock *lock)
 
 static bool owes_release(const dlock_factory *factory)
 {
-    const dlocki_debt *debt;
     DLOCKI_EACH_DEBT (debt, factory->node.debts.owed.first) {
         if (debt->owner[0] != '\0') {
             return true;

@@ -14,10 +14,6 @@
 #include "factory/events.h"
 #include "factory/fences.h"
 
-#define DLOCKI_EACH_DEBT(debt, first) \
-    for (debt = (dlocki_debt *)(void *)(first); debt != NULL; \
-         debt = (dlocki_debt *)(void *)debt->item.next)
-
 /* Appends an empty debt. NULL: out of memory. */
 static dlocki_debt *dlocki_debt_new(dlocki_node *node)
 {
@@ -73,13 +69,12 @@ static dlocki_debt *dlocki_owe(const dlocki_record *lock, unsigned bound_to)
     dlocki_node *node = lock->_home;
     bool repeated = lock->_phase == DLOCKI_PHASE_OWED ||
                     (lock->_phase == DLOCKI_PHASE_RELEASE && lock->_unsure);
-    dlocki_debt *debt;
-    DLOCKI_EACH_DEBT (debt, repeated ? node->debts.owed.first : NULL) {
-        if (memcmp(debt->owner, lock->_owner, DLOCKI_OWNER_LENGTH) == 0) {
-            return debt;
+    DLOCKI_EACH_DEBT (owed, repeated ? node->debts.owed.first : NULL) {
+        if (memcmp(owed->owner, lock->_owner, DLOCKI_OWNER_LENGTH) == 0) {
+            return owed;
         }
     }
-    debt = dlocki_debt_add(node, lock, bound_to);
+    dlocki_debt *debt = dlocki_debt_add(node, lock, bound_to);
     if (debt != NULL) {
         debt->letter = dlocki_letter(lock, lock->_ticket != DLOCKI_TICKET_NONE);
         debt->holders = lock->_options.holders;
@@ -116,7 +111,6 @@ static int64_t dlocki_debts_due(const dlocki_debts *debts, int64_t now)
 /* Makes all debts due now. */
 static void dlocki_debts_hurry(dlocki_debts *debts, int64_t now)
 {
-    dlocki_debt *debt;
     debts->calm_until = 0;
     DLOCKI_EACH_DEBT (debt, debts->owed.first) {
         debt->due_at = now;
@@ -135,7 +129,6 @@ static int64_t dlocki_debt_retry_at(const dlocki_node *node, int failures)
 static void dlocki_debts_recall(dlocki_node *node, bool pause)
 {
     int64_t at = pause ? dlocki_debt_retry_at(node, node->link.failures) : 0;
-    dlocki_debt *debt;
     node->debts.hurried = false;
     DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
         dlocki_debt_mark(&node->debts, debt, false);
@@ -164,7 +157,6 @@ static void dlocki_debt_keep(dlocki_node *node, dlocki_debt *debt, int kind)
 /* A new connection is ready. The wait for an ask begins only now, however long connecting took. */
 static void dlocki_debts_await_asks(dlocki_node *node)
 {
-    dlocki_debt *debt;
     DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
         if (debt->after_ask && node->unsent[DLOCKI_QUEUEING].first != NULL) {
             debt->due_at = dlocki_plus(node->factory->now, DLOCKI_DEBT_PAUSE_MS);

@@ -5,6 +5,21 @@
 #include "factory/state.h"
 #include "factory/resources.h"
 
+/* The struct that has this item at `offset`; NULL for NULL. */
+static inline void *dlocki_entry(dlocki_item *item, size_t offset)
+{
+    return item != NULL ? (char *)item - offset : NULL;
+}
+
+/* Declares `name`, and walks a list from the item `first`. The body may move or free `name`. */
+#define DLOCKI_EACH(type, name, member, first) \
+    for (type *name = (type *)dlocki_entry(first, offsetof(type, member)), *next_##name; \
+         name != NULL && \
+         (next_##name = (type *)dlocki_entry(name->member.next, offsetof(type, member)), true); \
+         name = next_##name)
+#define DLOCKI_EACH_LOCK(name, member, first) DLOCKI_EACH (dlocki_record, name, member, first)
+#define DLOCKI_EACH_DEBT(name, first) DLOCKI_EACH (dlocki_debt, name, item, first)
+
 /* Takes an item out of its list, if it is in one. */
 static void dlocki_list_remove(dlocki_item *item)
 {
@@ -141,9 +156,7 @@ static dlocki_list *dlocki_owner_chain(dlocki_handles *handles, const char *owne
 /* Several nodes can send the same message: only the handle's home counts. */
 static dlocki_record *dlocki_owner_find(const dlocki_node *home, const char *owner)
 {
-    dlocki_item *item = dlocki_owner_chain(&home->factory->handles, owner)->first;
-    for (; item != NULL; item = item->next) {
-        dlocki_record *lock = DLOCKI_LOCK(item, _in_owners);
+    DLOCKI_EACH_LOCK (lock, _in_owners, dlocki_owner_chain(&home->factory->handles, owner)->first) {
         if (lock->_home == home && memcmp(lock->_owner, owner, DLOCKI_OWNER_LENGTH) == 0) {
             return lock;
         }

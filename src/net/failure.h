@@ -26,10 +26,7 @@ static bool dlocki_feed_unsent(dlocki_node *node, uint64_t last, int kind, const
     bool any;
     int i;
     for (i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
-        dlocki_item *item = node->unsent[i].first;
-        while (item != NULL) {
-            dlocki_record *lock = DLOCKI_LOCK(item, _in_unsent);
-            item = item->next;
+        DLOCKI_EACH_LOCK (lock, _in_unsent, node->unsent[i].first) {
             if (lock->_arrival <= last) {
                 dlocki_list_append(&told, &lock->_in_unsent);
             }
@@ -218,18 +215,14 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_link_time_out(dlocki_link *link)
     int64_t sent_at = link->flights[link->flight_first].sent_at;
     bool was_idle = dlocki_is_command_link(link) && dlocki_may_be_forgotten(link);
     dlock_error why;
-    int n;
-    int i;
     factory->saw_delay = true;
     dlocki_say_link(link, &why, DLOCK_UNREACHABLE, ETIMEDOUT, "did not reply in time");
     dlocki_link_fail(link, DLOCKI_EVENT_OVERDUE, &why);
-    for (n = 0; was_idle && n < factory->node_count; n++) {
-        for (i = 0; i < factory->nodes[n]->link_count; i++) {
-            dlocki_link *other = factory->nodes[n]->links[i];
-            if (dlocki_is_idle_at(other, sent_at) &&
-                (other->node == link->node || (!other->is_inbox && other->flight_count == 0))) {
-                dlocki_link_replace(other, &why);
-            }
+    for (int i = 0; was_idle && i < factory->link_count; i++) {
+        dlocki_link *other = factory->links[i];
+        if (dlocki_is_idle_at(other, sent_at) &&
+            (other->node == link->node || (!other->is_inbox && other->flight_count == 0))) {
+            dlocki_link_replace(other, &why);
         }
     }
 }

@@ -235,7 +235,6 @@ static bool dlocki_debt_send(dlocki_node *node, dlocki_debt *debt)
 /* Sends the debts that are due; `bound_to` 0: those that any connection can pay. */
 static void dlocki_pump_debts(dlocki_node *node, unsigned bound_to)
 {
-    dlocki_debt *debt;
     DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
         if (!debt->sent && debt->bound_to == bound_to && node->factory->now >= debt->due_at &&
             !dlocki_debt_send(node, debt)) {

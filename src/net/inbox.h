@@ -24,9 +24,7 @@ static void dlocki_inbox_hint(dlocki_node *node, const dlocki_message *message)
 {
     dlock_factory *factory = node->factory;
     dlocki_record *first = NULL;
-    dlocki_item *item;
-    for (item = factory->handles.pending.first; item != NULL; item = item->next) {
-        dlocki_record *lock = DLOCKI_LOCK(item, _in_phase);
+    DLOCKI_EACH_LOCK (lock, _in_phase, factory->handles.pending.first) {
         bool known =
             lock->_key_length == message->key_length ||
             (lock->_key_length > message->key_length && message->key_length == DLOCKI_PART_MAX - 2);

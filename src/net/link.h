@@ -109,14 +109,11 @@ static void dlocki_link_close(dlocki_link *link)
     const size_t from = offsetof(dlocki_link, queued);
     dlocki_node *node = link->node;
     redisReader *reader = link->reader;
-    dlocki_item *item = link == &node->link ? node->debts.owed.first : NULL;
     /* Clear the pointer first, so that a child forked meanwhile does not free the reader again. */
     link->reader = NULL;
     dlocki_link_hang_up(link);
     dlocki_reader_close(reader);
-    while (item != NULL) {
-        dlocki_debt *debt = (dlocki_debt *)(void *)item;
-        item = item->next;
+    DLOCKI_EACH_DEBT (debt, link == &node->link ? node->debts.owed.first : NULL) {
         if (debt->bound_to != 0) {
             dlocki_debt_remove(&node->debts, debt);   /* no other connection can pay it */
         }

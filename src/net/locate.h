@@ -120,19 +120,13 @@ static void dlocki_link_answered(dlocki_link *link, const dlocki_host *name)
 
 static DLOCKI_ATTRIBUTE((cold)) void dlocki_names_collect(dlock_factory *factory)
 {
-    dlocki_host *name;
-    int n;
-    int i;
     factory->names.collect_at = DLOCKI_NEVER;
-    for (name = factory->names.first; name != NULL; name = name->next) {
+    for (dlocki_host *name = factory->names.first; name != NULL; name = name->next) {
         bool ended = dlocki_name_collect(factory, name);
-        for (n = 0; ended && n < factory->node_count; n++) {
-            for (i = 0; i < factory->nodes[n]->link_count; i++) {
-                dlocki_link *link = factory->nodes[n]->links[i];
-                if (link->naming == DLOCKI_NAMING_ASKED &&
-                    dlocki_is_place(link->place, &name->place)) {
-                    dlocki_link_answered(link, name);
-                }
+        for (int i = 0; ended && i < factory->link_count; i++) {
+            dlocki_link *link = factory->links[i];
+            if (link->naming == DLOCKI_NAMING_ASKED && dlocki_is_place(link->place, &name->place)) {
+                dlocki_link_answered(link, name);
             }
         }
     }

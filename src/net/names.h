@@ -28,12 +28,8 @@ static dlocki_host *dlocki_name_find(const dlock_factory *factory, const dlocki_
 static bool dlocki_name_is_needed(const dlock_factory *factory, const dlocki_host *name)
 {
     bool needed = name->lookup != NULL;
-    int n;
-    int i;
-    for (n = 0; n < factory->node_count && name->used != 0; n++) {
-        for (i = 0; i < factory->nodes[n]->link_count; i++) {
-            needed = needed || dlocki_is_place(factory->nodes[n]->links[i]->place, &name->place);
-        }
+    for (int i = 0; i < factory->link_count && name->used != 0; i++) {
+        needed = needed || dlocki_is_place(factory->links[i]->place, &name->place);
     }
     return needed;
 }

@@ -16,7 +16,8 @@ static void dlocki_link_start(dlocki_node *node, dlocki_link *link, const dlocki
     link->purpose = purpose;
     link->place = &node->place;
     link->node = node;
-    link->index = 2 * node->index + node->link_count;   /* only a single node has more than two */
+    link->index = node->factory->link_count++;
+    node->factory->links[link->index] = link;
     node->links[node->link_count++] = link;
     link->fd = -1;
     link->generation = 1;

@@ -99,11 +99,8 @@ static bool dlocki_cluster_redirect(dlocki_node *node, const dlocki_flight *flig
 static void dlocki_paused_resend(dlock_factory *factory)
 {
     dlocki_cluster *cluster = factory->cluster;
-    dlocki_item *item = cluster->paused.first;
     cluster->resend_at = DLOCKI_NEVER;
-    while (item != NULL) {
-        dlocki_record *lock = DLOCKI_LOCK(item, _in_unsent);
-        item = item->next;
+    DLOCKI_EACH_LOCK (lock, _in_unsent, cluster->paused.first) {
         if (factory->now >= lock->_resend_at) {
             dlocki_feed_kind(factory, lock, DLOCKI_EVENT_BOUNCED, NULL);
         } else {

@@ -58,11 +58,9 @@ static void dlocki_survey_begin(const dlocki_node *first)
 {
     dlock_factory *factory = first->factory;
     int64_t span_ms = DLOCKI_MINORITY_MS + (factory->now - first->link.opened_at);
-    dlocki_item *item;
     int i;
-    for (item = factory->handles.pending.first; item != NULL; item = item->next) {
-        int64_t left_ms = dlocki_plus(DLOCKI_LOCK(item, _in_phase)->_deadline, -factory->now);
-        span_ms = dlocki_least(span_ms, left_ms / 4);
+    DLOCKI_EACH_LOCK (lock, _in_phase, factory->handles.pending.first) {
+        span_ms = dlocki_least(span_ms, dlocki_plus(lock->_deadline, -factory->now) / 4);
     }
     factory->cluster->survey_until =
         dlocki_plus(factory->now, dlocki_least(span_ms, DLOCKI_PAUSE_MAX_MS));

@@ -317,13 +317,10 @@ static void dlocki_unsent_reroute(dlocki_node *node, bool failed)
         dlocki_say_server(node, &why, DLOCK_UNREACHABLE, 0, "cannot be reached");
     }
     for (i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
-        dlocki_item *item = node->unsent[i].first;
-        while (item != NULL) {
-            dlocki_record *lock = DLOCKI_LOCK(item, _in_unsent);
+        DLOCKI_EACH_LOCK (lock, _in_unsent, node->unsent[i].first) {
             const dlocki_member *next = dlocki_lock_route(lock)->member;
             bool promising =
                 next->doubt == 0 || (failed && factory->now - next->doubted_at >= DLOCKI_DIAL_MS);
-            item = item->next;
             if (next != node->member && promising &&
                 (!failed || (!lock->_detour.named && ++lock->_detour.hops < hops_max))) {
                 dlocki_feed_kind(factory, lock, DLOCKI_EVENT_BOUNCED, failed ? &why : NULL);
@@ -334,10 +331,7 @@ static void dlocki_unsent_reroute(dlocki_node *node, bool failed)
 
 static void dlocki_debts_reroute(dlocki_node *node)
 {
-    dlocki_item *item = node->debts.owed.first;
-    while (item != NULL) {
-        dlocki_debt *debt = (dlocki_debt *)(void *)item;
-        item = item->next;
+    DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
         if (!debt->sent && (!debt->detour.named || node->member->doubt != 0)) {
             dlocki_member *master =
                 dlocki_master_of(node->factory->cluster, debt->key, debt->key_length);
@@ -348,12 +342,10 @@ static void dlocki_debts_reroute(dlocki_node *node)
 
 /* Moves the handles in this phase whose slots have a new master. A waiter asks there at once. A
  * lock with a timer is renewed at once, as after any failover. */
-static void dlocki_locks_reroute(dlock_factory *factory, dlocki_item *item, int phase, int event)
+static void dlocki_locks_reroute(dlock_factory *factory, dlocki_item *first, int phase, int event)
 {
-    while (item != NULL) {
-        dlocki_record *lock = DLOCKI_LOCK(item, _in_phase);
+    DLOCKI_EACH_LOCK (lock, _in_phase, first) {
         dlocki_member *master = dlocki_master_of(factory->cluster, lock->_key, lock->_key_length);
-        item = item->next;
         if (lock->_phase == phase && master != NULL && master != lock->_home->member) {
             dlocki_lock_move(lock, dlocki_route(lock->_home, master));
             if (phase == DLOCKI_PHASE_REST ? lock->_place > 0 : lock->_due_at < DLOCKI_NEVER) {

@@ -142,11 +142,8 @@ static void dlocki_quorums_step(dlock_factory *factory)
 {
     dlocki_quorums *quorums = factory->quorums;
     if (factory->now >= quorums->wake_at) {
-        dlocki_item *item = quorums->timed.first;
         quorums->wake_at = DLOCKI_NEVER;
-        while (item != NULL) {
-            dlocki_quorum *quorum = (dlocki_quorum *)(void *)item;
-            item = item->next;
+        DLOCKI_EACH (dlocki_quorum, quorum, item, quorums->timed.first) {
             if (factory->now >= quorum->wake_at) {
                 dlocki_quorum_stir(factory, quorum);
             } else {

@@ -189,7 +189,6 @@ static void dlocki_quorum_release_again(dlock_factory *factory, dlocki_quorum *q
     int i;
     for (i = 0; i < factory->node_count; i++) {
         dlocki_record *part = dlocki_part_start(factory, quorum, i, false);
-        const dlocki_debt *debt;
         quorum->asked |= 1u << i;
         part->_answer = true;
         DLOCKI_EACH_DEBT (debt, part->_home->debts.owed.first) {
