@@ -1,9 +1,9 @@
-# Prints the Lua scripts as C arrays, with their SHA-1s. tools/header.sh runs it:
+# Prints the Lua scripts as a C table, with their SHA-1s. tools/header.sh runs it:
 #
 #     awk -v work=DIRECTORY -v sha1=COMMAND -f tools/scripts.awk HEADER... src/scripts/*.lua
 #
 # The headers and constants.lua give the values of the constants. Each script, and each file that it
-# includes, becomes one array, in which two bytes stand for each included file. So a program stores
+# includes, becomes one row, in which two bytes stand for each included file. So a program stores
 # each file once. DIRECTORY receives the scripts as the server sees them.
 # src/scripts/README.md describes the Lua that this program accepts.
 
@@ -20,10 +20,6 @@ function name_of(file) {
 
 function macro_of(file) {
     return "DLOCKI_LUA_" toupper(name_of(file))
-}
-
-function array_of(file) {
-    return "dlocki_lua_" name_of(file)
 }
 
 # A constant may be defined as another one. Adds the name to line["constants"].
@@ -75,13 +71,13 @@ function parse(text, line,    code, token) {
     sub(/ +$/, "", line["code"])
 }
 
-# Returns a further line of an array.
+# Returns a further line of a row.
 function continued(text, line) {
     if (length(line["indent"] text) > WIDTH) fail(line["where"] ": the line is too long for C")
     return "\n" line["indent"] text
 }
 
-# Returns the lines of an array for one line of Lua, whose code is `c` in C. Readers of dlock.h get
+# Returns the lines of a row for one line of Lua, whose code is `c` in C. Readers of dlock.h get
 # the comment and the names of the constants, but the server does not.
 function annotated(c, line,    above, note) {
     if (line["comment"] != "") note = "/*" line["comment"] "*/"
@@ -106,24 +102,29 @@ function included_by(line,    words, quoted) {
 }
 
 # Translates a file that another one includes. Returns the two bytes that stand for it in C:
-# DLOCKI_INCLUDE_MARK, and its number in dlocki_lua_included. A comment names its array.
+# DLOCKI_INCLUDE_MARK, and the number of its row. A comment names the file.
 function inclusion(file) {
     translate(file)
-    if (!(file in number_of)) {
-        if (includes == 255) fail("more than 255 files are included")
-        included[number_of[file] = ++includes] = file
-    }
-    return sprintf("DLOCKI_INCLUDE_MARK \"\\%03o\"  /* %s */", number_of[file], array_of(file))
+    return sprintf("DLOCKI_INCLUDE_MARK \"\\%03o\"  /* %s */", number_of(file), name_of(file))
 }
 
-# Prints the array of a file, after those of the files that it includes, and sets sent[file].
-function translate(file,    path, text, line, number, other, c, array, lua) {
+# The scripts have the first rows, because FNR == 1 numbers them before any is translated.
+function number_of(file) {
+    if (!(file in numbers)) {
+        if (rows == 255) fail("there are more than 255 files")
+        files[numbers[file] = ++rows] = file
+    }
+    return numbers[file]
+}
+
+# Sets row[file] to the text of a file in C, and sent[file] to the text that the server gets.
+function translate(file,    path, text, line, number, other, c, lines, lua) {
     if (file in sent) return
     path = folder file ".lua"
     if (macro_of(file) in taken) fail(path " includes itself, or its name is used twice")
     taken[macro_of(file)] = 1
     if (file !~ /\//) {
-        array = "\n    " inclusion(PRELUDE)
+        lines = "\n    " inclusion(PRELUDE)
         lua = sent[PRELUDE]
     }
     while ((getline text <path) > 0) {
@@ -140,12 +141,12 @@ function translate(file,    path, text, line, number, other, c, array, lua) {
             gsub(/\\/, "&&", c)
             c = "\"" c "\\n\""
         }
-        array = array annotated(c, line)
+        lines = lines annotated(c, line)
     }
     if (!number) fail("cannot read " path)
     close(path)
-    sub(/\n+$/, "", array)
-    print "\n/* " path " */\nstatic const char " array_of(file) "[] =" array ";"
+    sub(/\n+$/, "", lines)
+    row[file] = "   /* " path " */" lines "},"
     sent[file] = lua
 }
 
@@ -162,13 +163,12 @@ function sha1_of(script,    path, command, sum) {
 
 BEGIN {
     PRELUDE = "shared/prelude"
-    WIDTH = 99   # and a semicolon
+    WIDTH = 98   # and the end of a row
     print "/* Generated from src/scripts/ by `make header`. Do not edit. */"
     print "#pragma once\n"
-    print "/* The Lua scripts, with one array for each source file. A comment in capitals names the"
-    print " * constants whose values a line contains. */"
+    print "/* The Lua scripts. A comment in capitals names the constants whose values a line has. */"
     print "/* clang-format off */"
-    print "#define DLOCKI_INCLUDE_MARK \"\\001\"   /* the next byte numbers an included file */"
+    print "#define DLOCKI_INCLUDE_MARK \"\\001\"   /* the next byte is the row of an included file */"
 }
 
 FILENAME ~ /[.]h$/ {
@@ -194,20 +194,30 @@ FILENAME ~ /constants[.]lua$/ {
 FNR == 1 {
     folder = FILENAME
     sub(/[^\/]*$/, "", folder)
-    scripts[++count] = name_of(FILENAME)
-    sub(/[.]lua$/, "", scripts[count])
+    file = name_of(FILENAME)
+    sub(/[.]lua$/, "", file)
+    count = number_of(file)
 }
 
 END {
     if (failed) exit 1
-    for (i = 1; i <= count; i++) translate(scripts[i])
-    print "\nstatic const char *const dlocki_lua_included[] = {\n    \"\","
-    for (i = 1; i <= includes; i++) print "    " array_of(included[i]) ","
-    print "};\n"
+    for (i = 1; i <= count; i++) translate(files[i])
+    print ""
     for (i = 1; i <= count; i++) {
-        print "#define " macro_of(scripts[i]) "_SHA1 \"" sha1_of(scripts[i]) "\""
-        if (length(sent[scripts[i]]) > longest) longest = length(sent[scripts[i]])
+        print "#define " macro_of(files[i]) "_SHA1 \"" sha1_of(files[i]) "\""
+        if (length(sent[files[i]]) > longest) longest = length(sent[files[i]])
     }
     print "#define DLOCKI_SCRIPT_MAX ((size_t)" longest ")   /* bytes of the longest script */"
+    print "\nenum dlocki_script_name {\n    DLOCKI_SCRIPT_NONE,"
+    for (i = 1; i <= count; i++) print "    DLOCKI_SCRIPT_" toupper(files[i]) ","
+    print "    DLOCKI_SCRIPTS\n};\n"
+    print "/* The scripts in that order, and then the files that they share. */"
+    print "static const struct dlocki_script {\n    const char *sha1;"
+    print "    const char *source;   /* without the files that it includes: see dlocki_lua_expand */"
+    print "} dlocki_scripts[] = {{\"\", \"\"},"
+    for (i = 1; i <= rows; i++) {
+        print "\n  {" (i <= count ? macro_of(files[i]) "_SHA1" : "\"\"") "," row[files[i]]
+    }
+    print "};"
     print "/* clang-format on */"
 }
