@@ -242,9 +242,7 @@ static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch 
 /* Is a debt waiting for room on a working connection? `silent` is known not to work. */
 static bool dlocki_debts_are_stuck(const dlock_factory *factory, const dlocki_node *silent)
 {
-    int i;
-    for (i = 0; i < factory->active.node_count; i++) {
-        const dlocki_node *node = factory->active.nodes[i];
+    DLOCKI_EACH_NODE (node, &factory->active) {
         if (node != silent && (node->link.proven || node->link.failures == 0) &&
             dlocki_debts_lack_room(node)) {
             return true;

@@ -62,9 +62,8 @@ static void dlocki_batch_await(dlock_factory *factory, const dlocki_batch *batch
 static int64_t dlocki_batch_trip(const dlock_factory *factory)
 {
     int64_t trip_ms = 0;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        trip_ms = dlocki_most(trip_ms, factory->nodes[i]->link.last_ms);
+    DLOCKI_EACH_NODE (node, factory) {
+        trip_ms = dlocki_most(trip_ms, node->link.last_ms);
     }
     return trip_ms;
 }
@@ -81,9 +80,8 @@ static size_t dlocki_batch_width(const dlock_factory *factory)
 static int64_t dlocki_batch_limit(const dlock_factory *factory, const dlocki_batch *batch)
 {
     int64_t at = batch->ends_at;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        int64_t span_ms = DLOCKI_GRACE_MS + 2 * dlocki_prompt_ms(factory->nodes[i]);
+    DLOCKI_EACH_NODE (node, factory) {
+        int64_t span_ms = DLOCKI_GRACE_MS + 2 * dlocki_prompt_ms(node);
         at = dlocki_most(at, dlocki_plus(factory->now, span_ms));
     }
     return at;

@@ -158,6 +158,13 @@ static const char dlocki_says_unproven[] =
 
 /* --- nodes */
 
+/* These declare `name`, and walk the nodes or links of a factory, of its active ones, or of a node. */
+#define DLOCKI_EACH_OF(type, name, all, count) \
+    for (type *const *at_##name = (all), *name = NULL; \
+         at_##name < (all) + (count) && (name = *at_##name, true); at_##name++)
+#define DLOCKI_EACH_NODE(name, of) DLOCKI_EACH_OF (dlocki_node, name, (of)->nodes, (of)->node_count)
+#define DLOCKI_EACH_LINK(name, of) DLOCKI_EACH_OF (dlocki_link, name, (of)->links, (of)->link_count)
+
 static bool dlocki_is_command_link(const dlocki_link *link)
 {
     return link == &link->node->link;

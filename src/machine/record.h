@@ -67,6 +67,12 @@ struct dlocki_record {
     struct dlocki_quorum *_quorum;    /* the layout's own state for this lock; NULL = none        */
     const dlocki_record *_whole;      /* the program's lock: itself, a part's parent, or NULL     */
     bool _is_part;                    /* it works for another record, hidden from the program     */
+    bool _asked;                      /* a part: it was given the parent's command                */
+    bool _settled;                    /* a part: it has had a result since the parent's ask       */
+    bool _healed;                     /* a part: it was asked for during the parent's extend      */
+    bool _counted;                    /* a part: it was granted before the validity ended         */
+    bool _trusted;                    /* a part: it does not replace what a break has removed     */
+    bool _doubted;                    /* any other part, once its server's mark has been read     */
     bool _hears_breaks;               /* it needs the inbox while it is held                      */
     bool _leaves;                     /* its last call was a delayed release                      */
     uint64_t _arrival;                /* orders the asks                                          */

@@ -218,9 +218,8 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_link_time_out(dlocki_link *link)
     factory->saw_delay = true;
     dlocki_say_link(link, &why, DLOCK_UNREACHABLE, ETIMEDOUT, "did not reply in time");
     dlocki_link_fail(link, DLOCKI_EVENT_OVERDUE, &why);
-    for (int i = 0; was_idle && i < factory->link_count; i++) {
-        dlocki_link *other = factory->links[i];
-        if (dlocki_is_idle_at(other, sent_at) &&
+    DLOCKI_EACH_LINK (other, factory) {
+        if (was_idle && dlocki_is_idle_at(other, sent_at) &&
             (other->node == link->node || (!other->is_inbox && other->flight_count == 0))) {
             dlocki_link_replace(other, &why);
         }

@@ -123,9 +123,9 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_names_collect(dlock_factory *factory
     factory->names.collect_at = DLOCKI_NEVER;
     for (dlocki_host *name = factory->names.first; name != NULL; name = name->next) {
         bool ended = dlocki_name_collect(factory, name);
-        for (int i = 0; ended && i < factory->link_count; i++) {
-            dlocki_link *link = factory->links[i];
-            if (link->naming == DLOCKI_NAMING_ASKED && dlocki_is_place(link->place, &name->place)) {
+        DLOCKI_EACH_LINK (link, factory) {
+            if (ended && link->naming == DLOCKI_NAMING_ASKED &&
+                dlocki_is_place(link->place, &name->place)) {
                 dlocki_link_answered(link, name);
             }
         }
@@ -136,11 +136,9 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_names_collect(dlock_factory *factory
  * links of its own depends on all nodes. */
 static const dlock_error *dlocki_lookup_blame(const dlocki_node *home, dlock_error *why)
 {
-    const dlocki_active *active = &home->factory->active;
-    int i;
-    for (i = 0; i < active->link_count && home->link.state != DLOCKI_LINK_UP; i++) {
-        const dlocki_link *link = active->links[i];
-        if (link->naming == DLOCKI_NAMING_ASKED && link->state == DLOCKI_LINK_CONNECTING &&
+    DLOCKI_EACH_LINK (link, &home->factory->active) {
+        if (home->link.state != DLOCKI_LINK_UP && link->naming == DLOCKI_NAMING_ASKED &&
+            link->state == DLOCKI_LINK_CONNECTING &&
             (link->node == home || home->link_count == 0) &&
             (dlocki_is_command_link(link) || !link->node->is_found)) {
             dlocki_say_link(link, why, DLOCK_UNREACHABLE, ETIMEDOUT,

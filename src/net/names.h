@@ -28,8 +28,8 @@ static dlocki_host *dlocki_name_find(const dlock_factory *factory, const dlocki_
 static bool dlocki_name_is_needed(const dlock_factory *factory, const dlocki_host *name)
 {
     bool needed = name->lookup != NULL;
-    for (int i = 0; i < factory->link_count && name->used != 0; i++) {
-        needed = needed || dlocki_is_place(factory->links[i]->place, &name->place);
+    DLOCKI_EACH_LINK (link, factory) {
+        needed = needed || (name->used != 0 && dlocki_is_place(link->place, &name->place));
     }
     return needed;
 }

@@ -113,10 +113,8 @@ static void dlocki_paused_resend(dlock_factory *factory)
  * Those inboxes are not polled, but get a copy of every message. */
 static void dlocki_nodes_sweep(dlock_factory *factory)
 {
-    int i;
     factory->cluster->sweep_at = dlocki_plus(factory->now, DLOCKI_PAUSE_MAX_MS);
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_node *node = factory->nodes[i];
+    DLOCKI_EACH_NODE (node, factory) {
         if (!node->is_active && node->member != NULL && !node->member->listed) {
             dlocki_node_clear(node);
         } else if (!node->is_active && node->inbox.state == DLOCKI_LINK_UP) {
@@ -156,9 +154,8 @@ static void dlocki_nodes_deactivate(dlock_factory *factory)
 static int64_t dlocki_stagger_due(const dlock_factory *factory)
 {
     int64_t due = DLOCKI_NEVER;
-    int i;
-    for (i = 0; i < factory->active.node_count; i++) {
-        int64_t at = dlocki_slow_at(factory->active.nodes[i]);
+    DLOCKI_EACH_NODE (node, &factory->active) {
+        int64_t at = dlocki_slow_at(node);
         due = at > factory->cluster->staggered_at ? dlocki_least(due, at) : due;
     }
     return due;
@@ -168,7 +165,6 @@ static void dlocki_cluster_step(dlock_factory *factory)
 {
     dlocki_cluster *cluster = factory->cluster;
     const dlocki_handles *handles = &factory->handles;
-    int i;
     if (factory->now >= cluster->sweep_at) {
         dlocki_nodes_sweep(factory);
     }
@@ -185,9 +181,9 @@ static void dlocki_cluster_step(dlock_factory *factory)
                              DLOCKI_EVENT_HINTED);
         dlocki_locks_reroute(factory, handles->held.first, DLOCKI_PHASE_HELD,
                              DLOCKI_EVENT_FAILED_OVER);
-        for (i = 0; i < factory->active.node_count; i++) {
-            dlocki_debts_reroute(factory->active.nodes[i]);
-            dlocki_unsent_reroute(factory->active.nodes[i], false);
+        DLOCKI_EACH_NODE (node, &factory->active) {
+            dlocki_debts_reroute(node);
+            dlocki_unsent_reroute(node, false);
         }
     }
     if (factory->active.node_count > 1) {   /* a single one is likely to be used again */
@@ -286,14 +282,13 @@ static bool dlocki_may_be_cluster(const dlock_factory *factory)
  * that it belongs to one. False: there is no map to ask for. */
 static bool dlocki_map_refresh(dlock_factory *factory, bool is_cluster)
 {
-    int i;
     if (factory->cluster == NULL && !(is_cluster && dlocki_cluster_adopt(&factory->node))) {
         return false;
     }
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_link *link = &factory->nodes[i]->link;
+    DLOCKI_EACH_NODE (node, factory) {
+        dlocki_link *link = &node->link;
         if (link->state == DLOCKI_LINK_UP && !link->barrier && dlocki_link_has_room(link)) {
-            dlocki_node_activate(link->node);
+            dlocki_node_activate(node);
             dlocki_cluster_greet(link);
         }
     }

@@ -93,8 +93,7 @@ static void dlocki_survey_conclude(dlock_factory *factory)
     if (divided) {
         dlocki_map_forget(factory);
     }
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_node *node = factory->nodes[i];
+    DLOCKI_EACH_NODE (node, factory) {
         dlock_error why;
         if (divided && node->link.state == DLOCKI_LINK_UP) {
             dlocki_say_cause(node, &why, DLOCKI_CAUSE_TWO_CLUSTERS);
@@ -154,10 +153,8 @@ static void dlocki_cluster_greeted(dlocki_node *node)
     }
     node->stranger.is_spare = has_map && dlocki_is_spare(node);
     if (!dlocki_peer_check(node, &peer, &expected)) {
-        int i;
-        for (i = 0; i < factory->node_count; i++) {   /* our map may be out of date */
-            factory->nodes[i]->trusted_until =
-                dlocki_least(factory->nodes[i]->trusted_until, factory->now);
+        DLOCKI_EACH_NODE (each, factory) {   /* our map may be out of date */
+            each->trusted_until = dlocki_least(each->trusted_until, factory->now);
         }
         return;
     }

@@ -165,10 +165,9 @@ static dlocki_member *dlocki_guide(const dlock_factory *factory)
 /* Closes the connections of an idle node, and forgets how they have fared. */
 static void dlocki_node_clear(dlocki_node *node)
 {
-    int i;
-    for (i = 0; i < node->link_count; i++) {
-        dlocki_link_close(node->links[i]);
-        dlocki_link_back_off(node->links[i], true);
+    DLOCKI_EACH_LINK (link, node) {
+        dlocki_link_close(link);
+        dlocki_link_back_off(link, true);
     }
     memset(node->dials, 0, sizeof node->dials);
     node->stranger.is_there = false;
@@ -180,12 +179,10 @@ static dlocki_node *dlocki_member_node(dlock_factory *factory, dlocki_member *me
 {
     bool full = factory->node_count == DLOCKI_NODES_MAX;
     dlocki_node *node = NULL;
-    int i;
     if (member->node != NULL) {
         return member->node;
     }
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_node *other = factory->nodes[i];
+    DLOCKI_EACH_NODE (other, factory) {
         bool left = other->member == NULL || !other->member->listed;
         node = !other->is_active && (left || (full && node == NULL)) ? other : node;
     }

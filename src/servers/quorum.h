@@ -59,6 +59,7 @@ static bool dlocki_quorum_open(dlock_factory *factory, dlocki_record *parent, dl
     memset(quorum, 0, offsetof(dlocki_quorum, seen));
     quorum->parent = parent;
     quorum->parts = (dlocki_record *)(void *)(quorum + 1);
+    quorum->count = factory->node_count;
     parent->_quorum = quorum;
     return true;
 }
@@ -67,13 +68,12 @@ static bool dlocki_quorum_open(dlock_factory *factory, dlocki_record *parent, dl
 static void dlocki_quorum_close(dlock_factory *factory, dlocki_quorum *quorum)
 {
     bool open = false;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        int phase = quorum->parts[i]._phase;
+    DLOCKI_EACH_PART (part, quorum) {
+        int phase = part->_phase;
         if (!quorum->undoes && (phase == DLOCKI_PHASE_RELEASE || phase == DLOCKI_PHASE_LEAVE)) {
             open = true;
         } else {
-            dlocki_part_end(&quorum->parts[i], quorum->undoes);
+            dlocki_part_end(part, quorum->undoes);
         }
     }
     dlocki_list_append(open ? &factory->quorums->quiet : &factory->quorums->spare, &quorum->item);
@@ -91,8 +91,9 @@ static void dlocki_quorum_send(dlock_factory *factory, dlocki_record *parent)
         return;
     }
     quorum = parent->_quorum;
-    quorum->asked = 0;
-    quorum->healed = 0;
+    DLOCKI_EACH_PART (part, quorum) {
+        part->_asked = part->_healed = false;
+    }
     quorum->replies_until = 0;
     quorum->flight.lock = parent;
     parent->_flight = &quorum->flight;
@@ -103,7 +104,7 @@ static void dlocki_quorum_send(dlock_factory *factory, dlocki_record *parent)
     if (parent->_phase == DLOCKI_PHASE_ASK) {
         dlocki_quorum_ask(factory, quorum, first);
     } else if (parent->_phase == DLOCKI_PHASE_RELEASE) {
-        (first ? dlocki_quorum_release_again : dlocki_quorum_release)(factory, quorum);
+        (first ? dlocki_quorum_release_again : dlocki_quorum_release)(quorum);
     } else if (command.kind != DLOCKI_COMMAND_EXTEND) {
         dlocki_inquiry_send(factory, quorum);
     }
@@ -116,9 +117,8 @@ static void dlocki_quorum_decide(dlock_factory *factory, dlocki_quorum *quorum)
     quorum->wake_at = DLOCKI_NEVER;
     dlocki_list_append(&quorums->quiet, &quorum->item);
     if (phase == DLOCKI_PHASE_ASK || phase == DLOCKI_PHASE_REST) {
-        int i;
-        for (i = 0; i < quorums->count; i++) {
-            dlocki_stranger_meet(quorum->parent, factory->nodes[i]);
+        DLOCKI_EACH_NODE (node, factory) {
+            dlocki_stranger_meet(quorum->parent, node);
         }
         if (quorums->twins.code != DLOCK_OK) {
             dlocki_feed_kind(factory, quorum->parent, DLOCKI_EVENT_UNCONNECTED, &quorums->twins);
@@ -226,9 +226,8 @@ static void dlocki_quorum_greeted(dlocki_node *node)
     dlocki_expectation expected = {DLOCKI_MODE_PLAIN | DLOCKI_MODE_CLUSTER, DLOCKI_CAUSE_NONE,
                                    peer.is_replica ? DLOCK_UNREACHABLE : DLOCK_REFUSED};
     dlock_error why;
-    int i;
-    for (i = 0; i < quorums->count && !peer.is_replica; i++) {
-        if (i != node->index && dlocki_has_run_id(&peer, node->factory->nodes[i]->id)) {
+    DLOCKI_EACH_NODE (other, node->factory) {
+        if (other != node && !peer.is_replica && dlocki_has_run_id(&peer, other->id)) {
             expected.mismatch = DLOCKI_CAUSE_TWIN;
         }
     }

@@ -35,22 +35,20 @@ static bool dlocki_quorum_fence(dlock_factory *factory, dlocki_quorum *quorum, u
     int64_t span_ms = 2 + dlocki_quorum_trip(factory);   /* as long as that extend would take */
     bool is_near = false;
     int known = 0;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        const dlocki_record *part = &quorum->parts[i];
-        fences[i] = DLOCKI_HOLDS(part->_phase) ? (int64_t)part->_fence : INT64_MAX;
+    DLOCKI_EACH_PART (part, quorum) {
+        fences[part - quorum->parts] =
+            DLOCKI_HOLDS(part->_phase) ? (int64_t)part->_fence : INT64_MAX;
         is_near = is_near || dlocki_part_is_near(part, span_ms);
     }
     *fence = (uint64_t)dlocki_middle(factory, fences);
-    for (i = 0; i < factory->node_count; i++) {
-        known += fences[i] >= (int64_t)*fence && fences[i] < INT64_MAX;
+    DLOCKI_EACH_PART (part, quorum) {
+        known += DLOCKI_HOLDS(part->_phase) && part->_fence >= *fence;
     }
     if (known >= factory->quorums->need ||
         (is_near && dlocki_quorum_waits(factory, quorum, &quorum->fence_until, span_ms))) {
         return known >= factory->quorums->need;
     }
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_record *part = &quorum->parts[i];
+    DLOCKI_EACH_PART (part, quorum) {
         if (part->_phase == DLOCKI_PHASE_HELD && part->_fence < *fence) {
             part->_lift = *fence;
             dlocki_part_call(part, DLOCKI_EVENT_EXTEND, 0);
@@ -64,7 +62,6 @@ static void dlocki_quorum_grant(dlock_factory *factory, dlocki_quorum *quorum)
 {
     dlocki_record *parent = quorum->parent;
     dlocki_verdict verdict = DLOCK_INIT;
-    int i;
     if (!dlocki_quorum_fence(factory, quorum, &verdict.fence)) {
         return;
     }
@@ -72,14 +69,14 @@ static void dlocki_quorum_grant(dlock_factory *factory, dlocki_quorum *quorum)
         dlocki_feed_kind(factory, parent, DLOCKI_EVENT_HINTED, NULL);   /* so that it asks */
         return;
     }
-    for (i = 0; i < factory->node_count; i++) {
-        verdict.now_us = dlocki_most(verdict.now_us, quorum->parts[i]._given_us);
-        quorum->trusted |= (unsigned)DLOCKI_HOLDS(quorum->parts[i]._phase) << i;
-        if (DLOCKI_HOLDS(quorum->parts[i]._phase)) {   /* so that its release removes the label */
-            memcpy(quorum->parts[i]._label, parent->_label, sizeof parent->_label);
+    DLOCKI_EACH_PART (part, quorum) {
+        verdict.now_us = dlocki_most(verdict.now_us, part->_given_us);
+        part->_doubted = false;
+        if (DLOCKI_HOLDS(part->_phase)) {   /* with the label, so that its release removes that */
+            part->_trusted = true;
+            memcpy(part->_label, parent->_label, sizeof parent->_label);
         }
     }
-    quorum->doubted = 0;
     quorum->unbroken_at = factory->now;
     (void)dlocki_parts_count(factory, quorum);
     verdict.kind = DLOCKI_VERDICT_GRANTED;
@@ -100,7 +97,6 @@ static void dlocki_quorum_yield(dlock_factory *factory, dlocki_quorum *quorum, i
     int64_t span_ms = DLOCKI_PARTIAL_MS + trip;
     uint32_t random[2] = {0, 0};
     int64_t until;
-    int i;
     if (!quorum->hinted) {
         if (dlocki_quorum_waits(factory, quorum, &quorum->minority_until, span_ms)) {
             return;
@@ -112,9 +108,9 @@ static void dlocki_quorum_yield(dlock_factory *factory, dlocki_quorum *quorum, i
         quorum->minority_until = dlocki_plus(factory->now, span_ms);
         quorum->hinted = true;
     }
-    for (i = 0; i < factory->node_count; i++) {
-        held += quorum->parts[i]._phase != DLOCKI_PHASE_REST &&
-                dlocki_part_is_near(&quorum->parts[i], DLOCKI_MINORITY_MS + trip);
+    DLOCKI_EACH_PART (part, quorum) {
+        held += part->_phase != DLOCKI_PHASE_REST &&
+                dlocki_part_is_near(part, DLOCKI_MINORITY_MS + trip);
     }
     until = dlocki_plus(quorum->minority_until,
                         held >= factory->quorums->need ? DLOCKI_MINORITY_MS + 2 * trip : 0);
@@ -122,9 +118,9 @@ static void dlocki_quorum_yield(dlock_factory *factory, dlocki_quorum *quorum, i
         return;
     }
     quorum->yields += quorum->yields < 16;
-    for (i = 0; i < factory->node_count; i++) {
-        if (DLOCKI_HOLDS(quorum->parts[i]._phase)) {
-            dlocki_part_acquire(factory, quorum, i, true);
+    DLOCKI_EACH_PART (part, quorum) {
+        if (DLOCKI_HOLDS(part->_phase)) {
+            dlocki_part_acquire(quorum, part, true);
         }
     }
 }
@@ -148,11 +144,10 @@ static int64_t dlocki_quorum_queue(dlock_factory *factory, dlocki_quorum *quorum
     int64_t latest = 0;
     int64_t place = 1;
     int placed = tally->yes;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        latest = dlocki_most(latest, quorum->parts[i]._refused_us);
-        place = dlocki_most(place, quorum->parts[i]._place);
-        placed += quorum->parts[i]._ticket == DLOCKI_TICKET_PLACED;
+    DLOCKI_EACH_PART (part, quorum) {
+        latest = dlocki_most(latest, part->_refused_us);
+        place = dlocki_most(place, part->_place);
+        placed += part->_ticket == DLOCKI_TICKET_PLACED;
     }
     if (parent->_score == 0 && tally->yes + tally->no >= factory->quorums->need) {
         parent->_score = dlocki_score_draw(factory->quorums, latest);
@@ -175,14 +170,12 @@ static int64_t dlocki_quorum_queue(dlock_factory *factory, dlocki_quorum *quorum
 static dlocki_tally dlocki_ask_tally(dlock_factory *factory, dlocki_quorum *quorum)
 {
     dlocki_tally tally = DLOCK_INIT;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_record *part = &quorum->parts[i];
+    DLOCKI_EACH_PART (part, quorum) {
         bool gone = DLOCKI_HOLDS(part->_phase) ? factory->now >= part->_valid_until
                                                : part->_phase == DLOCKI_PHASE_LOST ||
                                                      part->_phase == DLOCKI_PHASE_RELEASED;
         if (gone && quorum->parent->_score != 0) {
-            dlocki_part_acquire(factory, quorum, i, true);
+            dlocki_part_acquire(quorum, part, true);
         } else if (gone || (part->_phase == DLOCKI_PHASE_HELD && !part->_answer)) {
             if (gone) {
                 dlocki_say_server(part->_home, &part->_why, DLOCK_UNREACHABLE, 0,
@@ -191,23 +184,20 @@ static dlocki_tally dlocki_ask_tally(dlock_factory *factory, dlocki_quorum *quor
             }
             dlocki_part_end(part, true);
         }
-        if (!dlocki_part_awaits_reply(part) || DLOCKI_HOLDS(part->_phase)) {
-            quorum->settled |= 1u << i;
-        }
-        dlocki_tally_add(&tally, part, (quorum->settled >> i & 1) == 0, DLOCKI_HOLDS(part->_phase));
+        part->_settled |= !dlocki_part_awaits_reply(part) || DLOCKI_HOLDS(part->_phase);
+        dlocki_tally_add(&tally, part, !part->_settled, DLOCKI_HOLDS(part->_phase));
     }
     return tally;
 }
 
 /* Counts up to the first server that has replied to the ask or, if `or_soon`, may do so soon. */
-static dlocki_tally dlocki_first_vote(const dlock_factory *factory, const dlocki_quorum *quorum,
-                                      bool or_soon)
+static dlocki_tally dlocki_first_vote(const dlocki_quorum *quorum, bool or_soon)
 {
     dlocki_tally vote = DLOCK_INIT;
-    int i;
-    for (i = 0; i < factory->node_count && vote.yes + vote.no + or_soon * vote.prompt == 0; i++) {
-        const dlocki_record *part = &quorum->parts[i];
-        dlocki_tally_add(&vote, part, (quorum->settled >> i & 1) == 0, DLOCKI_HOLDS(part->_phase));
+    DLOCKI_EACH_PART (part, quorum) {
+        if (vote.yes + vote.no + or_soon * vote.prompt == 0) {
+            dlocki_tally_add(&vote, part, !part->_settled, DLOCKI_HOLDS(part->_phase));
+        }
     }
     return vote;
 }
@@ -223,19 +213,17 @@ static bool dlocki_tie_break(dlock_factory *factory, dlocki_quorum *quorum)
     int64_t left_ms = dlocki_least(parent->_deadline - factory->now, parent->_lease_ms);
     int64_t span_ms = dlocki_least(DLOCKI_MINORITY_MS + 4 * trip_ms, left_ms / 4);
     bool is_early = dlocki_quorum_waits(factory, quorum, &quorum->replies_until, span_ms);
-    const dlocki_tally first = dlocki_first_vote(factory, quorum, is_early);
+    const dlocki_tally first = dlocki_first_vote(quorum, is_early);
     int64_t until = dlocki_plus(quorum->replies_until, span_ms);
-    int i;
     if (first.yes == 0 || !dlocki_quorum_waits(factory, quorum, &until, 0)) {
         return first.yes + first.no == 0;
     }
     if (!dlocki_quorum_waits(factory, quorum, &quorum->minority_until,
                              4 * DLOCKI_PARTIAL_MS + trip_ms)) {
         quorum->minority_until = 0;
-        for (i = 0; i < factory->node_count; i++) {
-            if (dlocki_part_is_idle(&quorum->parts[i]) &&
-                quorum->parts[i]._why.code == DLOCK_BUSY) {
-                dlocki_part_acquire(factory, quorum, i, false);
+        DLOCKI_EACH_PART (part, quorum) {
+            if (dlocki_part_is_idle(part) && part->_why.code == DLOCK_BUSY) {
+                dlocki_part_acquire(quorum, part, false);
             }
         }
     }
@@ -288,15 +276,14 @@ static void dlocki_quorum_acquire(dlock_factory *factory, dlocki_quorum *quorum)
 static void dlocki_quorum_ask(dlock_factory *factory, dlocki_quorum *quorum, bool first)
 {
     bool waits = dlocki_queues(quorum->parent);
-    int i;
     if (!first && dlocki_parts_count(factory, quorum)) {
         return;
     }
-    quorum->settled = 0;
     dlocki_parts_hint(factory, quorum);
-    for (i = 0; i < factory->node_count; i++) {
-        if (dlocki_part_is_idle(&quorum->parts[i])) {
-            dlocki_record *part = dlocki_part_start(factory, quorum, i, waits);
+    DLOCKI_EACH_PART (part, quorum) {
+        part->_settled = false;
+        if (dlocki_part_is_idle(part)) {
+            dlocki_part_start(quorum, part, waits);
             memcpy(part->_owner, quorum->parent->_owner, first ? DLOCKI_OWNER_LENGTH : 0);
             dlocki_part_call(part, DLOCKI_EVENT_ACQUIRE, 0);
         }

@@ -17,14 +17,12 @@
 /* --- holding and releasing */
 
 /* Counts the results of the parent's extend, release, inspect or break. */
-static dlocki_tally dlocki_command_tally(const dlock_factory *factory, const dlocki_quorum *quorum)
+static dlocki_tally dlocki_command_tally(const dlocki_quorum *quorum)
 {
     dlocki_tally tally = DLOCK_INIT;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        const dlocki_record *part = &quorum->parts[i];
-        if ((quorum->asked >> i & 1) != 0 || dlocki_part_awaits_reply(part)) {
-            bool doubted = (quorum->doubted >> i & 1) != 0 && part->_phase == DLOCKI_PHASE_HELD;
+    DLOCKI_EACH_PART (part, quorum) {
+        if (part->_asked || dlocki_part_awaits_reply(part)) {
+            bool doubted = part->_doubted && part->_phase == DLOCKI_PHASE_HELD;
             dlocki_tally_add(&tally, part, dlocki_part_awaits_reply(part) || doubted,
                              part->_answer && part->_phase != DLOCKI_PHASE_LOST);
         } else {
@@ -41,9 +39,8 @@ static bool dlocki_quorum_awaits_yield(const dlock_factory *factory, dlocki_quor
 {
     int phase = quorum->parent->_phase;
     int64_t span_ms = DLOCKI_PAUSE_MAX_MS + DLOCKI_MINORITY_MS + 4 * dlocki_quorum_trip(factory);
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        missing -= quorum->parts[i]._phase == DLOCKI_PHASE_REST;
+    DLOCKI_EACH_PART (part, quorum) {
+        missing -= part->_phase == DLOCKI_PHASE_REST;
     }
     return missing <= 0 && (phase == DLOCKI_PHASE_EXTEND || phase == DLOCKI_PHASE_LEAVE) &&
            dlocki_quorum_waits(factory, quorum, &quorum->replies_until,
@@ -55,7 +52,7 @@ static bool dlocki_quorum_awaits_yield(const dlock_factory *factory, dlocki_quor
 static void dlocki_quorum_conclude(dlock_factory *factory, dlocki_quorum *quorum)
 {
     dlocki_record *parent = quorum->parent;
-    const dlocki_tally tally = dlocki_command_tally(factory, quorum);
+    const dlocki_tally tally = dlocki_command_tally(quorum);
     int need = factory->quorums->need;
     if (tally.yes >= need) {
         dlocki_parent_flags(parent, parent->_phase != DLOCKI_PHASE_RELEASE || !parent->_unsure);
@@ -76,27 +73,28 @@ static void dlocki_quorum_heal(dlock_factory *factory, dlocki_quorum *quorum)
 {
     int64_t front = quorum->parent->_score;
     bool waits = true;
-    bool extended = dlocki_command_tally(factory, quorum).yes >= factory->quorums->need;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {   /* without scripts there is no queue */
-        waits = waits && quorum->parts[i]._plain == DLOCKI_PLAIN_NO;
+    bool extended = dlocki_command_tally(quorum).yes >= factory->quorums->need;
+    DLOCKI_EACH_PART (part, quorum) {   /* without scripts there is no queue */
+        waits = waits && part->_plain == DLOCKI_PLAIN_NO;
     }
-    for (i = 0; i < factory->node_count && factory->now < quorum->until; i++) {
-        dlocki_record *part = &quorum->parts[i];
+    if (factory->now >= quorum->until) {
+        return;
+    }
+    DLOCKI_EACH_PART (part, quorum) {
         bool removed = part->_phase != DLOCKI_PHASE_UNUSED && factory->now < part->_valid_until;
-        bool is_due = (quorum->healed >> i & 1) == 0;
+        bool is_due = !part->_healed;
         if (part->_phase == DLOCKI_PHASE_UNUSED && part->_why.code == DLOCK_REFUSED &&
             (is_due || dlocki_queues(part))) {
-            quorum->healed |= 1u << i;   /* a single attempt needs no scripts */
-            dlocki_part_acquire(factory, quorum, i, false);
+            dlocki_part_acquire(quorum, part, false);   /* a single attempt needs no scripts */
         } else if (is_due && dlocki_part_is_idle(part) && (extended || !removed)) {
-            quorum->healed |= 1u << i;
-            dlocki_part_acquire(factory, quorum, i, waits);
+            dlocki_part_acquire(quorum, part, waits);
         } else if (is_due && part->_phase == DLOCKI_PHASE_REST && part->_score > front) {
-            quorum->healed |= 1u << i;   /* it still has its place from the acquire */
-            part->_score = front;
+            part->_score = front;   /* it still has its place from the acquire */
             dlocki_feed_kind(factory, part, DLOCKI_EVENT_HINTED, NULL);
+        } else {
+            continue;
         }
+        part->_healed = true;
     }
 }
 
@@ -105,11 +103,9 @@ static void dlocki_quorum_extend(dlock_factory *factory, dlocki_quorum *quorum)
 {
     const dlocki_record *parent = quorum->parent;
     int call = parent->_phase == DLOCKI_PHASE_LEAVE ? DLOCKI_EVENT_LEAVE : DLOCKI_EVENT_EXTEND;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_record *part = &quorum->parts[i];
-        if (DLOCKI_HOLDS(part->_phase) && (quorum->asked >> i & 1) == 0) {
-            quorum->asked |= 1u << i;
+    DLOCKI_EACH_PART (part, quorum) {
+        if (DLOCKI_HOLDS(part->_phase) && !part->_asked) {
+            part->_asked = true;
             part->_lift = parent->_fence;
             memcpy(part->_label, parent->_label, sizeof part->_label);
             dlocki_part_call(part, call, parent->_lease_ms);
@@ -127,17 +123,15 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
         DLOCK_LOST, -1, 0, "The lock was removed, or released by force, on too many servers."};
     dlocki_record *parent = quorum->parent;
     bool extended;
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_record *part = &quorum->parts[i];
-        bool late = (quorum->counted >> i & 1) == 0 && factory->now >= quorum->until;
+    DLOCKI_EACH_PART (part, quorum) {
+        bool late = !part->_counted && factory->now >= quorum->until;
         parent->_cap_ms = dlocki_capped(part->_cap_ms, parent->_cap_ms);   /* to renew in time */
         if (late || (part->_phase == DLOCKI_PHASE_REST && part->_why.code != DLOCK_BUSY)) {
             dlocki_part_end(part, true);
         }
     }
-    extended = parent->_flight != NULL &&
-               dlocki_command_tally(factory, quorum).yes >= factory->quorums->need;
+    extended =
+        parent->_flight != NULL && dlocki_command_tally(quorum).yes >= factory->quorums->need;
     if (extended) {
         quorum->unbroken_at = parent->_sent_at;
     }
@@ -165,15 +159,13 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
 }
 
 /* Releases every part for which its server may have something, also if the reply is still open. */
-static void dlocki_quorum_release(dlock_factory *factory, dlocki_quorum *quorum)
+static void dlocki_quorum_release(dlocki_quorum *quorum)
 {
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_record *part = &quorum->parts[i];
+    DLOCKI_EACH_PART (part, quorum) {
         if (DLOCKI_HOLDS(part->_phase) ||
             (DLOCKI_ACQUIRES(part->_phase) &&
              (part->_unsure || part->_ticket != DLOCKI_TICKET_NONE))) {
-            quorum->asked |= 1u << i;
+            part->_asked = true;
             part->_expired_by = dlocki_most(part->_expired_by, quorum->parent->_expired_by);
             dlocki_part_call(part, DLOCKI_EVENT_RELEASE, 0);
         } else {
@@ -184,13 +176,12 @@ static void dlocki_quorum_release(dlock_factory *factory, dlocki_quorum *quorum)
 
 /* Repeats a release that has failed. Its unconfirmed parts have become debts, which are sent again.
  * A server without a debt for this key counts as released. */
-static void dlocki_quorum_release_again(dlock_factory *factory, dlocki_quorum *quorum)
+static void dlocki_quorum_release_again(dlocki_quorum *quorum)
 {
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_record *part = dlocki_part_start(factory, quorum, i, false);
-        quorum->asked |= 1u << i;
-        part->_answer = true;
+    dlock_factory *factory = quorum->parent->_factory;
+    DLOCKI_EACH_PART (part, quorum) {
+        dlocki_part_start(quorum, part, false);
+        part->_asked = part->_answer = true;
         DLOCKI_EACH_DEBT (debt, part->_home->debts.owed.first) {
             if (debt->key_length == part->_key_length &&
                 memcmp(debt->key, part->_key, debt->key_length) == 0) {
@@ -212,15 +203,14 @@ static void dlocki_quorum_release_again(dlock_factory *factory, dlocki_quorum *q
 static void dlocki_inquiry_send(dlock_factory *factory, dlocki_quorum *quorum)
 {
     uint32_t mark = dlocki_mark_draw(factory);
-    int i;
     memset(quorum->seen, 0, sizeof quorum->seen);
-    for (i = 0; i < factory->node_count; i++) {
-        dlocki_record *part = dlocki_part_start(factory, quorum, i, false);
-        quorum->asked |= 1u << i;
+    DLOCKI_EACH_PART (part, quorum) {
+        dlocki_part_start(quorum, part, false);
+        part->_asked = true;
         part->_seat = quorum->parent->_seat;
         part->_mark = mark;
         part->_lease_ms = dlocki_break_ms(factory) + dlocki_drift_ms(dlocki_break_ms(factory));
-        part->_subject.info = &quorum->seen[i];
+        part->_subject.info = &quorum->seen[part->_home->index];
         part->_subject.forces = quorum->parent->_subject.forces;
         dlocki_part_call(part, quorum->parent->_call, 0);
     }
@@ -269,7 +259,7 @@ static void dlocki_infos_merge(const dlock_factory *factory, const dlocki_quorum
 static void dlocki_inquiry_conclude(dlock_factory *factory, dlocki_quorum *quorum)
 {
     dlocki_record *parent = quorum->parent;
-    const dlocki_tally tally = dlocki_command_tally(factory, quorum);
+    const dlocki_tally tally = dlocki_command_tally(quorum);
     if (dlocki_quorum_awaits(factory, quorum, &tally, tally.prompt > 0)) {
         return;
     }

@@ -29,27 +29,24 @@ static uint32_t dlocki_mark_draw(dlock_factory *factory)
 }
 
 /* Keeps the mark from a part's successful extend. If there is none, one may just have expired. */
-static void dlocki_mark_note(const dlocki_record *part, const dlocki_event *in)
+static void dlocki_mark_note(dlocki_record *part, const dlocki_event *in)
 {
-    dlocki_quorum *quorum = part->_quorum;
-    int i = part->_home->index;
+    dlocki_mark *mark = &part->_quorum->marks[part->_home->index];
     int64_t ends_in = in->verdict->score != 0 ? in->verdict->lease_ms : -DLOCKI_MARK_MS;
     int64_t age_ms = in->verdict->mark_age_ms;
-    quorum->marks[i].sum = in->verdict->score;
-    quorum->marks[i].ran_at = in->now + in->grain_ms - age_ms + dlocki_drift_ms(age_ms);
-    quorum->marks[i].ends_at =
-        dlocki_plus(in->now, ends_in + dlocki_drift_ms(dlocki_most(ends_in, -ends_in)));
-    quorum->doubted |= (1u << i) & ~quorum->trusted;
+    mark->sum = in->verdict->score;
+    mark->ran_at = in->now + in->grain_ms - age_ms + dlocki_drift_ms(age_ms);
+    mark->ends_at = dlocki_plus(in->now, ends_in + dlocki_drift_ms(dlocki_most(ends_in, -ends_in)));
+    part->_doubted = !part->_trusted;
 }
 
 /* The mark's breaks began before the lock was held, or the lock has outlived them, or a trusted
  * part was granted after the same breaks. */
-static bool dlocki_mark_is_harmless(const dlock_factory *factory, const dlocki_quorum *quorum,
-                                    const dlocki_mark *mark)
+static bool dlocki_mark_is_harmless(const dlocki_quorum *quorum, const dlocki_mark *mark)
 {
-    int i;
-    for (i = 0; i < factory->node_count && mark->sum != 0; i++) {
-        if ((quorum->trusted >> i & 1) != 0 && quorum->marks[i].sum == mark->sum) {
+    DLOCKI_EACH_PART (part, quorum) {
+        if (part->_trusted && mark->sum != 0 &&
+            quorum->marks[part->_home->index].sum == mark->sum) {
             return true;
         }
     }
@@ -60,20 +57,18 @@ static bool dlocki_mark_is_harmless(const dlock_factory *factory, const dlocki_q
 static void dlocki_marks_judge(dlock_factory *factory, dlocki_quorum *quorum)
 {
     bool open = false;
-    int i;
-    for (i = 0; i < factory->node_count && quorum->parent->_flight != NULL; i++) {
-        open = open ||
-               ((quorum->trusted >> i & 1) != 0 && dlocki_part_awaits_reply(&quorum->parts[i]));
+    DLOCKI_EACH_PART (part, quorum) {
+        open = open || (part->_trusted && dlocki_part_awaits_reply(part));
     }
-    for (i = 0; i < factory->node_count; i++) {
-        if ((quorum->doubted >> i & 1) == 0 || !DLOCKI_HOLDS(quorum->parts[i]._phase)) {
+    DLOCKI_EACH_PART (part, quorum) {
+        if (!part->_doubted || !DLOCKI_HOLDS(part->_phase)) {
             continue;
         }
-        if (dlocki_mark_is_harmless(factory, quorum, &quorum->marks[i])) {
-            quorum->trusted |= 1u << i;
-            quorum->doubted &= ~(1u << i);
-        } else if (!open) {
-            dlocki_feed_kind(factory, &quorum->parts[i], DLOCKI_EVENT_BROKEN, NULL);
+        if (dlocki_mark_is_harmless(quorum, &quorum->marks[part->_home->index])) {
+            part->_trusted = true;
+            part->_doubted = false;
+        } else if (!open || quorum->parent->_flight == NULL) {
+            dlocki_feed_kind(factory, part, DLOCKI_EVENT_BROKEN, NULL);
         }
     }
 }

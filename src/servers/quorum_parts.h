@@ -22,20 +22,15 @@ typedef struct dlocki_mark {
     int64_t ran_at;            /* all of them had run on that server by this instant     */
 } dlocki_mark;
 
-/* A lock on several servers. Masks have a bit for each part. */
+/* A lock on several servers. */
 typedef struct dlocki_quorum {
     dlocki_item item;          /* due, timed, quiet or spare                             */
     dlocki_record *parent;     /* the caller's handle; NULL = the parts are to be ended  */
     dlocki_record *parts;      /* allocated with this struct, right after it             */
+    int count;                 /* of parts: one for each server                          */
     dlocki_flight flight;      /* the parent's command, while its `lock` is set          */
     bool undoes;               /* when the parent has gone, held parts are released      */
-    unsigned asked;            /* parts that were given the parent's command             */
-    unsigned settled;          /* parts that have had a result since the parent's ask    */
-    unsigned healed;           /* parts that were asked for during the parent's extend   */
-    unsigned counted;          /* parts that were granted before the validity ended      */
-    int64_t until;             /* a majority of those is valid until then                */
-    unsigned trusted;          /* parts that do not replace what a break has removed     */
-    unsigned doubted;          /* other parts, once their server's mark has been read    */
+    int64_t until;             /* a majority of the counted parts is valid until then    */
     int64_t unbroken_at;       /* no break of this lock had succeeded by then            */
     int yields;                /* how often it has released a minority                   */
     bool hinted;               /* the missing parts have asked again before a yield      */
@@ -64,6 +59,9 @@ typedef struct dlocki_quorums {
 
 /* --- parts */
 
+#define DLOCKI_EACH_PART(part, quorum) \
+    for (dlocki_record *part = (quorum)->parts; part < (quorum)->parts + (quorum)->count; part++)
+
 static void dlocki_quorum_stir(dlock_factory *factory, dlocki_quorum *quorum)
 {
     if (quorum->item.list != &factory->quorums->due) {
@@ -76,14 +74,13 @@ static void dlocki_quorum_stir(dlock_factory *factory, dlocki_quorum *quorum)
 static void dlocki_quorum_detach(dlocki_record *parent, bool undoes)
 {
     dlocki_quorum *quorum = parent->_quorum;
-    int i;
     if (quorum != NULL) {
         dlocki_quorum_stir(parent->_home->factory, quorum);
         quorum->undoes = quorum->undoes || undoes;
         quorum->parent = NULL;
         parent->_quorum = NULL;
-        for (i = 0; i < parent->_factory->node_count; i++) {
-            quorum->parts[i]._whole = NULL;
+        DLOCKI_EACH_PART (part, quorum) {
+            part->_whole = NULL;
         }
     }
 }
@@ -134,19 +131,17 @@ static void dlocki_part_end(dlocki_record *part, bool undoes)
 }
 
 /* Releases what a part has, and sets it up again: for one attempt, or to wait without a limit. */
-static dlocki_record *dlocki_part_start(dlock_factory *factory, dlocki_quorum *quorum, int i,
-                                        bool waits)
+static void dlocki_part_start(dlocki_quorum *quorum, dlocki_record *part, bool waits)
 {
     const dlocki_record *parent = quorum->parent;
-    dlocki_record *part = &quorum->parts[i];
     dlock_options options = DLOCK_INIT;
     options.expiry_ms = parent->_options.expiry_ms;
     options.no_fence = parent->_options.no_fence;
     options.wait_ms = waits ? DLOCK_FOREVER : 0;
     dlocki_part_end(part, true);
     dlocki_handle_clear(part);
-    dlocki_handle_start(factory, part, &options);
-    part->_home = factory->nodes[i];
+    dlocki_handle_start(parent->_factory, part, &options);
+    part->_home = parent->_factory->nodes[part - quorum->parts];
     part->_quorum = quorum;
     part->_whole = parent;
     part->_is_part = true;
@@ -156,17 +151,12 @@ static dlocki_record *dlocki_part_start(dlock_factory *factory, dlocki_quorum *q
     part->_wants_full_lease = DLOCKI_HOLDS(parent->_phase);   /* no call may be there to confirm */
     part->_key_length = parent->_key_length;
     memcpy(part->_key, parent->_key, parent->_key_length);
-    quorum->asked &= ~(1u << i);
-    quorum->settled &= ~(1u << i);
-    quorum->counted &= ~(1u << i);
-    quorum->trusted &= ~(1u << i);
-    quorum->doubted &= ~(1u << i);
-    return part;
 }
 
-static void dlocki_part_acquire(dlock_factory *factory, dlocki_quorum *quorum, int i, bool waits)
+static void dlocki_part_acquire(dlocki_quorum *quorum, dlocki_record *part, bool waits)
 {
-    dlocki_part_call(dlocki_part_start(factory, quorum, i, waits), DLOCKI_EVENT_ACQUIRE, 0);
+    dlocki_part_start(quorum, part, waits);
+    dlocki_part_call(part, DLOCKI_EVENT_ACQUIRE, 0);
 }
 
 static bool dlocki_part_is_idle(const dlocki_record *part)
@@ -183,10 +173,9 @@ static bool dlocki_part_awaits_reply(const dlocki_record *part)
 /* Makes the parts that wait ask again. */
 static void dlocki_parts_hint(dlock_factory *factory, dlocki_quorum *quorum)
 {
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        if (quorum->parts[i]._phase == DLOCKI_PHASE_REST) {
-            dlocki_feed_kind(factory, &quorum->parts[i], DLOCKI_EVENT_HINTED, NULL);
+    DLOCKI_EACH_PART (part, quorum) {
+        if (part->_phase == DLOCKI_PHASE_REST) {
+            dlocki_feed_kind(factory, part, DLOCKI_EVENT_HINTED, NULL);
         }
     }
 }
@@ -194,8 +183,7 @@ static void dlocki_parts_hint(dlock_factory *factory, dlocki_quorum *quorum)
 /* Gives the parent's score to the parts that have none, so that they queue. */
 static void dlocki_parts_enqueue(dlock_factory *factory, dlocki_quorum *quorum)
 {
-    dlocki_record *part;
-    for (part = quorum->parts; part < quorum->parts + factory->node_count; part++) {
+    DLOCKI_EACH_PART (part, quorum) {
         if (DLOCKI_ACQUIRES(part->_phase) && part->_score == 0 && quorum->parent->_score != 0) {
             part->_score = quorum->parent->_score;
             if (part->_phase == DLOCKI_PHASE_REST) {
@@ -259,11 +247,10 @@ static int64_t dlocki_middle(const dlock_factory *factory, const int64_t *values
 static bool dlocki_parts_count(const dlock_factory *factory, dlocki_quorum *quorum)
 {
     int64_t negated[DLOCKI_QUORUM_MAX] = {0};
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        bool holds = DLOCKI_HOLDS(quorum->parts[i]._phase);
-        negated[i] = holds ? -quorum->parts[i]._valid_until : INT64_MAX;
-        quorum->counted |= (unsigned)holds << i;
+    DLOCKI_EACH_PART (part, quorum) {
+        bool holds = DLOCKI_HOLDS(part->_phase);
+        negated[part - quorum->parts] = holds ? -part->_valid_until : INT64_MAX;
+        part->_counted = part->_counted || holds;
     }
     quorum->until = -dlocki_middle(factory, negated);
     return quorum->until > -INT64_MAX;
@@ -273,10 +260,8 @@ static bool dlocki_parts_count(const dlock_factory *factory, dlocki_quorum *quor
 static int64_t dlocki_quorum_trip(const dlock_factory *factory)
 {
     int64_t trips[DLOCKI_QUORUM_MAX] = {0};
-    int i;
-    for (i = 0; i < factory->node_count; i++) {
-        const dlocki_link *link = &factory->nodes[i]->link;
-        trips[i] = link->proven ? link->trip_ms : INT64_MAX;
+    DLOCKI_EACH_NODE (node, factory) {
+        trips[node->index] = node->link.proven ? node->link.trip_ms : INT64_MAX;
     }
     return dlocki_least(dlocki_middle(factory, trips), factory->command_timeout_ms / 4);
 }

@@ -15,11 +15,9 @@ static void dlocki_sentinel_warns(dlocki_sentinel *sentinel, int64_t until)
 {
     dlocki_node *node = sentinel->link.node;
     int64_t latest = node->factory->now;
-    int i;
     sentinel->warns_until = until;
-    for (i = 0; i < node->sentinels->count; i++) {
-        latest = dlocki_most(latest, node->sentinels->all[i].warns_until);
-        latest = dlocki_most(latest, node->sentinels->all[i].awaited_until);
+    DLOCKI_EACH_SENTINEL (each, node) {
+        latest = dlocki_most(latest, dlocki_most(each->warns_until, each->awaited_until));
     }
     if (dlocki_is_paused(node)) {
         node->paused_until = latest;
