@@ -187,14 +187,8 @@ static void dlocki_cluster_greet(dlocki_link *link)
 static void dlocki_cluster_watch(dlocki_node *node)
 {
     dlocki_cluster *cluster = node->factory->cluster;
-    dlocki_link *link = &node->link;
-    if (link->state == DLOCKI_LINK_CONNECTING && node->factory->now >= link->connect_ends) {
-        dlocki_link_hang_up(link);   /* calls may keep timing out before the connection does */
-        node->stranger.is_there = false;
-        dlocki_cluster_doubt(node, false);
-    }
     if (dlocki_peer_is_old(node)) {
-        dlocki_cluster_greet(link);
+        dlocki_cluster_greet(&node->link);
     }
     node->is_found = !cluster->discovering || !node->factory->node.link.unchecked;
 }
