@@ -95,9 +95,7 @@ static const char *dlocki_factory_fault(const dlock_factory *factory)
     if (factory == NULL) {
         return "The factory is NULL: dlock_open failed, or was not called.";
     }
-    return dlocki_is_opener(factory->kernel, factory->context, factory->mark, factory->pid)
-               ? NULL
-               : DLOCKI_SAYS_FORKED;
+    return dlocki_life_is_ours(factory->life) ? NULL : DLOCKI_SAYS_FORKED;
 }
 
 /* The layout is read without the mutex, and appears when a server turns out to be in a cluster. */

@@ -258,23 +258,19 @@ static bool dlocki_list_locks(dlock_factory *factory, const char *text, bool is_
         lister->search.audience = audience;
         lister->is_whole = is_whole;
         answer = dlocki_lister_run(lister, text);
-        if (!dlocki_life_is_ours(use.life)) {
-            dlocki_allocator_free(allocator, lister->search.keys);
-            dlocki_wipe(lister, sizeof *lister);
-            dlocki_allocator_free(allocator, lister);
-            (void)dlocki_say_argument(error, DLOCKI_SAYS_FORKED);
-            return dlocki_use_drop(&use);
-        }
         if (answer) {
             dlocki_say_ok(&lister->search.why);
         }
         if (error != NULL) {
             *error = lister->search.why;
         }
-        dlocki_deallocate(factory, lister->search.keys, 0);
-        dlocki_deallocate(factory, lister, sizeof *lister);
+        dlocki_allocator_free(allocator, lister->search.keys, 0);
+        dlocki_allocator_free(allocator, lister, sizeof *lister);
     }
-    dlocki_factory_lock(factory);
+    if (!dlocki_factory_relock(factory, use.life)) {
+        (void)dlocki_say_argument(error, DLOCKI_SAYS_FORKED);
+        return dlocki_use_drop(&use);
+    }
     (void)dlocki_use_end(factory, &use);
     return answer;
 }

@@ -34,13 +34,10 @@ static void dlocki_factory_free(dlock_factory *factory)
         dlocki_node_free(factory, factory->nodes[--factory->node_count]);
     }
     dlocki_tls_close(factory);
-    if (factory->kernel->context_size != 0 && factory->context != NULL) {
+    if (factory->context == &factory->own_context) {
         factory->kernel->context_close(factory->context);
-        dlocki_deallocate(factory, factory->context, factory->kernel->context_size);
     }
-    DLOCKI_UNPOISON(factory, sizeof *factory);
-    dlocki_wipe(factory, sizeof *factory);
-    dlocki_allocator_free(allocator, factory);
+    dlocki_allocator_free(allocator, factory, sizeof *factory);
 }
 
 static bool dlocki_nodes_start(dlock_factory *factory, const dlock_config *config,
@@ -82,7 +79,7 @@ static bool dlocki_handles_start(dlock_factory *factory, int32_t reserve)
     life->factory = factory;
     life->kernel = kernel;
     life->context = factory->context;
-    life->mark = factory->mark = kernel->mark_open != NULL ? kernel->mark_open() : NULL;
+    life->mark = kernel->mark_open != NULL ? kernel->mark_open() : NULL;
     life->pid = factory->pid = kernel->pid(factory->context);
     factory->cancel_fd = factory->waker.write_fd;
     dlocki_store(&life->is_open, 1);
@@ -137,20 +134,12 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
 
 static bool dlocki_context_start(dlock_factory *factory, dlock_error *error)
 {
-    const dlocki_kernel *kernel = factory->kernel;
-    void *context;
-    if (kernel->context_size == 0) {
-        return true;
+    if (factory->kernel->context_open != NULL) {
+        if (!factory->kernel->context_open(&factory->own_context)) {
+            return dlocki_say(error, DLOCK_UNREACHABLE, 0, "The system provides no sockets.");
+        }
+        factory->context = &factory->own_context;
     }
-    context = dlocki_allocate(factory, kernel->context_size);
-    if (context == NULL) {
-        return dlocki_say_memory(error);
-    }
-    if (!kernel->context_open(context)) {
-        dlocki_deallocate(factory, context, kernel->context_size);
-        return dlocki_say(error, DLOCK_UNREACHABLE, 0, "The system provides no sockets.");
-    }
-    factory->context = context;
     return true;
 }
 
@@ -158,12 +147,9 @@ static bool dlocki_context_start(dlock_factory *factory, dlock_error *error)
 static dlock_factory *dlocki_open_in(const dlocki_kernel *kernel, void *context, const char *url,
                                      const dlock_config *config, dlock_error *error)
 {
-    dlock_config none;
+    static const dlock_config none = DLOCK_INIT;
     dlock_factory *factory;
-    memset(&none, 0, sizeof none);
-    if (config == NULL) {
-        config = &none;
-    }
+    config = config != NULL ? config : &none;
     if (!dlocki_config_check(config, error)) {
         return NULL;
     }

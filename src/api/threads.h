@@ -57,16 +57,21 @@ static bool dlocki_serve(dlock_factory *factory, dlocki_own_thread *self)
     return true;
 }
 
-/* Runs on_lost and on_event. It ends last, so that it also runs those of a close. */
-static void *dlocki_callback_thread(void *argument)
+/* The callback thread runs on_lost and on_event. It ends last, so that it also runs those of a
+ * close. The result thread runs `done` until the program has an event loop. A coroutine may work
+ * there for long, so that is neither the renewer nor the thread that reports losses. */
+static void *dlocki_callbacks_serve(void *argument)
 {
     dlock_factory *factory = (dlock_factory *)argument;
     dlocki_callbacks *callbacks = &factory->callbacks;
-    dlocki_own_thread *self = &callbacks->thread;
     dlocki_factory_lock(factory);
-    while (!self->ends || dlocki_has_news(factory)) {
-        if (!dlocki_has_news(factory) || callbacks->telling) {
-            dlocki_factory_sleep(factory, &factory->waits.changed);
+    const bool tells = dlocki_is_self(&callbacks->thread);
+    dlocki_own_thread *self = tells ? &callbacks->thread : &callbacks->result_thread;
+    while (!self->ends || (tells && dlocki_has_news(factory))) {
+        if (tells ? !dlocki_has_news(factory) || callbacks->telling
+                  : !dlocki_results_due(factory)) {
+            dlocki_factory_sleep(factory,
+                                 tells ? &factory->waits.changed : &factory->waits.answered);
         } else if (!dlocki_serve(factory, self)) {
             return NULL;
         }
@@ -107,7 +112,7 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
     if (factory->renewer.runs != 0 && crew->calls_back && factory->callbacks.thread.runs == 0 &&
         !factory->closing) {
         failed =
-            dlocki_own_thread_open(factory, &factory->callbacks.thread, dlocki_callback_thread);
+            dlocki_own_thread_open(factory, &factory->callbacks.thread, dlocki_callbacks_serve);
     }
     dlocki_factory_unlock(factory);
     if (failed != 0) {
@@ -117,24 +122,6 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
                        : "The system forbids the thread or descriptor that renewals need.");
     }
     return failed == 0;
-}
-
-/* Runs `done` until the program has an event loop. A coroutine may work here for long, so this is
- * neither the renewer nor the thread that reports losses. */
-static void *dlocki_result_thread(void *argument)
-{
-    dlock_factory *factory = (dlock_factory *)argument;
-    dlocki_own_thread *self = &factory->callbacks.result_thread;
-    dlocki_factory_lock(factory);
-    while (!self->ends) {
-        if (!dlocki_results_due(factory)) {
-            dlocki_factory_sleep(factory, &factory->waits.answered);
-        } else if (!dlocki_serve(factory, self)) {
-            return NULL;
-        }
-    }
-    dlocki_factory_unlock(factory);
-    return NULL;
 }
 
 /* Lets the factory's threads replace the event loop of a program that has none. The renewer then
@@ -154,7 +141,7 @@ static bool dlocki_loop_provide(dlock_factory *factory, const dlock_options *opt
     }
     dlocki_factory_lock(factory);
     if (thread->runs == 0 && !factory->closing) {
-        (void)dlocki_own_thread_open(factory, thread, dlocki_result_thread);
+        (void)dlocki_own_thread_open(factory, thread, dlocki_callbacks_serve);
         dlocki_store(&factory->cancel_fd, factory->crew.renewer_waker.write_fd);
     }
     provided = thread->runs != 0;

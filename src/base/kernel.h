@@ -46,8 +46,7 @@ typedef struct dlocki_kernel {
     void (*lookup_drop)(void *context, void *lookup, bool forked);   /* even while it runs        */
     /* Writes the host's name, and returns the program's. */
     const char *(*identify)(char *host, size_t size);
-    /* With a size, each factory allocates its own context, which starts as zeros. */
-    size_t context_size;
+    /* If these are set, the context is a dlocki_context in the factory, which starts as zeros. */
     bool (*context_open)(void *context);
     void (*context_close)(void *context);
     bool wakes_lag;   /* a wake-up can arrive after the drain that was meant for it */

@@ -87,7 +87,7 @@ static void dlocki_end(void *context, int fd)
     (void)shutdown(fd, SHUT_RDWR);
 }
 
-#define DLOCKI_CONTEXT_SIZE 0
+typedef int dlocki_context;
 #define DLOCKI_WAKES_LAG false
 #define dlocki_context_open NULL
 #define dlocki_context_close NULL
@@ -121,7 +121,6 @@ static const dlocki_kernel dlocki_system = {
     dlocki_lookup_collect,
     dlocki_lookup_drop,
     dlocki_identify,
-    DLOCKI_CONTEXT_SIZE,
     dlocki_context_open,
     dlocki_context_close,
     DLOCKI_WAKES_LAG,

@@ -62,11 +62,6 @@ typedef int dlocki_condition;
 #define dlocki_condition_wait(condition, mutex) ((void)(condition), (void)(mutex))
 #define dlocki_condition_signal(condition) ((void)(condition))
 #define dlocki_condition_wake_all(condition) ((void)(condition))
-typedef int dlocki_semaphore;
-#define dlocki_semaphore_open(semaphore) (*(semaphore) = 0)
-#define dlocki_semaphore_close(semaphore) ((void)(semaphore))
-#define dlocki_semaphore_wait(semaphore) ((void)(semaphore))
-#define dlocki_semaphore_post(semaphore) ((void)(semaphore))
 typedef int dlocki_thread;
 #define dlocki_thread_self() 0
 #define dlocki_thread_is_self(thread) ((void)(thread), true)
@@ -126,8 +121,9 @@ static void dlocki_code_keep(void)
 #endif
 }
 #endif
+#endif
 
-#if defined(DLOCKI_BSD) || defined(_WIN32)   /* macOS has no unnamed semaphores */
+#if defined(DLOCKI_BSD) || defined(_WIN32) || defined(DLOCK_NO_THREADS)   /* macOS lacks sem_init */
 typedef struct dlocki_semaphore {
     dlocki_mutex mutex;
     dlocki_condition changed;
@@ -172,49 +168,31 @@ typedef sem_t dlocki_semaphore;
     } while (sem_wait(semaphore) != 0)   /* EINTR */
 #define dlocki_semaphore_post(semaphore) (void)sem_post(semaphore)
 #endif
-#endif
 
 #ifdef DLOCKI_MSVC
 #include "windows/msvc.h"
 #else
-static int dlocki_load(const int *from)
-{
-    return __atomic_load_n(from, __ATOMIC_ACQUIRE);
-}
-
-static void dlocki_store(int *to, int value)
-{
-    __atomic_store_n(to, value, __ATOMIC_RELEASE);
-}
-
-/* For times that other threads read without the mutex. */
-static int64_t dlocki_load_instant(const int64_t *from)
-{
-    return __atomic_load_n(from, __ATOMIC_ACQUIRE);
-}
-
-static void dlocki_store_instant(int64_t *to, int64_t value)
-{
-    __atomic_store_n(to, value, __ATOMIC_RELEASE);
-}
-
-/* Compare-and-swap. */
-static bool dlocki_swap(int *value, int from, int to)
-{
-    return __atomic_compare_exchange_n(value, &from, to, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE);
-}
-
-/* For pointers, and numbers of that size. A swap that fails stores the current value in *from. */
+/* For an int, an int64_t or a pointer. A swap that fails stores the current value in *from. */
 #define DLOCKI_LOAD(type, at) __atomic_load_n(at, __ATOMIC_ACQUIRE)
 #define DLOCKI_STORE(at, to) __atomic_store_n(at, to, __ATOMIC_RELEASE)
 #define DLOCKI_EXCHANGE(at, to) __atomic_exchange_n(at, to, __ATOMIC_ACQ_REL)
 #define DLOCKI_SWAP(at, from, to) \
     __atomic_compare_exchange_n(at, from, to, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)
-
-/* For an int64_t. */
-#define dlocki_swap_wide(at, from, to) DLOCKI_SWAP(at, from, to)
 #define dlocki_add_wide(at, step) (void)__atomic_add_fetch(at, step, __ATOMIC_ACQ_REL)
 
 /* Keeps writes in order for a child that is forked between them. */
 #define dlocki_fork_fence() __atomic_signal_fence(__ATOMIC_SEQ_CST)
 #endif
+
+#define dlocki_load(from) DLOCKI_LOAD(int, from)
+#define dlocki_store(to, value) DLOCKI_STORE(to, value)
+
+/* For times that other threads read without the mutex. */
+#define dlocki_load_instant(from) DLOCKI_LOAD(int64_t, from)
+#define dlocki_store_instant(to, value) DLOCKI_STORE(to, value)
+
+/* Compare-and-swap. */
+static bool dlocki_swap(int *value, int from, int to)
+{
+    return DLOCKI_SWAP(value, &from, to);
+}

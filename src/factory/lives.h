@@ -81,17 +81,18 @@ static void dlocki_life_disown(dlocki_life *life)
     DLOCKI_STORE(&life->mark, &life->is_open);   /* 0, even if the process id comes back */
 }
 
+/* Returns false in a forked child of the process that opened the factory. */
 static inline bool dlocki_life_is_ours(const dlocki_life *life)
 {
-    return dlocki_is_opener(life->kernel, life->context, DLOCKI_LOAD(const int *, &life->mark),
-                            life->pid);
+    const int *mark = DLOCKI_LOAD(const int *, &life->mark);
+    return mark != NULL ? dlocki_load(mark) != 0 : life->kernel->pid(life->context) == life->pid;
 }
 
 /* True: the factory's memory stays until dlocki_gate_leave. False: the factory was closed. */
 static inline bool dlocki_gate_enter(dlocki_gate *gate, int64_t epoch)
 {
     int64_t state = epoch;
-    while (!dlocki_swap_wide(&gate->state, &state, state + 1)) {
+    while (!DLOCKI_SWAP(&gate->state, &state, state + 1)) {
         if ((state & -DLOCKI_EPOCH) != epoch) {
             return false;
         }

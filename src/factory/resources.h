@@ -42,36 +42,33 @@ static void *dlocki_allocate(dlock_factory *factory, size_t size)
     return memory != NULL ? memset(memory, 0, size) : NULL;
 }
 
-/* Wipes the memory first, because it may hold owners or passwords. Accepts NULL. */
-static void dlocki_deallocate(dlock_factory *factory, void *memory, size_t size)
-{
-    if (memory == NULL) {
-        return;
-    }
-    DLOCKI_UNPOISON(memory, size);
-    dlocki_wipe(memory, size);
-    if (factory->free != NULL) {
-        dlocki_hook_begin(factory);
-        (factory->free)(memory, factory->user);
-        dlocki_hook_end(factory);
-    } else {
-        DLOCK_FREE(memory);
-    }
-}
-
 /* A copy of the factory's `free`, for when the factory itself may be gone. */
 typedef struct dlocki_allocator {
     void (*release)(void *, void *);
     void *user;
 } dlocki_allocator;
 
-static void dlocki_allocator_free(dlocki_allocator allocator, void *memory)
+/* Wipes the memory first, because it may hold owners or passwords. Accepts NULL. */
+static void dlocki_allocator_free(dlocki_allocator allocator, void *memory, size_t size)
 {
-    if (memory != NULL && allocator.release != NULL) {
+    if (memory == NULL) {
+        return;
+    }
+    DLOCKI_UNPOISON(memory, size);
+    dlocki_wipe(memory, size);
+    if (allocator.release != NULL) {
         allocator.release(memory, allocator.user);
-    } else if (memory != NULL) {
+    } else {
         DLOCK_FREE(memory);
     }
+}
+
+static void dlocki_deallocate(dlock_factory *factory, void *memory, size_t size)
+{
+    const dlocki_allocator allocator = {factory->free, factory->user};
+    dlocki_hook_begin(factory);
+    dlocki_allocator_free(allocator, memory, size);
+    dlocki_hook_end(factory);
 }
 
 /* The only thing that a forked child does with a descriptor, and only if it is still dlock's. */
@@ -189,10 +186,4 @@ static void dlocki_node_activate(dlocki_node *node)
             active->links[active->link_count++] = node->links[(i + 2) % node->link_count];
         }
     }
-}
-
-/* Returns false in a forked child of the process that opened the factory. */
-static bool dlocki_is_opener(const dlocki_kernel *kernel, void *context, const int *mark, long pid)
-{
-    return mark != NULL ? dlocki_load(mark) != 0 : kernel->pid(context) == pid;
 }

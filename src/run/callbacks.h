@@ -55,7 +55,7 @@ static bool dlocki_callback_run(dlock_factory *factory)
         factory->on_event(&news->event, factory->user);
     }
     if (!dlocki_factory_relock(factory, life)) {
-        dlocki_allocator_free(allocator, news);
+        dlocki_allocator_free(allocator, news, sizeof *news);
         return false;
     }
     if (loss != NULL) {

@@ -227,20 +227,6 @@ static long dlocki_tls_receive(dlocki_link *link, void *bytes, size_t count)
                              SSL_ERROR_WANT_WRITE, &link->tls_writes);
 }
 
-static long dlocki_link_send(dlocki_link *link, const void *bytes, size_t count)
-{
-    const dlock_factory *factory = link->node->factory;
-    return link->tls != NULL ? dlocki_tls_send(link, bytes, count)
-                             : (factory->kernel->send)(factory->context, link->fd, bytes, count);
-}
-
-static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
-{
-    const dlock_factory *factory = link->node->factory;
-    return link->tls != NULL ? dlocki_tls_receive(link, bytes, count)
-                             : factory->kernel->receive(factory->context, link->fd, bytes, count);
-}
-
 /* Has OpenSSL buffered bytes that we have not read yet? poll does not report those. */
 static bool dlocki_link_pends(const dlocki_link *link)
 {

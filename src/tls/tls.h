@@ -20,19 +20,9 @@ static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dl
 #define dlocki_tls_close(factory) ((void)(factory))
 #define dlocki_tls_shake(link) ((void)(link), 0)
 #define dlocki_tls_end(link, polite) ((void)(link), (void)(polite))
+#define dlocki_tls_send(link, bytes, count) 0
+#define dlocki_tls_receive(link, bytes, count) 0
 #define dlocki_link_pends(link) ((void)(link), false)
-
-static long dlocki_link_send(dlocki_link *link, const void *bytes, size_t count)
-{
-    const dlock_factory *factory = link->node->factory;
-    return (factory->kernel->send)(factory->context, link->fd, bytes, count);
-}
-
-static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
-{
-    const dlock_factory *factory = link->node->factory;
-    return factory->kernel->receive(factory->context, link->fd, bytes, count);
-}
 
 #else
 
@@ -43,3 +33,17 @@ static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
 #include "tls/link.h"
 
 #endif
+
+static long dlocki_link_send(dlocki_link *link, const void *bytes, size_t count)
+{
+    const dlock_factory *factory = link->node->factory;
+    return link->tls != NULL ? dlocki_tls_send(link, bytes, count)
+                             : (factory->kernel->send)(factory->context, link->fd, bytes, count);
+}
+
+static long dlocki_link_receive(dlocki_link *link, void *bytes, size_t count)
+{
+    const dlock_factory *factory = link->node->factory;
+    return link->tls != NULL ? dlocki_tls_receive(link, bytes, count)
+                             : factory->kernel->receive(factory->context, link->fd, bytes, count);
+}

@@ -34,7 +34,7 @@ static void dlocki_close_fd(void *context, int fd)
     dlocki_mutex_unlock(&windows->polls.mutex);
 }
 
-#define DLOCKI_CONTEXT_SIZE sizeof(dlocki_windows)
+typedef dlocki_windows dlocki_context;
 #define DLOCKI_WAKES_LAG true
 #define dlocki_timer_open NULL
 #define dlocki_end NULL   /* these four are for fork() */
