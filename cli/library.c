@@ -118,7 +118,7 @@ bool library_acquire_start(dlock_factory *factory, dlock_lock *lock, const char 
     const dlocki_subject subject = {.cause = &cause->number};
     cause->number = DLOCKI_CAUSE_NONE;
     request.subject = &subject;
-    return dlocki_start(lock, &request, done, NULL);
+    return dlocki_start(lock, request, done, NULL);
 }
 
 struct cause library_try_inspect(dlock_factory *factory, const char *key, dlock_error *error)
@@ -246,7 +246,7 @@ bool library_inspect_start(dlock_factory *factory, dlock_lock *request, const ch
     dlocki_request call = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, NULL);
     const dlocki_subject subject = {.info = info, .seat = -1};
     call.subject = &subject;
-    return dlocki_start(request, &call, ignore_answer, NULL);
+    return dlocki_start(request, call, ignore_answer, NULL);
 }
 
 bool library_question_start(dlock_factory *factory, dlock_lock *request, const char *key,
@@ -277,7 +277,7 @@ bool library_question_start(dlock_factory *factory, dlock_lock *request, const c
     query.reply.size = reply.size;
     reply.bytes[0] = '\0';
     call.subject = &subject;
-    return dlocki_start(request, &call, ignore_answer, NULL);
+    return dlocki_start(request, call, ignore_answer, NULL);
 }
 
 bool library_read_job(dlock_factory *factory, const char *key, const char *id, struct buffer reply,

@@ -474,7 +474,7 @@ static void dialogue_label_check(const char *text)
     (void)snprintf(label, sizeof label, "%.53s (finished)", text);
     dlocki_make_printable(label);
     dlocki_label_write(stored, label);
-    FUZZ_CHECK(!dlocki_label_read(read, stored, strlen(stored)) && strcmp(read, label) == 0);
+    FUZZ_CHECK(!dlocki_label_read(read, dlocki_part_of(stored)) && strcmp(read, label) == 0);
 }
 
 /* Whatever a host is called, a listing must find the name of its connection in CLIENT LIST. */

@@ -95,8 +95,7 @@ static size_t dlocki_batch_ask(dlock_factory *factory, const dlocki_batch *batch
                                size_t to, const dlock_options *probe)
 {
     size_t failed = to;
-    size_t i;
-    for (i = from; i < to; i++) {
+    for (size_t i = from; i < to; i++) {
         dlocki_record *lock = dlocki_batch_at(batch, i);
         dlocki_handle_clear(lock);
         dlocki_handle_start(factory, lock, probe != NULL ? probe : batch->options);
@@ -105,7 +104,7 @@ static size_t dlocki_batch_ask(dlock_factory *factory, const dlocki_batch *batch
         dlocki_batch_begin(factory, lock, DLOCKI_EVENT_ACQUIRE);
     }
     dlocki_batch_await(factory, batch, from, to);
-    for (i = to; i-- > from;) {
+    for (size_t i = to; i-- > from;) {
         dlocki_record *lock = dlocki_batch_at(batch, i);
         lock->_is_probe = false;
         dlocki_options_copy(lock, batch->options);

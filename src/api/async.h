@@ -28,9 +28,9 @@ static void dlocki_done_unclaimed(dlock_lock *handle, bool answer, void *user)
     (void)user;
 }
 
-static bool dlocki_start_parked(dlock_lock *handle, dlocki_request *request)
+static bool dlocki_start_parked(dlock_lock *handle, dlocki_request request)
 {
-    request->parks = true;
+    request.parks = true;
     return dlocki_start(handle, request, dlocki_done_unclaimed, NULL);
 }
 
@@ -38,8 +38,8 @@ DLOCK_DEF void dlocki_async_acquire(dlock_factory *factory, dlock_lock *lock, co
                                     const dlock_options *options)
 {
     if (dlocki_factory_fault(factory) == NULL && dlocki_loop_provide(factory, options)) {
-        dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options);
-        (void)dlocki_start_parked(lock, &request);
+        (void)dlocki_start_parked(lock,
+                                  dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options));
     } else {
         (void)dlock_acquire(factory, lock, key, options);
     }
@@ -60,7 +60,7 @@ DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
         dlocki_factory_lock(factory);
         (void)dlocki_use_end(factory, &use);
     }
-    (void)(has_loop ? dlocki_start_parked(lock, &request) : dlock_release(lock));
+    (void)(has_loop ? dlocki_start_parked(lock, request) : dlock_release(lock));
 }
 
 /* Returns the record of a started call whose `done` is yet to run, and locks the mutex; or NULL. */
@@ -148,7 +148,7 @@ DLOCK_DEF bool dlocki_ref_acquire(const dlocki_ref *ref, dlock_lock *lock, const
                    : dlocki_say(&lock->_result, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
     }
     request.factory = request.gate->life->factory;
-    return dlocki_perform(lock, &request);
+    return dlocki_perform(lock, request);
 }
 
 DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,

@@ -165,12 +165,11 @@ static bool dlocki_releases_run(dlocki_batch *batch, dlocki_use *use)
 {
     dlock_factory *factory = dlocki_batch_at(batch, 0)->_factory;
     dlocki_record *failed = NULL;
-    size_t i;
     dlocki_factory_lock(factory);
     if (!dlocki_batch_work(factory, batch, dlocki_releases_await, &failed)) {
         return dlocki_use_drop(use);
     }
-    for (i = 0; i < batch->count; i++) {
+    for (size_t i = 0; i < batch->count; i++) {
         dlocki_settle(factory, dlocki_batch_at(batch, i));
         dlocki_store(&batch->locks[batch->order[i]]._claim, DLOCKI_CLAIM_FREE);
     }

@@ -183,8 +183,7 @@ static inline dlocki_record *dlocki_record_lock(const dlock_lock *handle, int *n
 static bool dlocki_claim_slowly(dlock_lock *handle)
 {
     bool has_claim = false;
-    int tries;
-    for (tries = 0; tries < 2 && !has_claim; tries++) {
+    for (int tries = 0; tries < 2 && !has_claim; tries++) {
         if (dlocki_load_instant(&handle->_seal) != 0) {
             (void)dlocki_on_lost_await_at(&handle->_factory, handle);
         }

@@ -21,7 +21,7 @@ static bool dlocki_perform_alone(dlock_factory *factory, const char *key, size_t
     bool answer;
     options.key_length = key_length;
     request.subject = subject;
-    answer = dlocki_perform(&lock, &request);
+    answer = dlocki_perform(&lock, request);
     if (dlocki_is_inherited(&lock._factory)) {
         return dlocki_say_argument(error, DLOCKI_SAYS_FORKED);
     }

@@ -23,8 +23,7 @@ static void dlocki_names_read(dlocki_lister *lister, const dlocki_found_key *key
 {
     dlocki_search *search = &lister->search;
     size_t length = 0;
-    int i;
-    for (i = 0; i < search->stores.count && length + 1 < sizeof lister->names; i++) {
+    for (int i = 0; i < search->stores.count && length + 1 < sizeof lister->names; i++) {
         dlocki_query query = DLOCK_INIT;
         query.command = "CLIENT LIST";
         query.server = search->stores.numbers[i];
@@ -46,16 +45,15 @@ static void dlocki_names_add(dlocki_lister *lister, const dlocki_found_key *key,
                              const dlock_listing *listing)
 {
     const dlocki_audience *audience = lister->search.audience;
-    size_t i;
     if (!lister->has_names &&
         listing->holder_count + listing->waiter_count > listing->info.foreign &&
         (audience->shows_names == NULL || audience->shows_names(listing))) {
         dlocki_names_read(lister, key);
     }
-    for (i = 0; i < listing->holder_count; i++) {
+    for (size_t i = 0; i < listing->holder_count; i++) {
         dlocki_client_name(lister->names, &lister->holders[i]);
     }
-    for (i = 0; i < listing->waiter_count; i++) {
+    for (size_t i = 0; i < listing->waiter_count; i++) {
         dlocki_client_name(lister->names, &lister->waiters[i]);
     }
 }
@@ -185,11 +183,10 @@ static bool dlocki_keys_describe(dlocki_lister *lister)
         const dlocki_found_key *keys = &search->keys[done];
         size_t count = (size_t)dlocki_most(
             1, dlocki_least((int64_t)(round->width / steps), (int64_t)(search->key_count - done)));
-        size_t i;
         if (!dlocki_search_goes_on(search)) {
             return false;
         }
-        for (i = 0; i < count; i++) {
+        for (size_t i = 0; i < count; i++) {
             dlocki_clients_ask(lister, i * steps,
                                DLOCKI_STEP_ALONE / (count * steps) * DLOCKI_SHARE_BYTES, &keys[i]);
             if (steps > 1) {
@@ -197,7 +194,7 @@ static bool dlocki_keys_describe(dlocki_lister *lister)
             }
         }
         dlocki_round_run(round);
-        for (i = 0; i < count && !lister->has_ended; i++, done++) {
+        for (size_t i = 0; i < count && !lister->has_ended; i++, done++) {
             size_t merged = i * steps + steps - 1;
             if (!dlocki_lock_report(lister, &keys[i], i * steps, merged)) {
                 if (round->handles[merged]._result.code != DLOCK_OK ||

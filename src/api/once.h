@@ -15,7 +15,7 @@ static int dlocki_once(dlock_lock *lock, const char *id, bool finishes, int64_t 
     dlocki_subject subject = DLOCK_INIT;
     subject.job = &job;
     request.subject = &subject;
-    return dlocki_perform(lock, &request) ? job.attempt : -1;
+    return dlocki_perform(lock, request) ? job.attempt : -1;
 }
 
 DLOCK_DEF int dlock_once_begin(dlock_lock *lock, const char *id, int64_t remember_ms)

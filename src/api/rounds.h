@@ -59,19 +59,18 @@ static void dlocki_round_run(dlocki_round *round)
 {
     dlock_factory *factory = round->factory;
     size_t count = round->count;
-    size_t i;
     if (count == 0) {
         return;
     }
     round->count = 0;
     dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
-    for (i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         size_t at = round->order[i];
         dlocki_batch_begin(factory, round->handles[at]._record, round->steps[at].call);
     }
     dlocki_pump(factory);
-    for (i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         dlocki_record *lock = round->handles[round->order[i]]._record;
         if (lock->_call != DLOCKI_EVENT_NONE) {
             if (!dlocki_drive(factory, lock, factory->callbacks.risen)) {

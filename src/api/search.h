@@ -277,16 +277,14 @@ static bool dlocki_servers_scan(dlocki_search *search, const char *pattern)
     search->scan_width = sizeof places / sizeof *places;
     while (dlocki_search_goes_on(search)) {
         size_t count = 0;
-        size_t i;
-        int place;
-        for (place = 0; place < stores->count && count < search->scan_width; place++) {
+        for (int place = 0; place < stores->count && count < search->scan_width; place++) {
             places[count] = place;
             count += strcmp(search->scans[stores->numbers[place]].cursors, "x x") != 0;
         }
         if (count == 0) {
             return true;
         }
-        for (i = 0; i < count; i++) {
+        for (size_t i = 0; i < count; i++) {
             dlocki_scan_add(search, stores->numbers[places[i]], i, count, pattern);
         }
         dlocki_round_run(&search->round);
@@ -311,7 +309,6 @@ static bool dlocki_keys_find(dlocki_search *search, const char *pattern)
 {
     uint64_t map;
     size_t kept = 0;
-    size_t i;
     if (dlocki_may_be_cluster(search->round.factory) && !dlocki_search_say(search, "HELLO")) {
         return false;
     }
@@ -326,7 +323,7 @@ static bool dlocki_keys_find(dlocki_search *search, const char *pattern)
     if (search->key_count > 1) {
         qsort(search->keys, search->key_count, sizeof *search->keys, dlocki_found_compare);
     }
-    for (i = 0; i < search->key_count; i++) {   /* a key may have been found several times */
+    for (size_t i = 0; i < search->key_count; i++) {   /* a key may have been found several times */
         if (kept == 0 || dlocki_found_compare(&search->keys[kept - 1], &search->keys[i]) != 0) {
             memmove(&search->keys[kept++], &search->keys[i], sizeof *search->keys);
         }

@@ -117,14 +117,14 @@ static DLOCKI_HOT dlocki_record *dlocki_call_enter(dlock_lock *handle,
 }
 
 /* The common path of all calls: claim the handle, check, call, and drop the claim. */
-static bool dlocki_perform(dlock_lock *handle, const dlocki_request *request)
+static bool dlocki_perform(dlock_lock *handle, dlocki_request request)
 {
     dlocki_use use;
     bool is_claimed = handle != NULL && dlocki_claim(handle);
-    dlocki_record *lock = is_claimed ? dlocki_call_enter(handle, request, &use) : NULL;
+    dlocki_record *lock = is_claimed ? dlocki_call_enter(handle, &request, &use) : NULL;
     bool answer = false;
-    if (request->gate != NULL) {
-        dlocki_gate_leave(request->gate);
+    if (request.gate != NULL) {
+        dlocki_gate_leave(request.gate);
     }
     if (!is_claimed) {
         return false;
@@ -132,45 +132,44 @@ static bool dlocki_perform(dlock_lock *handle, const dlocki_request *request)
     if (lock != NULL) {
         dlock_factory *factory = lock->_factory;
         bool is_child = false;
-        answer = dlocki_call(factory, lock, request, &is_child);
+        answer = dlocki_call(factory, lock, &request, &is_child);
         if (is_child) {   /* the handle is now like any other with a call of the parent */
             return dlocki_use_drop(&use);
         }
-        if (!answer || request->done == NULL) {
+        if (!answer || request.done == NULL) {
             dlocki_settle(factory, lock);
         }
-        if (!dlocki_use_end(factory, &use) && answer && request->call != DLOCKI_EVENT_RELEASE &&
-            request->call != DLOCKI_EVENT_LEAVE) {
+        if (!dlocki_use_end(factory, &use) && answer && request.call != DLOCKI_EVENT_RELEASE &&
+            request.call != DLOCKI_EVENT_LEAVE) {
             answer = dlocki_say(&handle->_result, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
         }
     }
-    if (!answer || request->done == NULL) {   /* else the claim ends just before `done` */
+    if (!answer || request.done == NULL) {   /* else the claim ends just before `done` */
         dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
     }
     return answer;
 }
 
 /* Begins a call, and returns before its result. */
-static bool dlocki_start(dlock_lock *handle, dlocki_request *request, dlock_done *done, void *user)
+static bool dlocki_start(dlock_lock *handle, dlocki_request request, dlock_done *done, void *user)
 {
-    request->starts = true;
-    request->done = done;
-    request->user = user;
+    request.starts = true;
+    request.done = done;
+    request.user = user;
     return dlocki_perform(handle, request);
 }
 
 DLOCK_DEF bool dlock_acquire(dlock_factory *factory, dlock_lock *lock, const char *key,
                              const dlock_options *options)
 {
-    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options);
-    return dlocki_perform(lock, &request);
+    return dlocki_perform(lock, dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options));
 }
 
 DLOCK_DEF bool dlock_acquire_start(dlock_factory *factory, dlock_lock *lock, const char *key,
                                    const dlock_options *options, dlock_done *done, void *user)
 {
-    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options);
-    return dlocki_start(lock, &request, done, user);
+    return dlocki_start(lock, dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options), done,
+                        user);
 }
 
 DLOCK_DEF bool dlock_adopt(dlock_factory *factory, dlock_lock *lock, const char *key,
@@ -180,37 +179,32 @@ DLOCK_DEF bool dlock_adopt(dlock_factory *factory, dlock_lock *lock, const char 
     dlocki_subject subject = DLOCK_INIT;
     subject.owner = owner;
     request.subject = &subject;
-    return dlocki_perform(lock, &request);
+    return dlocki_perform(lock, request);
 }
 
 DLOCK_DEF bool dlock_extend(dlock_lock *lock, int64_t expiry_ms)
 {
-    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_EXTEND, expiry_ms);
-    return dlocki_perform(lock, &request);
+    return dlocki_perform(lock, dlocki_held_request(DLOCKI_EVENT_EXTEND, expiry_ms));
 }
 
 DLOCK_DEF bool dlock_extend_start(dlock_lock *lock, int64_t expiry_ms, dlock_done *done, void *user)
 {
-    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_EXTEND, expiry_ms);
-    return dlocki_start(lock, &request, done, user);
+    return dlocki_start(lock, dlocki_held_request(DLOCKI_EVENT_EXTEND, expiry_ms), done, user);
 }
 
 DLOCK_DEF bool dlock_release(dlock_lock *lock)
 {
-    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
-    return dlocki_perform(lock, &request);
+    return dlocki_perform(lock, dlocki_held_request(DLOCKI_EVENT_RELEASE, 0));
 }
 
 DLOCK_DEF bool dlock_release_start(dlock_lock *lock, dlock_done *done, void *user)
 {
-    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
-    return dlocki_start(lock, &request, done, user);
+    return dlocki_start(lock, dlocki_held_request(DLOCKI_EVENT_RELEASE, 0), done, user);
 }
 
 DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms)
 {
-    dlocki_request request = dlocki_held_request(DLOCKI_EVENT_LEAVE, delay_ms);
-    return dlocki_perform(lock, &request);
+    return dlocki_perform(lock, dlocki_held_request(DLOCKI_EVENT_LEAVE, delay_ms));
 }
 
 DLOCK_DEF void dlock_cancel(dlock_lock *lock)

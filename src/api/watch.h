@@ -15,14 +15,14 @@ static bool dlocki_watch(dlock_lock *watch, dlocki_request request, dlock_info *
     subject.watches = true;
     request.subject = &subject;
     request.options = &options;
-    return dlocki_perform(watch, &request);
+    return dlocki_perform(watch, request);
 }
 
 DLOCK_DEF bool dlock_watch(dlock_factory *factory, dlock_lock *watch, const char *key,
                            dlock_info *info, const dlock_options *options)
 {
-    dlocki_request request = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, options);
-    return dlocki_watch(watch, request, info);
+    return dlocki_watch(watch, dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, options),
+                        info);
 }
 
 DLOCK_DEF bool dlock_watch_start(dlock_factory *factory, dlock_lock *watch, const char *key,

@@ -76,15 +76,15 @@ static dlocki_debt *dlocki_owe(const dlocki_record *lock, unsigned bound_to)
     }
     dlocki_debt *debt = dlocki_debt_add(node, lock, bound_to);
     if (debt != NULL) {
-        debt->letter = dlocki_letter(lock, lock->_ticket != DLOCKI_TICKET_NONE);
-        debt->holders = lock->_options.holders;
-        debt->plain = lock->_plain;
-        debt->keep_ms = dlocki_fence_trim(lock);
+        debt->release.letter = dlocki_letter(lock, lock->_ticket != DLOCKI_TICKET_NONE);
+        debt->release.holders = lock->_options.holders;
+        debt->release.plain = lock->_plain;
+        debt->release.keep_ms = dlocki_fence_trim(lock);
         /* An acquire may have failed because this user has no right to the label's key. */
-        debt->labelled = lock->_label[0] != 0 && !DLOCKI_ACQUIRES(lock->_phase) &&
-                         (!lock->_is_part || lock->_answer);
-        debt->crowded = lock->_place > 0;
-        debt->expiry_ms = lock->_options.expiry_ms;
+        debt->release.labelled = lock->_label[0] != 0 && !DLOCKI_ACQUIRES(lock->_phase) &&
+                                 (!lock->_is_part || lock->_answer);
+        debt->release.crowded = lock->_place > 0;
+        debt->release.expiry_ms = lock->_options.expiry_ms;
         debt->lease_ms = DLOCKI_ACQUIRES(lock->_phase)
                              ? lock->_lease_ms
                              : dlocki_most(1, dlocki_plus(lock->_expired_by, -node->factory->now));
@@ -144,7 +144,7 @@ static void dlocki_debt_keep(dlocki_node *node, dlocki_debt *debt, int kind)
     bool expired = debt->expired_by != 0 && factory->now >= debt->expired_by;
     if (debt->expired_by == 0) {
         int64_t span = dlocki_drift_ms(debt->lease_ms) + factory->command_timeout_ms +
-                       (debt->letter != 0 ? DLOCKI_QUEUE_MS : 0);
+                       (debt->release.letter != 0 ? DLOCKI_QUEUE_MS : 0);
         debt->expired_by = dlocki_plus(factory->now, dlocki_plus(debt->lease_ms, span));
     }
     if (expired && kind != DLOCKI_VERDICT_LATER) {

@@ -38,7 +38,6 @@ static dlocki_life *dlocki_lives;
 static dlocki_life *dlocki_life_begin(void)
 {
     dlocki_life *life = DLOCKI_LOAD(dlocki_life *, &dlocki_lives);
-    int i;
     while (life != NULL && !dlocki_swap(&life->taken, 0, 1)) {
         life = life->next;
     }
@@ -50,7 +49,7 @@ static dlocki_life *dlocki_life_begin(void)
         return NULL;
     }
     life->taken = 1;
-    for (i = 0; i < DLOCKI_GATES; i++) {
+    for (int i = 0; i < DLOCKI_GATES; i++) {
         life->gates[i].life = life;
     }
     while (!DLOCKI_SWAP(&dlocki_lives, &life->next, life)) {
@@ -61,10 +60,9 @@ static dlocki_life *dlocki_life_begin(void)
 /* Shuts out all handles of the factory, and waits for their visitors. */
 static void dlocki_life_end(dlocki_life *life)
 {
-    dlocki_gate *gate;
     dlocki_store(&life->is_open, 0);
     life->epoch += DLOCKI_EPOCH;
-    for (gate = life->gates; gate < life->gates + DLOCKI_GATES; gate++) {
+    for (dlocki_gate *gate = life->gates; gate < life->gates + DLOCKI_GATES; gate++) {
         dlocki_add_wide(&gate->state, DLOCKI_EPOCH);
         while (dlocki_load_instant(&gate->state) != life->epoch) {
             dlocki_nap();

@@ -43,8 +43,7 @@ static bool dlocki_records_grow(dlock_factory *factory, size_t count)
 /* Takes the allocated records out of their buckets, in the reverse order of their creation. */
 static void dlocki_records_free(dlock_factory *factory)
 {
-    size_t n;
-    for (n = factory->records.count; n-- > DLOCKI_RECORDS;) {
+    for (size_t n = factory->records.count; n-- > DLOCKI_RECORDS;) {
         dlocki_record *lock = factory->cancels.records[n % DLOCKI_CHAINS];
         factory->cancels.records[n % DLOCKI_CHAINS] = lock->_bucket_next;
         dlocki_deallocate(factory, lock, sizeof *lock);
@@ -54,8 +53,7 @@ static void dlocki_records_free(dlock_factory *factory)
 static dlocki_list *dlocki_key_chain(dlocki_records *records, const dlocki_record *lock)
 {
     uint64_t hash = 0;
-    int i;
-    for (i = 0; i < lock->_key_length; i++) {
+    for (int i = 0; i < lock->_key_length; i++) {
         hash = (hash + (unsigned char)lock->_key[i]) * DLOCKI_MIXER;
     }
     return &records->chains[(hash >> 48) % DLOCKI_CHAINS];

@@ -62,13 +62,13 @@ static void dlocki_life_wake(dlocki_life *life, size_t bucket)
 DLOCK_DEF void dlock_token_cancel(dlock_token *token)
 {
     size_t bucket = dlocki_token_bucket(token);
-    dlocki_life *life;
     uintptr_t state;
     if (token == NULL) {
         return;
     }
     state = DLOCKI_EXCHANGE(&token->_state, DLOCKI_TOKEN_CANCELLED);
-    for (life = DLOCKI_LOAD(dlocki_life *, &dlocki_lives); life != NULL; life = life->next) {
+    for (dlocki_life *life = DLOCKI_LOAD(dlocki_life *, &dlocki_lives); life != NULL;
+         life = life->next) {
         if (state == (uintptr_t)life || state == DLOCKI_TOKEN_SEVERAL) {
             dlocki_life_wake(life, bucket);
         }

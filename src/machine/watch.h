@@ -13,8 +13,7 @@ static bool dlocki_watches(const dlocki_record *lock)
 
 static uint64_t dlocki_text_sum(uint64_t sum, const char *text, size_t most)
 {
-    size_t i;
-    for (i = 0; i < most && text[i] != 0; i++) {
+    for (size_t i = 0; i < most && text[i] != 0; i++) {
         sum = (sum + (unsigned char)text[i]) * DLOCKI_MIXER;
     }
     return sum;

@@ -25,9 +25,7 @@ static void dlocki_put_role(dlocki_link *link)
 
 static void dlocki_put_ping(dlocki_link *link)
 {
-    dlocki_put_frame(&link->out, '*', 1);
-    dlocki_put_text(&link->out, "PING");
-    dlocki_flight_add(link, DLOCKI_COMMAND_PING);
+    dlocki_put_request(link, DLOCKI_COMMAND_PING, "PING", NULL);
 }
 
 /* Asks the server about itself. No command about a lock is sent until dlocki_link_admit. */
@@ -209,18 +207,10 @@ static dlocki_flight *dlocki_launch(dlocki_node *node, dlocki_command *command)
 /* Sends a debt; false: not now. One without an owner first asks who holds the lock. */
 static bool dlocki_debt_send(dlocki_node *node, dlocki_debt *debt)
 {
-    dlocki_command command = DLOCK_INIT;
+    dlocki_command command = debt->release;
     dlocki_flight *flight;
     command.kind = debt->owner[0] != 0 ? DLOCKI_COMMAND_RELEASE : DLOCKI_COMMAND_INSPECT;
     command.whole = true;
-    command.letter = debt->letter;
-    command.holders = debt->holders;
-    command.plain = debt->plain;
-    command.keep_ms = debt->keep_ms;
-    command.detour = debt->detour;
-    command.labelled = debt->labelled;
-    command.crowded = debt->crowded;
-    command.expiry_ms = debt->expiry_ms;
     command.owner = debt->owner;
     command.key = debt->key;
     command.key_length = debt->key_length;

@@ -39,9 +39,8 @@ static void dlocki_addresses_copy(dlocki_link *link, const dlocki_host *name)
 {
     const dlocki_node *node = link->node;
     int avoided = name->lookup != NULL ? node->replica_count : 0;
-    int i;
     link->address_count = 0;
-    for (i = 0; i < name->last.count; i++) {
+    for (int i = 0; i < name->last.count; i++) {
         if (dlocki_address_find(node->replicas, avoided, &name->last.addresses[i]) == avoided) {
             link->addresses[link->address_count++] = name->last.addresses[i];
         }

@@ -38,8 +38,7 @@ static bool dlocki_name_is_needed(const dlock_factory *factory, const dlocki_hos
 static dlocki_host *dlocki_name_add(dlock_factory *factory, const dlocki_place *place)
 {
     dlocki_host *spare = NULL;
-    dlocki_host *name;
-    for (name = factory->names.first; name != NULL; name = name->next) {
+    for (dlocki_host *name = factory->names.first; name != NULL; name = name->next) {
         if ((spare == NULL || name->used < spare->used) && !dlocki_name_is_needed(factory, name)) {
             spare = name;
         }
@@ -139,8 +138,7 @@ static bool dlocki_name_collect(dlock_factory *factory, dlocki_host *name)
 
 static void dlocki_names_close(dlock_factory *factory)
 {
-    dlocki_host *name;
-    for (name = factory->names.first; name != NULL; name = name->next) {
+    for (dlocki_host *name = factory->names.first; name != NULL; name = name->next) {
         dlocki_name_drop_lookup(factory, name);
     }
 }

@@ -8,18 +8,10 @@
 static void dlocki_part_print(dlocki_part part, char *to, size_t size)
 {
     size_t length = dlocki_length(part) < size ? dlocki_length(part) : size - 1;
-    memcpy(to, part.from, length);
-    to[length] = 0;
-    dlocki_make_printable(to);
-}
-
-static void dlocki_copy_printable(char *to, const char *from, size_t length)
-{
-    size_t i;
-    DLOCK_ASSERT(length <= 64);
-    for (i = 0; i < length; i++) {
-        to[i] = (char)(from[i] < ' ' || from[i] > '~' ? '?' : from[i]);
+    for (size_t i = 0; i < length; i++) {
+        to[i] = (char)(part.from[i] < ' ' || part.from[i] > '~' ? '?' : part.from[i]);
     }
+    to[length] = 0;
 }
 
 /* The command dlock ends the label "HOST:PID JOB" of a finished job with a blank and this word. If
@@ -44,12 +36,14 @@ static void dlocki_label_write(char *stored, const char *label)
     }
 }
 
-/* Fills in a zeroed `label`. Returns true for a finished job. Programs up to version 0.5 store any
- * label as it is, so the process id must be there too. */
-static bool dlocki_label_read(char *label, const char *stored, size_t length)
+/* Fills in a `label` of 65 bytes. Returns true for a finished job. Programs up to version 0.5 store
+ * any label as it is, so the process id must be there too. */
+static bool dlocki_label_read(char *label, dlocki_part part)
 {
+    const char *stored = part.from;
     const char *colon;
-    dlocki_copy_printable(label, stored, length);
+    dlocki_part_print(part, label, DLOCKI_LUA_TEXT_MAX + 1);
+    const size_t length = strlen(label);
     if (dlocki_label_ends(stored, length, DLOCKI_PLAIN_BLANK)) {
         label[length - sizeof dlocki_finished] = ' ';
     }
@@ -73,11 +67,10 @@ static void dlocki_host_shorten(char *host, size_t most)
 /* Writes a connection's name, "dlock:ID:HOST:PID:PROGRAM". It may contain no blank. */
 static void dlocki_name_write(char *name, const char *id, char *host, long pid, const char *program)
 {
-    char *c;
     dlocki_host_shorten(host, 44);
     (void)snprintf(name, DLOCKI_OWN_NAME_MAX + 1, "dlock:%.16s:%.44s:%d:%.24s", id, host, (int)pid,
                    program);
-    for (c = name; *c != 0; c++) {
+    for (char *c = name; *c != 0; c++) {
         *c = (char)(*c <= ' ' || *c > '~' ? '_' : *c);
     }
 }
@@ -125,8 +118,7 @@ static bool dlocki_client_read(dlocki_part line, bool waits, dlock_client *clien
                                                  : DLOCK_MODE_READER;
     } else {
         client->mode = seat > 0 ? DLOCK_MODE_SEAT : DLOCK_MODE_READER;
-        client->finished = dlocki_label_read(client->label, line.from,
-                                             dlocki_length(line) < 64 ? dlocki_length(line) : 64);
+        client->finished = dlocki_label_read(client->label, line);
     }
     return true;
 }
@@ -145,9 +137,8 @@ static bool dlocki_heading_read(dlocki_part *reply, dlocki_heading *heading)
     dlock_info *info = &heading->info;
     int64_t numbers[6];
     dlocki_part owner;
-    int i;
     memset(heading, 0, sizeof *heading);
-    for (i = 0; i < 6; i++) {
+    for (int i = 0; i < 6; i++) {
         if (!dlocki_number(dlocki_part_next(&line, ' '), DLOCKI_NUMBER_MAX, &numbers[i])) {
             return false;
         }
@@ -161,8 +152,7 @@ static bool dlocki_heading_read(dlocki_part *reply, dlocki_heading *heading)
     info->seat = -1;
     info->foreign = owner.from < owner.to && !dlocki_is_owner(owner.from, dlocki_length(owner));
     dlocki_part_print(owner, info->owner, info->foreign ? 1 : sizeof info->owner);
-    info->finished = dlocki_label_read(info->label, line.from,
-                                       dlocki_length(line) < 64 ? dlocki_length(line) : 64);
+    info->finished = dlocki_label_read(info->label, line);
     heading->now_us = numbers[4];
     heading->has_names = numbers[5] != 0;
     return true;

@@ -57,6 +57,21 @@ typedef struct dlocki_error_class {
 /* The first word of an error gives its kind (redis.io, "RESP errors"). ERR is generic, so a longer
  * prefix is matched. The server's text is never passed on, because it may quote what we sent. */
 static const dlocki_error_class dlocki_error_classes[] = {
+    /* A proxy's errors for a missing server. twemproxy replies with the text of its errno. Only a
+     * whole text counts, because fail_open will apply. */
+    {"no upstream host", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
+    {"upstream failure", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Connection refused", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
+    {"ERR No such file or directory", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
+    {"ERR Connection timed out", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Operation timed out", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Connection reset by peer", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Broken pipe", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR No route to host", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Host is down", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Network is unreachable", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Network is down", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
+    /* A server's own errors. */
     {"NOSCRIPT", DLOCKI_VERDICT_NOSCRIPT, DLOCKI_CAUSE_NO_SCRIPT},
     {"OOM", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_FULL},
     {"LOADING", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOADING},
@@ -133,45 +148,10 @@ static bool dlocki_is_about_eval(const char *text)
             strstr(text, "not allowed") != NULL || strstr(text, "support") != NULL);
 }
 
-/* Returns the cause if this is a proxy's error for a missing server. twemproxy replies with the
- * text of its errno. Only a whole text counts, because fail_open will apply. */
-static int dlocki_proxy_cause(const char *text)
-{
-    static const struct {
-        const char *text;
-        bool was_sent;
-    } errors[] = {
-        {"no upstream host", false},
-        {"upstream failure", true},
-        {"ERR Connection refused", false},
-        {"ERR No such file or directory", false},
-        {"ERR Connection timed out", true},
-        {"ERR Operation timed out", true},
-        {"ERR Connection reset by peer", true},
-        {"ERR Broken pipe", true},
-        {"ERR No route to host", true},
-        {"ERR Host is down", true},
-        {"ERR Network is unreachable", true},
-        {"ERR Network is down", true},
-    };
-    size_t i;
-    for (i = 0; i < sizeof errors / sizeof *errors; i++) {
-        if (strcmp(text, errors[i].text) == 0) {
-            return errors[i].was_sent ? DLOCKI_CAUSE_LOST_BACKEND : DLOCKI_CAUSE_NO_BACKEND;
-        }
-    }
-    return DLOCKI_CAUSE_NONE;
-}
-
 static void dlocki_classify(const char *text, dlocki_verdict *verdict)
 {
     const char *inner = dlocki_unwrap(text);
     size_t i;
-    verdict->cause = dlocki_proxy_cause(text);
-    if (verdict->cause != DLOCKI_CAUSE_NONE) {
-        verdict->kind = DLOCKI_VERDICT_LATER;
-        return;
-    }
     if (inner == NULL && dlocki_is_about_eval(text)) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
         verdict->cause = DLOCKI_CAUSE_SCRIPTLESS;
@@ -180,6 +160,7 @@ static void dlocki_classify(const char *text, dlocki_verdict *verdict)
     for (i = 0; i < sizeof dlocki_error_classes / sizeof *dlocki_error_classes; i++) {
         const dlocki_error_class *is = &dlocki_error_classes[i];
         const char *begins = is->begins;
+        bool whole = is->cause == DLOCKI_CAUSE_NO_BACKEND || is->cause == DLOCKI_CAUSE_LOST_BACKEND;
         bool word = strchr(begins, ' ') == NULL;
         const char *said = inner != NULL ? inner : text;
         size_t length;
@@ -187,8 +168,9 @@ static void dlocki_classify(const char *text, dlocki_verdict *verdict)
             begins += 4;   /* some servers omit "ERR " inside scripts */
         }
         length = strlen(begins);
-        if (strncmp(said, begins, length) == 0 &&
-            (!word || said[length] == ' ' || said[length] == 0)) {
+        if (whole ? strcmp(text, is->begins) == 0
+                  : strncmp(said, begins, length) == 0 &&
+                        (!word || said[length] == ' ' || said[length] == 0)) {
             verdict->kind = is->kind;
             verdict->elsewhere =
                 is->cause == DLOCKI_CAUSE_REPLICA || is->cause == DLOCKI_CAUSE_ORPHAN;
@@ -413,7 +395,8 @@ static void dlocki_judge_connection(int kind, const dlocki_reply *reply, dlocki_
     case DLOCKI_COMMAND_SELECT:
     case DLOCKI_COMMAND_SETNAME:
     case DLOCKI_COMMAND_ASKING:
-        if (status && strcmp(reply->text, "OK") == 0) {
+    case DLOCKI_COMMAND_PING:
+        if (status && strcmp(reply->text, kind == DLOCKI_COMMAND_PING ? "PONG" : "OK") == 0) {
             verdict->kind = DLOCKI_VERDICT_FINE;
         }
         break;
@@ -422,11 +405,6 @@ static void dlocki_judge_connection(int kind, const dlocki_reply *reply, dlocki_
             bool follows = strstr(reply->text, "role:slave") != NULL;
             verdict->kind = follows ? DLOCKI_VERDICT_LATER : DLOCKI_VERDICT_FINE;
             verdict->cause = follows ? DLOCKI_CAUSE_REPLICA : DLOCKI_CAUSE_NONE;
-        }
-        break;
-    case DLOCKI_COMMAND_PING:
-        if (status && strcmp(reply->text, "PONG") == 0) {
-            verdict->kind = DLOCKI_VERDICT_FINE;
         }
         break;
     case DLOCKI_COMMAND_WAIT:

@@ -52,8 +52,8 @@ static void dlocki_debt_redirect(dlocki_node *node, dlocki_debt *debt, dlocki_no
     dlocki_debt_mark(&node->debts, debt, false);
     debt->detoured = true;
     debt = dlocki_debt_move(node, debt, target != NULL ? target : dlocki_route(node, master));
-    debt->due_at =
-        dlocki_plus(node->factory->now, dlocki_detour_note(&debt->detour, cause, target != NULL));
+    debt->due_at = dlocki_plus(node->factory->now,
+                               dlocki_detour_note(&debt->release.detour, cause, target != NULL));
 }
 
 static bool dlocki_is_redirection(const dlocki_verdict *verdict)
@@ -204,8 +204,7 @@ static void dlocki_cluster_stores(const dlock_factory *factory, bool of_all_keys
 {
     const dlocki_cluster *cluster = factory->cluster;
     bool is_master[DLOCKI_MEMBERS_MAX + 1] = {false};
-    int i;
-    for (i = 0; of_all_keys && cluster->mapped && i < DLOCKI_SLOTS; i++) {
+    for (int i = 0; of_all_keys && cluster->mapped && i < DLOCKI_SLOTS; i++) {
         int number = cluster->masters[i];
         stores->map = (stores->map + (unsigned)number) * DLOCKI_MIXER;
         if (number > 0 && !is_master[number]) {

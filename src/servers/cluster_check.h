@@ -26,12 +26,12 @@ static bool dlocki_map_is_ours(const dlocki_node *node)
     const dlocki_cluster *cluster = node->factory->cluster;
     const dlocki_member *self = node->member;
     const dlocki_member *found = NULL;   /* without its id, one match may be the node itself */
-    const dlocki_member *member;
     bool named = node->factory->now < self->named_until;
     bool gone;
     int missing = 0;
     int failed = 0;
-    for (member = cluster->members; member < cluster->members + cluster->count; member++) {
+    for (const dlocki_member *member = cluster->members; member < cluster->members + cluster->count;
+         member++) {
         if (!member->listed || member->id[0] == 0) {
             continue;
         }
@@ -58,13 +58,12 @@ static void dlocki_survey_begin(const dlocki_node *first)
 {
     dlock_factory *factory = first->factory;
     int64_t span_ms = DLOCKI_MINORITY_MS + (factory->now - first->link.opened_at);
-    int i;
     DLOCKI_EACH_LOCK (lock, _in_phase, factory->handles.pending.first) {
         span_ms = dlocki_least(span_ms, dlocki_plus(lock->_deadline, -factory->now) / 4);
     }
     factory->cluster->survey_until =
         dlocki_plus(factory->now, dlocki_least(span_ms, DLOCKI_PAUSE_MAX_MS));
-    for (i = 0; i < factory->cluster->seeds; i++) {
+    for (int i = 0; i < factory->cluster->seeds; i++) {
         dlocki_node *node = dlocki_member_node(factory, &factory->cluster->members[i]);
         if (node != NULL && node->link.state == DLOCKI_LINK_DOWN) {
             dlocki_node_activate(node);
@@ -83,8 +82,7 @@ static void dlocki_survey_conclude(dlock_factory *factory)
 {
     dlocki_cluster *cluster = factory->cluster;
     bool divided = factory->now < cluster->divided_until;
-    int i;
-    for (i = 0; i < cluster->seeds && factory->now < cluster->survey_until; i++) {
+    for (int i = 0; i < cluster->seeds && factory->now < cluster->survey_until; i++) {
         if (dlocki_slow_at(cluster->members[i].node) < DLOCKI_NEVER) {
             return;
         }

@@ -90,13 +90,12 @@ static dlocki_member *dlocki_member_find_or_add(dlocki_cluster *cluster, const d
 static void dlocki_members_make_room(dlocki_cluster *cluster)
 {
     int last = cluster->count - 1;
-    int slot;
     while (last > cluster->seeds && cluster->members[last].node != NULL) {
         last--;
     }
     cluster->members[last].listed = false;
     cluster->outages[last + 1] = 0;
-    for (slot = 0; slot < DLOCKI_SLOTS; slot++) {
+    for (int slot = 0; slot < DLOCKI_SLOTS; slot++) {
         if (cluster->masters[slot] == last + 1) {
             cluster->masters[slot] = 0;
         }
@@ -265,7 +264,7 @@ static dlocki_debt *dlocki_debt_move(dlocki_node *from, dlocki_debt *debt, dlock
     *moved = *debt;
     moved->item = item;
     moved->detoured = true;
-    moved->detour.named = moved->detour.asking = false;
+    moved->release.detour.named = moved->release.detour.asking = false;
     dlocki_debt_remove(&from->debts, debt);
     to->factory->stirred = true;
     return moved;
@@ -329,7 +328,7 @@ static void dlocki_unsent_reroute(dlocki_node *node, bool failed)
 static void dlocki_debts_reroute(dlocki_node *node)
 {
     DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
-        if (!debt->sent && (!debt->detour.named || node->member->doubt != 0)) {
+        if (!debt->sent && (!debt->release.detour.named || node->member->doubt != 0)) {
             dlocki_member *master =
                 dlocki_master_of(node->factory->cluster, debt->key, debt->key_length);
             (void)dlocki_debt_move(node, debt, dlocki_route(node, master));

@@ -70,8 +70,7 @@ static dlocki_peer dlocki_peer_read(const dlocki_node *node)
     const char *text = node->greeting.bytes;
     dlocki_part id = dlocki_info_value(text, "run_id:");
     dlocki_peer peer = DLOCK_INIT;
-    size_t i;
-    for (i = 0; i < sizeof signs / sizeof *signs; i++) {
+    for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
         peer.mode = strstr(text, signs[i].words) != NULL ? signs[i].mode : peer.mode;
     }
     peer.is_replica = strstr(text, "role:slave") != NULL;

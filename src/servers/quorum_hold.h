@@ -186,7 +186,7 @@ static void dlocki_quorum_release_again(dlocki_quorum *quorum)
             if (debt->key_length == part->_key_length &&
                 memcmp(debt->key, part->_key, debt->key_length) == 0) {
                 memcpy(part->_owner, debt->owner, sizeof part->_owner);
-                part->_plain = debt->plain;
+                part->_plain = debt->release.plain;
             }
         }
         if (part->_owner[0] != 0) {

@@ -200,7 +200,6 @@ static bool dlocki_cli_read(dlocki_part text, dlocki_url *url, dlock_error *erro
 {
     dlocki_part values[DLOCKI_FLAGS];
     dlocki_part password = {NULL, NULL};
-    int flag;
     memset(values, 0, sizeof values);
     (void)dlocki_cli_begin(&text, &password);
     if (!dlocki_cli_split(url, text, values, error) || !dlocki_cli_server(url, values, error)) {
@@ -213,7 +212,7 @@ static bool dlocki_cli_read(dlocki_part text, dlocki_url *url, dlock_error *erro
         url->is_cluster = true;
     }
     url->is_literal = true;
-    for (flag = 0; flag < DLOCKI_FLAGS; flag++) {
+    for (int flag = 0; flag < DLOCKI_FLAGS; flag++) {
         const char *option = dlocki_flags[flag].option;
         if (option != NULL && values[flag].from != NULL &&
             !dlocki_url_option(url, dlocki_part_of(option), values[flag], error)) {

@@ -133,8 +133,7 @@ static size_t dlocki_secret_length(const char *secret)
  * that name must also be written like words. */
 static bool dlocki_name_is_plain(const dlocki_url *url, dlocki_part name)
 {
-    const char *c;
-    for (c = name.from; c < name.to; c++) {
+    for (const char *c = name.from; c < name.to; c++) {
         bool shouts = c > name.from && *c != dlocki_lower(*c) && c[-1] != dlocki_lower(c[-1]);
         if ((*c >= '0' && *c <= '9') || (shouts && url->follows_password)) {
             return false;

@@ -88,8 +88,7 @@ static dlocki_part dlocki_dotnet_name(dlocki_part name, dlocki_part value)
                                  "resolve_dns tie_breaker version high_integrity "
                                  "preserve_async_order high_priority_threads";
     const dlocki_part none = {NULL, NULL};
-    size_t i;
-    for (i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
         if (dlocki_among(synonyms[i][0], name)) {
             return dlocki_part_of(synonyms[i][1]);
         }
@@ -137,8 +136,7 @@ static bool dlocki_dotnet_share_login(dlocki_url *url, dlocki_part options, dloc
 {
     static const char *const names[][2] = {{"user", "sentinel_user"},
                                            {"password", "sentinel_password"}};
-    size_t i;
-    for (i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         dlocki_part value = dlocki_dotnet_value(options, names[i][0]);
         if (value.from != NULL && dlocki_dotnet_value(options, names[i][1]).from == NULL &&
             !dlocki_url_option(url, dlocki_part_of(names[i][1]), value, error)) {
@@ -261,8 +259,7 @@ static bool dlocki_url_advise(dlocki_part text, dlock_error *error)
          "The URL has a second \"://\", or does not begin with redis://. Kubernetes sets "
          "REDIS_PORT to tcp://host:port; use that variable alone, or REDIS_SERVICE_PORT."},
     };
-    size_t i;
-    for (i = 0; i < sizeof forms / sizeof forms[0]; i++) {
+    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
         if ((forms[i].is_prefix ? dlocki_begins : dlocki_contains)(text, forms[i].sign)) {
             return dlocki_say_argument(error, forms[i].advice);
         }

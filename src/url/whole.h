@@ -53,8 +53,7 @@ static bool dlocki_url_spaces(dlocki_part text, dlock_error *error)
 {
     dlocki_part hosts = dlocki_url_host_list(text);
     bool follows_comma = false;
-    const char *c;
-    for (c = text.from; c < text.to; c++) {
+    for (const char *c = text.from; c < text.to; c++) {
         bool in_hosts = c >= hosts.from && c < hosts.to;
         follows_comma = in_hosts && (*c == ',' || (follows_comma && dlocki_is_blank(*c)));
         if (((unsigned char)*c <= ' ' || *c == 0x7f) && !follows_comma) {

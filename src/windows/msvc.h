@@ -23,15 +23,19 @@ static bool dlocki_atomic_swap(void *at, void *from, int64_t to, size_t size)
     return found == expected;
 }
 
-static int64_t dlocki_atomic_exchange(void *at, int64_t to, size_t size)
+/* Stores `to`, plus the old value if it `adds`. Returns the old value. */
+static int64_t dlocki_atomic_change(void *at, int64_t to, bool adds, size_t size)
 {
-    return size == 8 ? InterlockedExchange64((int64_t *)at, to)
-                     : InterlockedExchange((LONG *)at, (LONG)to);
+    int64_t old = 0;
+    while (!dlocki_atomic_swap(at, &old, adds ? old + to : to, size)) {
+    }
+    return old;
 }
 
 #define DLOCKI_LOAD(type, at) ((type)dlocki_atomic_load(at, sizeof *(at)))
-#define DLOCKI_EXCHANGE(at, to) ((uintptr_t)dlocki_atomic_exchange(at, (int64_t)(to), sizeof *(at)))
+#define DLOCKI_EXCHANGE(at, to) \
+    ((uintptr_t)dlocki_atomic_change(at, (int64_t)(to), 0, sizeof *(at)))
 #define DLOCKI_STORE(at, to) (void)DLOCKI_EXCHANGE(at, to)
 #define DLOCKI_SWAP(at, from, to) dlocki_atomic_swap(at, from, (int64_t)(to), sizeof *(at))
-#define dlocki_add_wide(at, step) (void)InterlockedExchangeAdd64(at, step)
+#define dlocki_add_wide(at, step) (void)dlocki_atomic_change(at, step, true, 8)
 #define dlocki_fork_fence() ((void)0)

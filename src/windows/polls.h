@@ -29,10 +29,8 @@ typedef struct dlocki_polls {
 /* The caller holds the mutex. */
 static void dlocki_close_unless_polled(const dlocki_polls *polls, int fd)
 {
-    dlocki_poll *poll;
-    int i;
-    for (poll = polls->first; poll != NULL; poll = poll->next) {
-        for (i = 0; i < poll->count; i++) {
+    for (dlocki_poll *poll = polls->first; poll != NULL; poll = poll->next) {
+        for (int i = 0; i < poll->count; i++) {
             if (poll->fds[i].fd == fd) {
                 poll->closes[i] = true;
                 return;
@@ -57,13 +55,12 @@ static void dlocki_poll_begin(dlocki_polls *polls, dlocki_poll *poll, const dloc
 static void dlocki_poll_end(dlocki_polls *polls, const dlocki_poll *poll)
 {
     dlocki_poll **at = &polls->first;
-    int i;
     dlocki_mutex_lock(&polls->mutex);
     while (*at != poll) {
         at = &(*at)->next;
     }
     *at = poll->next;
-    for (i = 0; i < poll->count; i++) {
+    for (int i = 0; i < poll->count; i++) {
         if (poll->closes[i]) {
             dlocki_close_unless_polled(polls, poll->fds[i].fd);
         }
@@ -81,9 +78,8 @@ typedef struct dlocki_sockets {
 static fd_set *dlocki_sockets_fill(dlocki_sockets *set, const dlocki_pollfd *fds, int count,
                                    short events)
 {
-    int i;
     set->count = 0;
-    for (i = 0; i < count; i++) {
+    for (int i = 0; i < count; i++) {
         if (fds[i].fd >= 0 && (fds[i].events & events) != 0) {
             set->list[set->count++] = (SOCKET)fds[i].fd;
         }
@@ -93,8 +89,7 @@ static fd_set *dlocki_sockets_fill(dlocki_sockets *set, const dlocki_pollfd *fds
 
 static int dlocki_sockets_event(const dlocki_sockets *set, int fd, int event)
 {
-    u_int i;
-    for (i = 0; i < set->count; i++) {
+    for (u_int i = 0; i < set->count; i++) {
         if (set->list[i] == (SOCKET)fd) {
             return event;
         }
@@ -114,7 +109,6 @@ static int dlocki_wait_fds(void *context, dlocki_pollfd *fds, int count, int tim
     struct timeval span;
     dlocki_poll poll;
     int ready;
-    int i;
     if (reads == NULL && writes == NULL) {   /* select() needs a socket */
         Sleep((DWORD)dlocki_most(span_ms, 0));
         return 0;
@@ -128,7 +122,7 @@ static int dlocki_wait_fds(void *context, dlocki_pollfd *fds, int count, int tim
     if (ready < 0 && timeout_ms != 0) {
         dlocki_nap();   /* usually a socket was closed just before; a lasting error must not spin */
     }
-    for (i = 0; i < count; i++) {
+    for (int i = 0; i < count; i++) {
         int events = dlocki_sockets_event(&sets[0], fds[i].fd, POLLIN) |
                      dlocki_sockets_event(&sets[1], fds[i].fd, POLLOUT) |
                      dlocki_sockets_event(&sets[2], fds[i].fd, POLLERR);

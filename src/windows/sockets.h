@@ -18,8 +18,7 @@ static int dlocki_errno_of(int error)
         {WSAEHOSTUNREACH, EHOSTUNREACH},
         {WSAENETUNREACH, ENETUNREACH},
     };
-    size_t i;
-    for (i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
         if (pairs[i][0] == error) {
             return pairs[i][1];
         }

@@ -203,7 +203,7 @@ static void only_the_commands_label_marks_a_finished_job(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof stored / sizeof stored[0]; i++) {
         char label[65] = "";
-        assert_int_equal(dlocki_label_read(label, stored[i], strlen(stored[i])), i < 2);
+        assert_int_equal(dlocki_label_read(label, dlocki_part_of(stored[i])), i < 2);
         assert_string_equal(label, stored[i]);
     }
 }
