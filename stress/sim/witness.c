@@ -244,7 +244,7 @@ void judge_switch(struct world *world, struct server *server)
     for (int i = 0; i < world->client_count * HANDS; i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
         if (hand->doing != IDLE && hand->server == server->number) {
-            hand->struck_early = hand->struck && !hand->forgotten;
+            hand->struck |= hand->was_hit;   /* the repair may not have reached the replica */
             judge_forgetting(hand);
         }
     }
@@ -267,7 +267,7 @@ void judge_astray(struct world *world, struct server *server, const struct order
     }
     judge_forgetting(hand);
     if (hand != NULL && holder_find(&holders, order->owner) == NULL) {
-        hand->struck |= hand->struck_early;   /* although the new master may still have the lock */
+        hand->struck |= hand->was_hit;   /* although the new master may still have the lock */
         hand->refusals++;
         hand->refused_at = world->now;
         hand->lined_up = true;
