@@ -87,7 +87,7 @@ static void verdict_check(const struct mode *mode, const dlocki_verdict *verdict
         FUZZ_CHECK((verdict->flags & 12) == 0 ||
                    ((verdict->flags & 3) != 0 && (verdict->flags & 12) != 12));
     } else if (verdict->kind == DLOCKI_VERDICT_SEEN) {
-        FUZZ_CHECK(verdict->owner != NULL && verdict->owner_length <= 64);
+        FUZZ_CHECK(verdict->owner.from != NULL && dlocki_length(verdict->owner) <= 64);
     }
 }
 
@@ -162,9 +162,9 @@ static void verdict_compare(const struct mode *mode, const char *bytes, size_t c
         FUZZ_CHECK(verdict->lease_ms == reply.numbers[0] &&
                    verdict->fence == (uint64_t)reply.numbers[1] &&
                    verdict->waiters == reply.numbers[2]);
-        FUZZ_CHECK(verdict->owner_length == reply.lengths[3] &&
-                   memcmp(verdict->owner, reply.texts[3], reply.lengths[3]) == 0);
-        FUZZ_CHECK(verdict->label_length == reply.lengths[4] && verdict->label_length <= 64);
+        FUZZ_CHECK(dlocki_length(verdict->owner) == reply.lengths[3] &&
+                   memcmp(verdict->owner.from, reply.texts[3], reply.lengths[3]) == 0);
+        FUZZ_CHECK(dlocki_length(verdict->label) == reply.lengths[4] && reply.lengths[4] <= 64);
         FUZZ_CHECK(verdict->holders ==
                    (reply.count > 5 ? reply.numbers[5] : reply.numbers[0] != -2));
         FUZZ_CHECK(verdict->seat == (reply.count > 6 ? reply.numbers[6] : -1));
@@ -274,11 +274,9 @@ static void outcome_add(struct outcome *outcome, const struct mode *mode, dlocki
         *verdict = dlocki_judge(mode->kind, mode->fenced, mode->expiry_ms, reply);
         verdict_check(mode, verdict, reply->type);
         if (verdict->kind == DLOCKI_VERDICT_SEEN) {
-            text = verdict->owner;
-            length = verdict->owner_length;
+            text = verdict->owner.from;
+            length = dlocki_length(verdict->owner);
         }
-        verdict->owner = text != NULL ? outcome->texts[n] : NULL;
-        verdict->label = NULL;
     }
     if (text != NULL) {
         FUZZ_CHECK(length <= DLOCKI_PART_MAX);
@@ -335,8 +333,11 @@ static void outcomes_compare(const struct outcome *one, const struct outcome *ot
     for (int i = 0; i < one->count; i++) {
         dlocki_verdict verdicts[2] = {one->verdicts[i], other->verdicts[i]};
         dlocki_message messages[2] = {one->messages[i], other->messages[i]};
-        FUZZ_CHECK((verdicts[0].owner != NULL) == (verdicts[1].owner != NULL));
+        FUZZ_CHECK((verdicts[0].owner.from != NULL) == (verdicts[1].owner.from != NULL));
+        FUZZ_CHECK(dlocki_length(verdicts[0].owner) == dlocki_length(verdicts[1].owner) &&
+                   dlocki_length(verdicts[0].label) == dlocki_length(verdicts[1].label));
         verdicts[0].owner = verdicts[1].owner;
+        verdicts[0].label = verdicts[1].label;
         messages[0].owner = messages[1].owner;
         messages[0].key = messages[1].key;
         FUZZ_CHECK(memcmp(&verdicts[0], &verdicts[1], sizeof verdicts[0]) == 0);

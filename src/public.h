@@ -755,8 +755,10 @@ namespace dlock {
 
 struct defer_t {};
 #if DLOCKI_CXX >= 201703L
+#define DLOCK_CXX_NODISCARD [[nodiscard]]
 inline constexpr defer_t defer = defer_t();
 #else
+#define DLOCK_CXX_NODISCARD
 static const defer_t defer = defer_t();
 #endif
 
@@ -766,9 +768,7 @@ static const defer_t defer = defer_t();
  * The key is copied. For std::unique_lock and std::scoped_lock, use dlock::mutex instead. */
 class guard {
 public:
-#if DLOCKI_CXX >= 201703L
-    [[nodiscard]]   /* an unnamed temporary would release the lock at once */
-#endif
+    DLOCK_CXX_NODISCARD   /* an unnamed temporary would release the lock at once */
     guard(dlock_factory *factory, const char *key, const dlock_options &options = dlock_options())
         : guard(factory, key, options, defer)
     {
@@ -785,23 +785,14 @@ public:
             bytes_[i] = key[i];
         }
     }
-    ~guard()
-    {
-        dlocki_scope_end(&lock_);
-    }
+    ~guard() { dlocki_scope_end(&lock_); }
     guard(const guard &) = delete;
     guard &operator=(const guard &) = delete;
 
-    explicit operator bool() const
-    {
-        return dlock_is_acquired(&lock_);
-    }
+    explicit operator bool() const { return dlock_is_acquired(&lock_); }
 
     /* Calls dlock_acquire with the guard's options. */
-    bool try_lock()
-    {
-        return dlock_acquire(factory_, &lock_, key_, &options_);
-    }
+    bool try_lock() { return dlock_acquire(factory_, &lock_, key_, &options_); }
 
     /* The functions named *_shared use DLOCK_SHARED instead of the options' `holders`. */
     bool try_lock_shared()

@@ -28,7 +28,9 @@ function value_of(name, line,    value, hops) {
     if (value ~ /^INT64_C[(][0-9]+[)]$/) value = substr(value, 9, length(value) - 9)
     # With a leading zero, C would read an octal number and Lua a decimal one.
     if (value !~ /^(0|-?[1-9][0-9]*)$/) fail(line["where"] ": " name " is not an integer constant")
-    line["constants"] = line["constants"] (line["constants"] == "" ? "" : ", ") name
+    if (!index(", " line["constants"] ",", " " name ",")) {
+        line["constants"] = line["constants"] (line["constants"] == "" ? "" : ", ") name
+    }
     return value
 }
 
@@ -163,7 +165,7 @@ function sha1_of(script,    path, command, sum) {
 
 BEGIN {
     PRELUDE = "shared/prelude"
-    WIDTH = 98   # and the end of a row
+    WIDTH = 100
     print "/* Generated from src/scripts/ by `make header`. Do not edit. */"
     print "#pragma once\n"
     print "/* The Lua scripts. A comment in capitals names the constants whose values a line has. */"
@@ -208,9 +210,11 @@ END {
         if (length(sent[files[i]]) > longest) longest = length(sent[files[i]])
     }
     print "#define DLOCKI_SCRIPT_MAX ((size_t)" longest ")   /* bytes of the longest script */"
-    print "\nenum dlocki_script_name {\n    DLOCKI_SCRIPT_NONE,"
-    for (i = 1; i <= count; i++) print "    DLOCKI_SCRIPT_" toupper(files[i]) ","
-    print "    DLOCKI_SCRIPTS\n};\n"
+    printf "\nenum dlocki_script_name {\n    DLOCKI_SCRIPT_NONE,"
+    for (i = 1; i <= count; i++) {
+        printf "%sDLOCKI_SCRIPT_%s,", (i % 4 ? " " : "\n    "), toupper(files[i])
+    }
+    print "\n    DLOCKI_SCRIPTS\n};\n"
     print "/* The scripts in that order, and then the files that they share. */"
     print "static const struct dlocki_script {\n    const char *sha1;"
     print "    const char *source;   /* without the files that it includes: see dlocki_lua_expand */"

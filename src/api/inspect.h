@@ -31,6 +31,14 @@ static bool dlocki_perform_alone(dlock_factory *factory, const char *key, size_t
     return answer;
 }
 
+/* Empties `bytes`, and returns a query whose reply goes there. */
+static dlocki_query dlocki_query_for(const char *command, int server, char *bytes, size_t size)
+{
+    dlocki_query query = {command, {bytes, size, 0, false}, 0, NULL, server, false, false, false};
+    bytes[0] = 0;
+    return query;
+}
+
 /* Runs a query, or a break if `query` is NULL. The command dlock of version 0.4 calls it too. */
 static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_length, int call,
                             dlocki_query *query, dlock_error *error)
@@ -93,15 +101,9 @@ DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
     static const char *const allowed[] = {"INFO", "CONFIG GET",   "TIME",
                                           "DEL",  "CLUSTER INFO", "CLUSTER NODES"};
     char unwanted;
-    dlocki_query query = DLOCK_INIT;
+    const bool keeps = reply != NULL && size > 0;
+    dlocki_query query = dlocki_query_for(NULL, 0, keeps ? reply : &unwanted, keeps ? size : 1);
     size_t i;
-    query.reply.bytes = &unwanted;
-    query.reply.size = 1;
-    if (reply != NULL && size > 0) {
-        query.reply.bytes = reply;
-        query.reply.size = size;
-    }
-    query.reply.bytes[0] = 0;
     for (i = 0; command != NULL && i < sizeof allowed / sizeof allowed[0]; i++) {
         query.command = strcmp(command, allowed[i]) == 0 ? command : query.command;
     }

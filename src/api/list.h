@@ -24,12 +24,10 @@ static void dlocki_names_read(dlocki_lister *lister, const dlocki_found_key *key
     dlocki_search *search = &lister->search;
     size_t length = 0;
     for (int i = 0; i < search->stores.count && length + 1 < sizeof lister->names; i++) {
-        dlocki_query query = DLOCK_INIT;
-        query.command = "CLIENT LIST";
-        query.server = search->stores.numbers[i];
+        dlocki_query query =
+            dlocki_query_for("CLIENT LIST", search->stores.numbers[i], lister->names + length,
+                             sizeof lister->names - length);
         query.by_key = query.is_single = query.reply.only_names = true;
-        query.reply.bytes = lister->names + length;
-        query.reply.size = sizeof lister->names - length;
         dlocki_step_add(&search->round, DLOCKI_STEP_ALONE, &query, key->bytes, key->length);
         dlocki_round_run(&search->round);
         length += strlen(query.reply.bytes);
@@ -114,14 +112,13 @@ static void dlocki_clients_ask(dlocki_lister *lister, size_t at, size_t share,
                                const dlocki_found_key *key)
 {
     dlocki_search *search = &lister->search;
-    dlocki_query query = DLOCK_INIT;
-    query.command = "EVAL";
+    dlocki_query query =
+        dlocki_query_for("EVAL", search->stores.enough > 0 ? search->stores.numbers[0] : 0,
+                         search->replies + at * share,
+                         at < DLOCKI_STEP_ALONE ? share : sizeof search->replies - at * share);
     query.script = DLOCKI_SCRIPT_CLIENTS;
     query.argument = lister->argument;
     query.by_key = true;
-    query.server = search->stores.enough > 0 ? search->stores.numbers[0] : 0;
-    query.reply.bytes = search->replies + at * share;
-    query.reply.size = at < DLOCKI_STEP_ALONE ? share : sizeof search->replies - at * share;
     dlocki_step_add(&search->round, at, &query, key->bytes, key->length);
 }
 

@@ -41,7 +41,6 @@ static void dlocki_step_add(dlocki_round *round, size_t at, const dlocki_query *
         query != NULL ? DLOCKI_EVENT_QUERY : DLOCKI_EVENT_INSPECT, round->factory, key, &options);
     if (query != NULL) {
         step->query = *query;
-        step->query.reply.bytes[0] = 0;
     }
     step->call = request.call;
     step->cause = DLOCKI_CAUSE_NONE;

@@ -8,6 +8,7 @@
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "servers/cluster.h"
+#include "api/inspect.h"
 #include "api/rounds.h"
 
 /* Who receives a listing, and what it needs. */
@@ -63,11 +64,8 @@ static bool dlocki_search_goes_on(dlocki_search *search)
 static void dlocki_command_add(dlocki_search *search, size_t at, int server, const char *command,
                                const char *argument)
 {
-    dlocki_query query = DLOCK_INIT;
-    query.command = command;
-    query.server = server;
-    query.reply.bytes = search->words[at];
-    query.reply.size = sizeof search->words[at];
+    dlocki_query query =
+        dlocki_query_for(command, server, search->words[at], sizeof *search->words);
     dlocki_step_add(&search->round, at, &query, argument, 0);
 }
 
@@ -196,19 +194,16 @@ static void dlocki_scan_add(dlocki_search *search, int server, size_t place, siz
 {
     dlocki_scan *scan = &search->scans[server];
     size_t at = place * DLOCKI_SCAN_STEPS;
-    dlocki_query query = DLOCK_INIT;
+    size_t share = sizeof search->replies / count;
+    dlocki_query query = dlocki_query_for("SCAN", server, search->replies + place * share, share);
     (void)snprintf(scan->argument, sizeof scan->argument, "%d %d %d %d %s", DLOCK_KEY_MAX,
                    (int)search->round.factory->prefix_length,
                    search->has_masters ? search->stores.count : 0, scan->way,
                    scan->cursors[0] != 0 ? scan->cursors : "0 0");
-    query.command = "SCAN";
     query.script = DLOCKI_SCRIPT_SCAN;
     query.argument = scan->argument;
-    query.server = server;
     query.takes_key = true;
     query.is_single = scan->is_untouched;
-    query.reply.size = sizeof search->replies / count;
-    query.reply.bytes = search->replies + place * query.reply.size;
     if (scan->is_untouched) {
         dlocki_command_add(search, at + DLOCKI_STEP_ON, server, "CLIENT NO-TOUCH", "ON");
     }

@@ -2,16 +2,10 @@
 #pragma once
 #include "base/config.h"
 
-#define DLOCKI_TEXT(name, number, text) \
-    case number: \
-        return text;
+#define DLOCKI_TEXT(name, number, text) code == (number) ? (text):
 DLOCK_DEF const char *dlock_code_text(int code)
 {
-    switch (code) {
-        DLOCK_CODES(DLOCKI_TEXT)
-    default:
-        return "unknown error code";
-    }
+    return DLOCK_CODES(DLOCKI_TEXT) "unknown error code";
 }
 #undef DLOCKI_TEXT
 

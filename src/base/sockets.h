@@ -93,35 +93,13 @@ typedef int dlocki_context;
 #define dlocki_context_close NULL
 #endif
 
+/* clang-format off */
 static const dlocki_kernel dlocki_system = {
-    dlocki_now,
-    dlocki_random,
-    dlocki_pid,
-    dlocki_wake_fd,
-    dlocki_resolve,
-    dlocki_connect,
-    dlocki_connected,
-    dlocki_send,
-    dlocki_receive,
-    dlocki_close_fd,
-    dlocki_wait_fds,
-    dlocki_set_open,
-    dlocki_set_watch,
-    dlocki_timer_open,
-    dlocki_timer_set,
-    dlocki_end,
-    dlocki_mark_open,
-    dlocki_mark_close,
-    1,
-    dlocki_abort,
-    dlocki_wake_pair,
-    dlocki_set_refresh,
-    dlocki_fd_is_inherited,
-    dlocki_lookup_begin,
-    dlocki_lookup_collect,
-    dlocki_lookup_drop,
-    dlocki_identify,
-    dlocki_context_open,
-    dlocki_context_close,
-    DLOCKI_WAKES_LAG,
-};
+    dlocki_now, dlocki_random, dlocki_pid, dlocki_wake_fd, dlocki_resolve,
+    dlocki_connect, dlocki_connected, dlocki_send, dlocki_receive, dlocki_close_fd, dlocki_wait_fds,
+    dlocki_set_open, dlocki_set_watch, dlocki_timer_open, dlocki_timer_set,
+    dlocki_end, dlocki_mark_open, dlocki_mark_close, 1, dlocki_abort, dlocki_wake_pair,
+    dlocki_set_refresh, dlocki_fd_is_inherited,
+    dlocki_lookup_begin, dlocki_lookup_collect, dlocki_lookup_drop, dlocki_identify,
+    dlocki_context_open, dlocki_context_close, DLOCKI_WAKES_LAG};
+/* clang-format on */

@@ -39,11 +39,8 @@ struct place {
 };
 
 /* The places of a mutex: a list that only grows, to the number of threads that use it at once. */
-class places {
+class places : pinned {
 public:
-    places() = default;
-    places(const places &) = delete;
-    places &operator=(const places &) = delete;
     ~places()
     {
         for (place *at = first_.next; at != nullptr;) {

@@ -16,11 +16,7 @@ inline void move_handle(dlock_lock *to, dlock_lock *from) noexcept
 }
 
 /* A handle, and the function that its on_lost points to. It releases nothing by itself. */
-struct holding {
-    holding() = default;
-    holding(const holding &) = delete;
-    holding &operator=(const holding &) = delete;
-
+struct holding : pinned {
     void take(holding &from) noexcept
     {
         move_handle(&handle, &from.handle);

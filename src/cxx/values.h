@@ -18,12 +18,6 @@
 #include <stop_token>
 #endif
 
-#if DLOCKI_CXX >= 201703L
-#define DLOCK_CXX_NODISCARD [[nodiscard]]
-#else
-#define DLOCK_CXX_NODISCARD
-#endif
-
 /* These two allow `lock.error() == DLOCK_BUSY`. */
 inline std::error_code make_error_code(dlock_code code) noexcept
 {
@@ -117,11 +111,15 @@ inline void throw_if_failed(const dlock_error &why)
     }
 }
 
+/* A base for classes whose objects must stay in place. */
+struct pinned {
+    pinned() = default;
+    pinned(const pinned &) = delete;
+    pinned &operator=(const pinned &) = delete;
+};
+
 /* As std::function, but the function need not be copyable. */
-template <class Argument> struct callback {
-    callback() = default;
-    callback(const callback &) = delete;
-    callback &operator=(const callback &) = delete;
+template <class Argument> struct callback : pinned {
     virtual ~callback() = default;
     virtual void operator()(Argument argument) = 0;
 };
@@ -133,10 +131,7 @@ template <class Argument, class Function> struct callback_for final : callback<A
 };
 
 /* Cancels a token when a std::stop_token is stopped, or at once if it already is. */
-struct stop_watch {
-    stop_watch() = default;
-    stop_watch(const stop_watch &) = delete;
-    stop_watch &operator=(const stop_watch &) = delete;
+struct stop_watch : pinned {
     virtual ~stop_watch() = default;
     dlock_token token = DLOCK_INIT;
     dlocki_ref factory = DLOCK_INIT;

@@ -12,12 +12,12 @@ static inline void *dlocki_entry(dlocki_item *item, size_t offset)
 }
 
 /* Declares `name`, and walks a list from the item `first`. The body may move or free `name`. */
-#define DLOCKI_EACH(type, name, member, first) \
-    for (type *name = (type *)dlocki_entry(first, offsetof(type, member)), *next_##name; \
+#define DLOCKI_EACH(type, name, field, first) \
+    for (type *name = (type *)dlocki_entry(first, offsetof(type, field)), *next_##name; \
          name != NULL && \
-         (next_##name = (type *)dlocki_entry(name->member.next, offsetof(type, member)), true); \
+         (next_##name = (type *)dlocki_entry(name->field.next, offsetof(type, field)), true); \
          name = next_##name)
-#define DLOCKI_EACH_LOCK(name, member, first) DLOCKI_EACH (dlocki_record, name, member, first)
+#define DLOCKI_EACH_LOCK(name, field, first) DLOCKI_EACH (dlocki_record, name, field, first)
 #define DLOCKI_EACH_DEBT(name, first) DLOCKI_EACH (dlocki_debt, name, item, first)
 
 /* Takes an item out of its list, if it is in one. */

@@ -122,8 +122,8 @@ static bool dlocki_random_draw(dlock_factory *factory, unsigned char *bytes)
     return true;
 }
 
-static void dlocki_say_place(const dlocki_place *place, const char *what, dlock_error *error,
-                             int code, int os_errno, const char *says)
+static void dlocki_say_place(const dlocki_node *node, const dlocki_place *place, const char *what,
+                             dlock_error *error, int code, int os_errno, const char *says)
 {
     if (place->is_unix) {
         dlocki_say(error, code, os_errno, "The %s at %.64s %s.", what, place->host, says);
@@ -131,13 +131,13 @@ static void dlocki_say_place(const dlocki_place *place, const char *what, dlock_
         dlocki_say(error, code, os_errno, "The %s at %.64s, port %d, %s.", what, place->host,
                    (int)place->port, says);
     }
+    error->node = node->index;
 }
 
 static void dlocki_say_server(const dlocki_node *node, dlock_error *error, int code, int os_errno,
                               const char *says)
 {
-    dlocki_say_place(&node->place, "server", error, code, os_errno, says);
-    error->node = node->index;
+    dlocki_say_place(node, &node->place, "server", error, code, os_errno, says);
 }
 
 static void dlocki_say_cause(const dlocki_node *node, dlock_error *error, int cause)
@@ -155,7 +155,7 @@ static const char dlocki_says_unproven[] =
 
 /* --- nodes */
 
-/* These declare `name`, and walk the nodes or links of a factory, of its active ones, or of a node. */
+/* These declare `name`, and walk the nodes or links of a factory, its `active`, or a node. */
 #define DLOCKI_EACH_OF(type, name, all, count) \
     for (type *const *at_##name = (all), *name = NULL; \
          at_##name < (all) + (count) && (name = *at_##name, true); at_##name++)

@@ -30,8 +30,7 @@ static void dlocki_note_link(dlocki_link *link, bool up, const dlock_error *why)
 static void dlocki_say_link(const dlocki_link *link, dlock_error *error, int code, int os_errno,
                             const char *says)
 {
-    dlocki_say_place(link->place, link->purpose->noun, error, code, os_errno, says);
-    error->node = link->node->index;
+    dlocki_say_place(link->node, link->place, link->purpose->noun, error, code, os_errno, says);
 }
 
 /* Removes the link's descriptor from the set of dlock_fd. */

@@ -63,8 +63,6 @@ static void dlocki_greeting_replied(dlocki_node *node, const dlocki_verdict *ver
 
 static void dlocki_info_fill(dlock_info *info, const dlocki_verdict *verdict)
 {
-    const dlocki_part owner = {verdict->owner, verdict->owner + verdict->owner_length};
-    const dlocki_part label = {verdict->label, verdict->label + verdict->label_length};
     memset(info, 0, sizeof *info);
     info->held = verdict->lease_ms != -2;
     info->foreign = verdict->foreign;
@@ -73,8 +71,8 @@ static void dlocki_info_fill(dlock_info *info, const dlocki_verdict *verdict)
     info->waiters = verdict->waiters;
     info->holders = verdict->holders;
     info->seat = verdict->seat;
-    dlocki_part_print(owner, info->owner, sizeof info->owner);
-    info->finished = dlocki_label_read(info->label, label);
+    dlocki_part_print(verdict->owner, info->owner, sizeof info->owner);
+    info->finished = dlocki_label_read(info->label, verdict->label);
 }
 
 /* Adds the ACL patterns for the prefix to an error. A pattern cannot contain a space. */

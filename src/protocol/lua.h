@@ -60,18 +60,9 @@
 #define DLOCKI_SCRIPT_MAX ((size_t)14528)   /* bytes of the longest script */
 
 enum dlocki_script_name {
-    DLOCKI_SCRIPT_NONE,
-    DLOCKI_SCRIPT_ACQUIRE,
-    DLOCKI_SCRIPT_ADOPT,
-    DLOCKI_SCRIPT_BREAK,
-    DLOCKI_SCRIPT_CLIENTS,
-    DLOCKI_SCRIPT_EXTEND,
-    DLOCKI_SCRIPT_INSPECT,
-    DLOCKI_SCRIPT_JOIN,
-    DLOCKI_SCRIPT_ONCE,
-    DLOCKI_SCRIPT_PROLONG,
-    DLOCKI_SCRIPT_RELEASE,
-    DLOCKI_SCRIPT_SCAN,
+    DLOCKI_SCRIPT_NONE, DLOCKI_SCRIPT_ACQUIRE, DLOCKI_SCRIPT_ADOPT, DLOCKI_SCRIPT_BREAK,
+    DLOCKI_SCRIPT_CLIENTS, DLOCKI_SCRIPT_EXTEND, DLOCKI_SCRIPT_INSPECT, DLOCKI_SCRIPT_JOIN,
+    DLOCKI_SCRIPT_ONCE, DLOCKI_SCRIPT_PROLONG, DLOCKI_SCRIPT_RELEASE, DLOCKI_SCRIPT_SCAN,
     DLOCKI_SCRIPTS
 };
 
@@ -114,8 +105,7 @@ static const struct dlocki_script {
     /* The lock has expired while clients were waiting. They come first. */
     "if popped and popped[1] then\n"
       DLOCKI_INCLUDE_MARK "\027"  /* serve_queue */
-      /* DLOCKI_DEAD_ASK */
-      "local stop, count = serve_queue(popped, 128, now, nil, owner, true)\n"
+      "local stop, count = serve_queue(popped, 128, now, nil, owner, true)\n"  /* DLOCKI_DEAD_ASK */
       "if stop == 'taken' or count > 0 then\n"
         "busy = true\n"
       "elseif stop == 'more' then\n"
@@ -577,8 +567,7 @@ static const struct dlocki_script {
     "if record == 'done' then return {5, 0} end\n"  /* JOB */
     "local before, last = string.match(record, '^(%d+) (.*)')\n"
     "if not before then return {err = 'WRONGTYPE The record of this job holds other data.'} end\n"
-    /* ATTEMPT_MAX */
-    "local attempt = math.min(before + (last == owner and 0 or 1), 1000000000)\n"
+    "local attempt = math.min(before + (last == owner and 0 or 1), 1000000000)\n"  /* ATTEMPT_MAX */
     "local id = string.sub(record_key, #running_key + 2)\n"
     "span = span + math.max(call('PTTL', lock_key), 0)\n"
     "call('SET', running_key, owner .. ' ' .. attempt .. ' ' .. id, 'PX', span)\n"
@@ -923,8 +912,7 @@ static const struct dlocki_script {
     "local function lowest_free_seat(high)\n"
       "local low, probe = 0, high - 1\n"
       "while low < high do\n"
-        /* DLOCKI_SEATS, DLOCKI_SEATS */
-        "local taken = call('ZCOUNT', fence_key, '-1048576', probe - 1048576)\n"
+        "local taken = call('ZCOUNT', fence_key, '-1048576', probe - 1048576)\n"  /* DLOCKI_SEATS */
         "if taken > probe then low = probe + 1 else high = probe end\n"
         "probe = math.floor((low + high) / 2)\n"
       "end\n"
@@ -1285,8 +1273,7 @@ static const struct dlocki_script {
     /* Removes the sharers whose leases have ended. */
     /* Returns how many remain, or nil and an error reply. */
     "local function count_sharers(now)\n"
-      /* DLOCKI_SEATS */
-      "local ended = try('ZRANGEBYSCORE', fence_key, '-' .. now, '(-1048576')\n"
+      "local ended = try('ZRANGEBYSCORE', fence_key, '-' .. now, '(-1048576')\n"  /* DLOCKI_SEATS */
       "if ended.err then return nil, ended end\n"
       "for i = 1, #ended do\n"
         "try('ZREM', fence_key, ended[i], string.sub(ended[i], 5))\n"

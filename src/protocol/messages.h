@@ -2,6 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/scan.h"
+#include "url/fields.h"
 #include "protocol/replies.h"
 #include "protocol/verdicts.h"
 
@@ -28,9 +29,7 @@ typedef struct dlocki_message {
 /* "g owner fence server-time [seat]", "b owner", "h key" */
 static void dlocki_judge_payload(const char *text, size_t length, dlocki_message *message)
 {
-    dlocki_part number;
     int64_t values[3] = {0, 0, -1};
-    int i;
     message->kind = DLOCKI_MESSAGE_HEARSAY;
     message->owner = text + 2;
     if (length > 2 && memcmp(text, "h ", 2) == 0) {
@@ -43,22 +42,18 @@ static void dlocki_judge_payload(const char *text, size_t length, dlocki_message
         !dlocki_is_owner(text + 2, DLOCKI_OWNER_LENGTH)) {
         return;
     }
-    number.to = text + 2 + DLOCKI_OWNER_LENGTH;
-    if (text[0] == 'b' && number.to == text + length) {
+    dlocki_part rest = {text + 2 + DLOCKI_OWNER_LENGTH, text + length};
+    if (text[0] == 'b' && rest.from == rest.to) {
         message->kind = DLOCKI_MESSAGE_BROKEN;
     }
-    for (i = 0; text[0] == 'g' && i < 3 && number.to < text + length; i++) {
-        if (*number.to != ' ') {
-            return;
-        }
-        number.from = number.to + 1;
-        number.to = number.from;
-        number.to += strspn(number.from, "0123456789");
+    for (int i = 0; i < 3 && dlocki_strip(&rest, " ", ""); i++) {
+        const dlocki_part number = {rest.from, dlocki_find(rest, ' ', false)};
+        rest.from = number.to;
         if (!dlocki_number(number, DLOCKI_NUMBER_MAX - 1, &values[i])) {
             return;
         }
     }
-    if (text[0] == 'g' && number.to == text + length && values[1] > 0) {
+    if (text[0] == 'g' && rest.from == rest.to && values[1] > 0) {
         message->kind = DLOCKI_MESSAGE_GRANT;
         message->fence = (uint64_t)values[0];
         message->now_us = values[1];

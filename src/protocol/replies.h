@@ -196,11 +196,6 @@ static void *dlocki_reply_bool(const redisReadTask *task, int value)
 }
 #endif
 
-static void dlocki_reply_free(void *reply)
-{
-    (void)reply;
-}
-
 /* Notes how much of the reader's buffer was ever used. hiredis stores its size before the buffer,
  * but in a layout that depends on the compiler that built hiredis. */
 static inline bool dlocki_reader_feed(redisReader *reader, const char *bytes, size_t count)
@@ -234,7 +229,6 @@ static redisReader *dlocki_reader_open(dlocki_reply *reply)
     reply->functions.createArray = dlocki_reply_array;
     reply->functions.createInteger = dlocki_reply_integer;
     reply->functions.createNil = dlocki_reply_nil;
-    reply->functions.freeObject = dlocki_reply_free;
 #if HIREDIS_MAJOR >= 1
     reply->functions.createDouble = dlocki_reply_double;
     reply->functions.createBool = dlocki_reply_bool;

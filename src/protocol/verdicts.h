@@ -40,10 +40,8 @@ typedef struct dlocki_verdict {
     int32_t flags;
     int32_t mark_age_ms; /* FLAGS: no break has run for this long; 0 = unknown             */
     int64_t replicas;    /* WAIT: the number that confirmed                                */
-    const char *owner;   /* SEEN; lives as long as the reply                               */
-    size_t owner_length;
-    const char *label;   /* the same                                                       */
-    size_t label_length;
+    dlocki_part owner;   /* SEEN; lives as long as the reply                               */
+    dlocki_part label;   /* the same                                                       */
     int cause;           /* enum dlocki_cause                                              */
     int attempt;         /* at that job; 0 = it is done                                    */
 } dlocki_verdict;
@@ -295,15 +293,6 @@ static bool dlocki_is_owner(const char *text, size_t length)
     return i == length;
 }
 
-static void dlocki_judge_adopt(const dlocki_reply *reply, bool fenced, dlocki_verdict *verdict)
-{
-    if (reply->type == REDIS_REPLY_INTEGER && reply->values[0] == 0) {
-        verdict->kind = DLOCKI_VERDICT_FLAGS;
-    } else if (reply->type == REDIS_REPLY_ARRAY && reply->values[0] == 1) {
-        dlocki_judge_ask(reply, fenced, 0, verdict);
-    }
-}
-
 static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verdict)
 {
     const int64_t *v = reply->values;
@@ -320,13 +309,11 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
     verdict->lease_ms = v[0];
     verdict->fence = (uint64_t)v[1];
     verdict->waiters = v[2];
-    verdict->owner = reply->parts[3];
-    verdict->owner_length = reply->lengths[3];
-    verdict->label = reply->parts[4];
-    verdict->label_length = reply->lengths[4];
+    verdict->owner.to = (verdict->owner.from = reply->parts[3]) + reply->lengths[3];
+    verdict->label.to = (verdict->label.from = reply->parts[4]) + reply->lengths[4];
     /* A shared lock has six values, and no owner. */
-    verdict->foreign = v[0] != -2 && (reply->count != 6 || verdict->owner_length > 0) &&
-                       !dlocki_is_owner(verdict->owner, verdict->owner_length);
+    verdict->foreign = v[0] != -2 && (reply->count != 6 || reply->lengths[3] > 0) &&
+                       !dlocki_is_owner(reply->parts[3], reply->lengths[3]);
 }
 
 /* An extend has succeeded with a job, or on a server with the mark of a break. `score` receives the
@@ -428,18 +415,11 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
     verdict.kind = DLOCKI_VERDICT_GARBAGE;
     if (dlocki_is_query(kind)) {
         dlocki_judge_query(kind, reply, &verdict);
-        return verdict;
-    }
-    if (reply->type == REDIS_REPLY_ERROR) {
+    } else if (reply->type == REDIS_REPLY_ERROR) {
         dlocki_judge_error(reply->text, &verdict);
-        return verdict;
-    }
-    if (kind < DLOCKI_COMMAND_SET) {
+    } else if (kind < DLOCKI_COMMAND_SET) {
         dlocki_judge_connection(kind, reply, &verdict);
-        return verdict;
-    }
-    switch (kind) {
-    case DLOCKI_COMMAND_SET:
+    } else if (kind == DLOCKI_COMMAND_SET) {
         verdict.lease_ms = -1;   /* SET does not return the holder's lease */
         if (status && strcmp(reply->text, "OK") == 0) {
             verdict.kind = DLOCKI_VERDICT_GRANTED;
@@ -447,29 +427,26 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
         } else if (reply->type == REDIS_REPLY_NIL) {
             verdict.kind = DLOCKI_VERDICT_HELD;
         }
-        break;
-    case DLOCKI_COMMAND_ASK:
+    } else if (kind == DLOCKI_COMMAND_ASK) {
         dlocki_judge_ask(reply, fenced, expiry_ms, &verdict);
-        break;
-    case DLOCKI_COMMAND_ADOPT:
-        dlocki_judge_adopt(reply, fenced, &verdict);
-        break;
-    case DLOCKI_COMMAND_INSPECT:
-        dlocki_judge_inspect(reply, &verdict);
-        break;
-    default:
-        if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
-            reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
-            verdict.kind = DLOCKI_VERDICT_REFUSED;
-            verdict.cause = DLOCKI_CAUSE_NO_LOCK;
-        } else if (reply->type == REDIS_REPLY_INTEGER &&
-                   dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
+    } else if (kind == DLOCKI_COMMAND_ADOPT) {
+        if (reply->type == REDIS_REPLY_INTEGER && reply->values[0] == 0) {
             verdict.kind = DLOCKI_VERDICT_FLAGS;
-            verdict.flags = (int32_t)reply->values[0];
-        } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
-            dlocki_judge_extended(reply, &verdict);
+        } else if (reply->type == REDIS_REPLY_ARRAY && reply->values[0] == 1) {
+            dlocki_judge_ask(reply, fenced, 0, &verdict);
         }
-        break;
+    } else if (kind == DLOCKI_COMMAND_INSPECT) {
+        dlocki_judge_inspect(reply, &verdict);
+    } else if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
+               reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
+        verdict.kind = DLOCKI_VERDICT_REFUSED;
+        verdict.cause = DLOCKI_CAUSE_NO_LOCK;
+    } else if (reply->type == REDIS_REPLY_INTEGER &&
+               dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
+        verdict.kind = DLOCKI_VERDICT_FLAGS;
+        verdict.flags = (int32_t)reply->values[0];
+    } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
+        dlocki_judge_extended(reply, &verdict);
     }
     return verdict;
 }

@@ -218,23 +218,16 @@ static void dlocki_cluster_stores(const dlock_factory *factory, bool of_all_keys
 /* Makes the factory a client of the cluster that its URL leads into. False: out of memory. */
 static bool dlocki_cluster_start(dlock_factory *factory)
 {
-    static const dlocki_layout layout = {dlocki_cluster_step,
-                                         dlocki_cluster_wake,
-                                         dlocki_cluster_enter,
-                                         dlocki_cluster_stores,
-                                         NULL,
-                                         dlocki_outage_of,
-                                         NULL};
+    /* clang-format off */
+    static const dlocki_layout layout = {
+        dlocki_cluster_step, dlocki_cluster_wake, dlocki_cluster_enter, dlocki_cluster_stores, NULL,
+        dlocki_outage_of, NULL};
     /* A cluster sends each message to all nodes, and only nodes with work are polled. */
-    static const dlocki_topology topology = {DLOCKI_TRAIT_MANY_CLOCKS | DLOCKI_TRAIT_LAZY_INBOX,
-                                             dlocki_cluster_watch,
-                                             NULL,
-                                             dlocki_cluster_doubt,
-                                             dlocki_cluster_greet,
-                                             dlocki_cluster_answered,
-                                             dlocki_cluster_greeted,
-                                             dlocki_cluster_redirect,
-                                             NULL};
+    static const dlocki_topology topology = {
+        DLOCKI_TRAIT_MANY_CLOCKS | DLOCKI_TRAIT_LAZY_INBOX, dlocki_cluster_watch, NULL,
+        dlocki_cluster_doubt, dlocki_cluster_greet, dlocki_cluster_answered, dlocki_cluster_greeted,
+        dlocki_cluster_redirect, NULL};
+    /* clang-format on */
     dlocki_node *first = &factory->node;
     dlocki_cluster *cluster;
     int i;
@@ -253,11 +246,6 @@ static bool dlocki_cluster_start(dlock_factory *factory)
     factory->cluster = cluster;
     DLOCKI_STORE(&factory->layout, &layout);   /* other threads may be checking a call */
     return true;
-}
-
-static void dlocki_cluster_free(dlock_factory *factory)
-{
-    dlocki_deallocate(factory, factory->cluster, sizeof *factory->cluster);
 }
 
 /* The server of a plain URL is a node of a cluster. False: out of memory. */

@@ -287,31 +287,19 @@ static void dlocki_quorum_stores(const dlock_factory *factory, bool of_all_keys,
 /* Adds a node for each URL. False: out of memory. */
 static bool dlocki_quorums_start(dlock_factory *factory)
 {
-    static const dlocki_layout layout = {dlocki_quorums_step,  dlocki_quorums_wake,
-                                         dlocki_quorums_enter, dlocki_quorum_stores,
-                                         dlocki_quorum_notice, NULL,
-                                         dlocki_quorum_fault};
+    /* clang-format off */
+    static const dlocki_layout layout = {
+        dlocki_quorums_step, dlocki_quorums_wake, dlocki_quorums_enter, dlocki_quorum_stores,
+        dlocki_quorum_notice, NULL, dlocki_quorum_fault};
     /* All parts queue with one score. A part that has left is still needed if other parts fail. */
-    static const dlocki_topology topology = {DLOCKI_TRAIT_NEEDS_SCORE | DLOCKI_TRAIT_LEAVE_HOLDS,
-                                             dlocki_quorum_watch,
-                                             NULL,
-                                             NULL,
-                                             dlocki_peer_ask,
-                                             NULL,
-                                             dlocki_quorum_greeted,
-                                             NULL,
-                                             NULL};
+    static const dlocki_topology topology = {
+        DLOCKI_TRAIT_NEEDS_SCORE | DLOCKI_TRAIT_LEAVE_HOLDS, dlocki_quorum_watch, NULL, NULL,
+        dlocki_peer_ask, NULL, dlocki_quorum_greeted, NULL, NULL};
     /* The first servers may grant a lock long before the last, and only a minority may reply. */
-    static const dlocki_topology hub = {DLOCKI_TRAIT_BACKDATES | DLOCKI_TRAIT_HALF_REPLIES |
-                                            DLOCKI_TRAIT_NO_JOBS,
-                                        NULL,
-                                        NULL,
-                                        NULL,
-                                        NULL,
-                                        NULL,
-                                        NULL,
-                                        NULL,
-                                        dlocki_quorum_undo};
+    static const dlocki_topology hub = {
+        DLOCKI_TRAIT_BACKDATES | DLOCKI_TRAIT_HALF_REPLIES | DLOCKI_TRAIT_NO_JOBS, NULL, NULL, NULL,
+        NULL, NULL, NULL, NULL, dlocki_quorum_undo};
+    /* clang-format on */
     dlocki_quorums *quorums = factory->quorums;
     while (factory->node_count < quorums->count) {
         dlocki_node *node = dlocki_node_add(factory, &topology);

@@ -246,7 +246,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->misled = false;
     hand->excused = false;
     hand->struck = false;
-    hand->struck_early = false;
+    hand->was_hit = false;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
     hand->forgotten = false;
     hand->ousted = false;

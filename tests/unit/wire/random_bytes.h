@@ -29,7 +29,7 @@ static void check_any_verdict(const dlocki_reply *reply)
         }
         if (is.kind == DLOCKI_VERDICT_SEEN) {
             assert_int_equal(kind, DLOCKI_COMMAND_INSPECT);
-            assert_true(is.lease_ms >= -2 && is.place >= 0 && is.owner_length <= 64);
+            assert_true(is.lease_ms >= -2 && is.place >= 0 && dlocki_length(is.owner) <= 64);
             assert_true(is.fence < UINT64_C(9007199254740992));
         }
         if (is.kind == DLOCKI_VERDICT_FLAGS) {

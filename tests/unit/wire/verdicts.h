@@ -238,14 +238,14 @@ static void an_inspection_takes_what_its_script_says_and_nothing_else(void **sta
             fail_msg("row %u is %d", (unsigned)i, verdict.kind);
         }
         if (verdict.kind == DLOCKI_VERDICT_SEEN) {
-            assert_ptr_equal(verdict.owner, is.reply.parts[3]);
-            assert_int_equal(verdict.label_length, 5);
-            assert_memory_equal(verdict.label, "label", 5);
+            assert_ptr_equal(verdict.owner.from, is.reply.parts[3]);
+            assert_int_equal(dlocki_length(verdict.label), 5);
+            assert_memory_equal(verdict.label.from, "label", 5);
         }
         assert_true(verdict.lease_ms == inspections[i].lease_ms);
         assert_true(verdict.fence == inspections[i].fence);
         assert_true(verdict.waiters == inspections[i].waiters);
-        assert_int_equal(verdict.owner_length, inspections[i].owner_length);
+        assert_int_equal(dlocki_length(verdict.owner), inspections[i].owner_length);
         assert_int_equal(verdict.foreign, inspections[i].foreign);
     }
 }
