@@ -190,6 +190,18 @@ static bool misses_a_loss(struct world *world, bool excuse)
     return hand->forgotten;
 }
 
+static bool misses_a_loss_after_a_repair(struct world *world, bool excuse)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    hand->doing = HOLDING;
+    if (excuse) {
+        judge_strike(world, &world->servers[0]);
+        hand->struck = false;   /* a renewal has succeeded since */
+    }
+    fail_over(world);
+    return hand->forgotten;
+}
+
 /* Client 0 has asked all sentinels, and holds a lock. */
 static void plan_a_failover(struct world *world)
 {
@@ -314,6 +326,7 @@ static const struct trial fleet_trials[] = {
     {believes_an_outvoted_sentinel, "it can reach only the outvoted sentinel"},
     {opens_a_second_connection, "it has used the old master since before the failover"},
     {misses_a_loss, "another fault than the failover may have ended its lock"},
+    {misses_a_loss_after_a_repair, "a fault hit its lock before, and the replica may show that"},
     {lacks_the_channel, "it may not subscribe to the warning of a planned failover"},
     {is_cut_off_from_a_sentinel, "the sentinel that it cannot reach leads the planned failover"},
     {has_a_lagging_replica, "the promoted replica lacks a write from before the warning"},
