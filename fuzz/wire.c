@@ -276,6 +276,10 @@ static void outcome_add(struct outcome *outcome, const struct mode *mode, dlocki
         if (verdict->kind == DLOCKI_VERDICT_SEEN) {
             text = verdict->owner.from;
             length = dlocki_length(verdict->owner);
+            /* The reply is freed before these are read. Of the label, only the length counts. */
+            const size_t label_length = dlocki_length(verdict->label);
+            verdict->owner = (dlocki_part){outcome->texts[n], outcome->texts[n] + length};
+            verdict->label = (dlocki_part){outcome->texts[n], outcome->texts[n] + label_length};
         }
     }
     if (text != NULL) {

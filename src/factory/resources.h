@@ -157,8 +157,8 @@ static const char dlocki_says_unproven[] =
 
 /* These declare `name`, and walk the nodes or links of a factory, its `active`, or a node. */
 #define DLOCKI_EACH_OF(type, name, all, count) \
-    for (type *const *at_##name = (all), *name = NULL; \
-         at_##name < (all) + (count) && (name = *at_##name, true); at_##name++)
+    for (int at_##name = 0, in_##name = 0; !in_##name++ && at_##name < (count); at_##name++) \
+        for (type *name = (all)[at_##name]; in_##name; in_##name = 0) /* so `break` ends both */
 #define DLOCKI_EACH_NODE(name, of) DLOCKI_EACH_OF (dlocki_node, name, (of)->nodes, (of)->node_count)
 #define DLOCKI_EACH_LINK(name, of) DLOCKI_EACH_OF (dlocki_link, name, (of)->links, (of)->link_count)
 

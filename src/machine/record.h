@@ -74,8 +74,8 @@ struct dlocki_record {
     bool _trusted;                    /* a part: it does not replace what a break has removed     */
     bool _doubted;                    /* any other part, once its server's mark has been read     */
     bool _hears_breaks;               /* it needs the inbox while it is held                      */
-    bool _leaves;                     /* its last call was a delayed release                      */
     uint64_t _arrival;                /* orders the asks                                          */
+    bool _leaves;                     /* its last call was a delayed release                      */
     bool _listens;                    /* it is counted among the handles that need the inbox      */
     /* The call. */
     bool _answer;

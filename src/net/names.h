@@ -7,6 +7,7 @@
 #include "base/numbers.h"
 #include "url/url.h"
 #include "factory/state.h"
+#include "factory/resources.h"
 
 /* Adds room for one name. Each link brings some, so there is more room than places in use. */
 static void dlocki_names_grow(dlock_factory *factory, dlocki_host *room)

@@ -326,6 +326,7 @@ done
 broken 'whoever asks is granted' \
     "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/; s/expiry, 'NX'/expiry/" \
     --seconds 2 --faults none
+redis script flush >/dev/null   # else the server runs the correct scripts until it restarts
 restarts "$work/mutex" nosave
 check 'whoever asks is granted: a restart does not hide that' is "$status" 1
 broken 'a release takes what is not its own' \
