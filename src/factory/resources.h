@@ -155,7 +155,7 @@ static const char dlocki_says_unproven[] =
 
 /* --- nodes */
 
-/* These declare `name`, and walk the nodes or links of a factory, its `active`, or a node. */
+/* These declare `name`, and walk nodes or links. `of` is a factory, its `active`, or a node. */
 #define DLOCKI_EACH_OF(type, name, all, count) \
     for (int at_##name = 0, in_##name = 0; !in_##name++ && at_##name < (count); at_##name++) \
         for (type *name = (all)[at_##name]; in_##name; in_##name = 0) /* so `break` ends both */
