@@ -55,14 +55,13 @@ static void pieces_reply(const struct dialogue *world)
 /* Writes the part into buffers that just fit, and that are too small. */
 static void pieces_write(dlocki_part part)
 {
-    const dlocki_url literal = {.is_literal = true};
     size_t length = dlocki_length(part);
     for (size_t size = length > 2 ? length - 2 : 1; size <= length + 1; size++) {
         char *to = fuzz_copy("", 0, size);
         size_t written = 0;
-        (void)dlocki_decode(part, to, size, &written);
-        (void)dlocki_decode_text(part, to, size);
-        (void)dlocki_url_string(&literal, part, to, size);
+        (void)dlocki_decode(part, false, to, size, &written);
+        (void)dlocki_decode_text(part, false, to, size);
+        (void)dlocki_decode_text(part, true, to, size);
         FUZZ_CHECK(written <= size && to[size - 1] == 0);
         dlocki_part_print(part, to, size);
         free(to);

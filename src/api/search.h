@@ -179,7 +179,8 @@ static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, dl
         }
         memset(key, 0, sizeof *key);   /* an invalid key of another server may have been here */
         is_valid = dlocki_strip(&line, "k", "") &&
-                   dlocki_decode(line, key->bytes, DLOCK_KEY_MAX, &key->length) && key->length > 0;
+                   dlocki_decode(line, false, key->bytes, DLOCK_KEY_MAX, &key->length) &&
+                   key->length > 0;
         search->key_count -= !is_valid;
     }
     return is_valid || dlocki_say(&search->why, DLOCK_PROTOCOL, 0,

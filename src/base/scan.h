@@ -79,13 +79,13 @@ static bool dlocki_is_coded(dlocki_part part)
     return false;
 }
 
-/* Percent-decodes a part. If it has no valid escape at all, each '%' is literal. Fails if it mixes
- * escapes with literal '%', or if the result does not fit. */
-static bool dlocki_decode(dlocki_part part, char *to, size_t room, size_t *length)
+/* Percent-decodes a part. If it `is_literal`, or has no valid escape at all, it is only copied.
+ * Fails if it mixes escapes with literal '%', or if the result does not fit. */
+static bool dlocki_decode(dlocki_part part, bool is_literal, char *to, size_t room, size_t *length)
 {
     const char *c = part.from;
     size_t count = 0;
-    bool coded = dlocki_is_coded(part);
+    bool coded = !is_literal && dlocki_is_coded(part);
     while (c < part.to) {
         char byte = *c++;
         if (byte == '%' && coded) {
@@ -107,14 +107,11 @@ static bool dlocki_decode(dlocki_part part, char *to, size_t room, size_t *lengt
 }
 
 /* Decodes to a C string, and rejects an embedded NUL. */
-static bool dlocki_decode_text(dlocki_part part, char *to, size_t size)
+static bool dlocki_decode_text(dlocki_part part, bool is_literal, char *to, size_t size)
 {
     size_t length;
-    if (!dlocki_decode(part, to, size - 1, &length) || memchr(to, 0, length) != NULL) {
-        return false;
-    }
-    to[length] = 0;
-    return true;
+    memset(to, 0, size);
+    return dlocki_decode(part, is_literal, to, size - 1, &length) && memchr(to, 0, length) == NULL;
 }
 
 /* A decimal number, digits only, up to `most`. */

@@ -66,30 +66,6 @@ static bool dlocki_strip(dlocki_part *part, const char *before, const char *behi
     return true;
 }
 
-/* Copies a value, and percent-decodes it unless the form has literal values. */
-static bool dlocki_url_bytes(const dlocki_url *url, dlocki_part part, char *to, size_t room,
-                             size_t *length)
-{
-    if (!url->is_literal) {
-        return dlocki_decode(part, to, room, length);
-    }
-    if (dlocki_length(part) > room) {
-        return false;
-    }
-    *length = dlocki_length(part);
-    memcpy(to, part.from, *length);
-    return true;
-}
-
-/* The same for a C string. */
-static bool dlocki_url_string(const dlocki_url *url, dlocki_part part, char *to, size_t size)
-{
-    size_t length;
-    memset(to, 0, size);
-    return url->is_literal ? dlocki_url_bytes(url, part, to, size - 1, &length)
-                           : dlocki_decode_text(part, to, size);
-}
-
 static dlocki_part dlocki_part_of(const char *text)
 {
     dlocki_part part = {text, text + strlen(text)};

@@ -109,7 +109,7 @@ static bool dlocki_url_host(dlocki_place *place, dlocki_part part, int port_defa
                           ", or unix:///path for a socket.");
     }
     /* Reject a URL that was percent-encoded as a whole: errors would quote its password. */
-    if (!dlocki_decode_text(host, place->host, sizeof place->host) ||
+    if (!dlocki_decode_text(host, false, place->host, sizeof place->host) ||
         strpbrk(place->host, "/?#@,=") != NULL) {
         return dlocki_say(error, DLOCK_ARGUMENT, 0,
                           "The URL's host is malformed or longer than %d bytes.", DLOCKI_HOST_MAX);
@@ -170,7 +170,7 @@ static bool dlocki_url_hosts(dlocki_url *url, dlocki_part part, int port_default
 static bool dlocki_url_master(dlocki_url *url, dlocki_part part, dlock_error *error)
 {
     char name[DLOCKI_HOST_MAX + 1] = "";
-    if (!dlocki_url_string(url, part, name, sizeof name)) {
+    if (!dlocki_decode_text(part, url->is_literal, name, sizeof name)) {
         return dlocki_say(error, DLOCK_ARGUMENT, 0,
                           "The URL's master name is malformed or longer than %d bytes.",
                           DLOCKI_HOST_MAX);
@@ -199,7 +199,8 @@ static bool dlocki_url_server(dlocki_url *url, dlocki_part part, dlock_error *er
     if (url->places->is_unix) {
         struct sockaddr_un address;
         if (!dlocki_begins(part, "/") ||
-            !dlocki_url_string(url, part, url->places->host, sizeof address.sun_path)) {
+            !dlocki_decode_text(part, url->is_literal, url->places->host,
+                                sizeof address.sun_path)) {
             return dlocki_say(
                 error, DLOCK_ARGUMENT, 0,
                 "The URL of a socket has no host, but a path of 1 to %d bytes (is the "
@@ -232,7 +233,7 @@ static bool dlocki_url_secret(const dlocki_url *url, dlocki_part part, char *to,
     if (*length > 0) {
         return dlocki_say(error, DLOCK_ARGUMENT, 0, "The URL names two users or two passwords.");
     }
-    return dlocki_url_bytes(url, part, to, DLOCKI_SECRET_MAX, length) ||
+    return dlocki_decode(part, url->is_literal, to, DLOCKI_SECRET_MAX, length) ||
            dlocki_say(error, DLOCK_ARGUMENT, 0,
                       "The URL's user or password is longer than %d bytes, or has a '%%' that must "
                       "be written as %%25.",

@@ -63,7 +63,7 @@ static const struct dlocki_option {
 static bool dlocki_url_text(const dlocki_url *url, const struct dlocki_option *option,
                             dlocki_part value, char *to, dlock_error *error)
 {
-    return (dlocki_url_string(url, value, to, DLOCKI_HOST_MAX + 1) &&
+    return (dlocki_decode_text(value, url->is_literal, to, DLOCKI_HOST_MAX + 1) &&
             (to[0] != 0 || option->meaning >= DLOCKI_TLS_WORDS)) ||
            dlocki_say(error, DLOCK_ARGUMENT, 0,
                       "The URL's %.*s is empty, malformed or longer than %d bytes.",

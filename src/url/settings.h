@@ -69,7 +69,8 @@ static bool dlocki_is_client_name(const char *name)
 static void dlocki_url_client_name(dlocki_url *url, dlocki_part value)
 {
     char name[sizeof url->client_name];
-    if (dlocki_url_string(url, value, name, sizeof name) && dlocki_is_client_name(name)) {
+    if (dlocki_decode_text(value, url->is_literal, name, sizeof name) &&
+        dlocki_is_client_name(name)) {
         memcpy(url->client_name, name, sizeof name);
     } else {
         (void)dlocki_url_ignore(url, dlocki_part_of("client_name"));
@@ -79,7 +80,8 @@ static void dlocki_url_client_name(dlocki_url *url, dlocki_part value)
 /* An empty prefix is probably an unset variable, and would share the locks of other programs. */
 static bool dlocki_url_prefix(dlocki_url *url, dlocki_part value, dlock_error *error)
 {
-    return (url->prefix[0] == 0 && dlocki_url_string(url, value, url->prefix, sizeof url->prefix) &&
+    return (url->prefix[0] == 0 &&
+            dlocki_decode_text(value, url->is_literal, url->prefix, sizeof url->prefix) &&
             url->prefix[0] != 0) ||
            dlocki_say(error, DLOCK_ARGUMENT, 0,
                       "The URL's prefix is given twice, is empty or longer than %d bytes, or has "

@@ -898,20 +898,20 @@ static void a_part_is_read_up_to_its_end_only(void **state)
     part.to = page_end;
     for (i = 0; i < COUNT(cut); i++) {
         part.from = at_the_end(cut[i], strlen(cut[i]));
-        assert_false(dlocki_decode(part, to, sizeof to, &length));
-        assert_false(dlocki_decode_text(part, to, sizeof to));
+        assert_false(dlocki_decode(part, false, to, sizeof to, &length));
+        assert_false(dlocki_decode_text(part, false, to, sizeof to));
     }
     part.from = at_the_end("ab%4", 4);   /* no code: '%' stands for itself */
-    assert_true(dlocki_decode_text(part, to, sizeof to));
+    assert_true(dlocki_decode_text(part, false, to, sizeof to));
     assert_string_equal(to, "ab%4");
     part.from = at_the_end("a%42c", 5);
-    assert_true(dlocki_decode(part, to, 3, &length));
+    assert_true(dlocki_decode(part, false, to, 3, &length));
     assert_int_equal(length, 3);
     assert_memory_equal(to, "aBc", 3);
-    assert_false(dlocki_decode(part, to, 2, &length));
-    assert_true(dlocki_decode_text(part, to, 4));
+    assert_false(dlocki_decode(part, false, to, 2, &length));
+    assert_true(dlocki_decode_text(part, false, to, 4));
     assert_string_equal(to, "aBc");
-    assert_false(dlocki_decode_text(part, to, 3));
+    assert_false(dlocki_decode_text(part, false, to, 3));
     assert_ptr_equal(dlocki_find(part, 'x', false), page_end);
     assert_ptr_equal(dlocki_find(part, 'x', true), page_end);
     assert_ptr_equal(dlocki_find(part, 'c', true), page_end - 1);
@@ -921,7 +921,7 @@ static void a_part_is_read_up_to_its_end_only(void **state)
     part.from = page_end;
     assert_false(dlocki_number(part, 65535, &value));
     assert_ptr_equal(dlocki_find(part, 'x', false), page_end);
-    assert_true(dlocki_decode(part, to, 0, &length));
+    assert_true(dlocki_decode(part, false, to, 0, &length));
     assert_int_equal(length, 0);
 }
 
