@@ -163,8 +163,7 @@ int64_t library_longest_pause_ms(const dlock_factory *factory)
 
 void library_renew(dlock_lock *lock)
 {
-    int names;
-    dlocki_record *record = dlocki_record_lock(lock, &names);
+    dlocki_record *record = dlocki_record_lock(lock, NULL);
     if (record != NULL) {
         dlock_factory *factory = record->_factory;
         factory->now = factory->kernel->now(factory->context);
@@ -223,8 +222,7 @@ void library_limit_close(dlock_factory *factory, int32_t limit_ms)
 struct progress library_progress(const dlock_lock *lock)
 {
     struct progress progress = {.why.code = DLOCK_OK};
-    int names;
-    dlocki_record *record = dlocki_record_lock(lock, &names);
+    dlocki_record *record = dlocki_record_lock(lock, NULL);
     if (record != NULL) {
         progress =
             (struct progress){record->_why, {dlocki_origin_of(record).cause}, record->_place};
@@ -362,8 +360,7 @@ const char *library_node_address(const dlock_factory *factory, const char *id, i
 dlock_error library_renewal_error(const dlock_lock *lock)
 {
     dlock_error error = {.code = DLOCK_OK};
-    int names;
-    dlocki_record *record = dlocki_record_lock(lock, &names);
+    dlocki_record *record = dlocki_record_lock(lock, NULL);
     if (record != NULL) {
         error = record->_lost_why;
         dlocki_factory_unlock(record->_factory);
@@ -373,8 +370,7 @@ dlock_error library_renewal_error(const dlock_lock *lock)
 
 void library_read_tenure(const dlock_lock *lock, struct tenure *tenure)
 {
-    int names;
-    dlocki_record *record = dlocki_record_lock(lock, &names);
+    dlocki_record *record = dlocki_record_lock(lock, NULL);
     memset(tenure, 0, sizeof *tenure);
     if (record == NULL) {
         return;
@@ -449,8 +445,7 @@ void library_shorten_host(char *host, size_t most)
 
 void library_relabel(dlock_lock *lock, const char *label)
 {
-    int names;
-    dlocki_record *record = dlocki_record_lock(lock, &names);
+    dlocki_record *record = dlocki_record_lock(lock, NULL);
     if (record != NULL) {
         snprintf(record->_label, sizeof record->_label, "%s", label);
         dlocki_factory_unlock(record->_factory);

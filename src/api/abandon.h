@@ -88,12 +88,11 @@ DLOCK_DEF bool dlocki_abandon(dlock_lock *lock)
 {
     dlocki_record *record = dlocki_started_seize(lock);
     const bool is_started = record != NULL;
-    int names;
     if (!is_started && !dlocki_claim(lock)) {
         dlock_cancel(lock);
         return false;
     }
-    record = is_started ? record : dlocki_record_reach(lock, lock, &names);
+    record = is_started ? record : dlocki_record_lock(lock, lock);
     if (record != NULL) {
         dlock_factory *factory = record->_factory;
         if (record->_caller == NULL || record->_caller == lock) {

@@ -47,8 +47,7 @@ DLOCK_DEF void dlocki_async_acquire(dlock_factory *factory, dlock_lock *lock, co
 
 DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
 {
-    int names;
-    const dlocki_record *record = dlocki_record_lock(lock, &names);
+    const dlocki_record *record = dlocki_record_lock(lock, NULL);
     dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
     bool has_loop = false;
     if (record != NULL) {
@@ -66,8 +65,7 @@ DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
 /* Returns the record of a started call whose `done` is yet to run, and locks the mutex; or NULL. */
 static dlocki_record *dlocki_started_lock(dlock_lock *handle)
 {
-    int names;
-    dlocki_record *lock = dlocki_record_lock(handle, &names);
+    dlocki_record *lock = dlocki_record_lock(handle, NULL);
     if (lock != NULL && (lock->_caller != handle || lock->_done == NULL)) {
         dlocki_factory_unlock(lock->_factory);
         return NULL;

@@ -173,9 +173,10 @@ static inline dlocki_record *dlocki_record_reach(const dlock_lock *handle, dlock
     return visit.lock;
 }
 
-static inline dlocki_record *dlocki_record_lock(const dlock_lock *handle, int *names)
+static inline dlocki_record *dlocki_record_lock(const dlock_lock *handle, dlock_lock *claimed)
 {
-    return dlocki_record_reach(handle, NULL, names);
+    int names;
+    return dlocki_record_reach(handle, claimed, &names);
 }
 
 /* Waits for on_lost before it takes the claim, so that on_lost can still use the handle. One that
@@ -287,8 +288,7 @@ static void dlocki_record_drop(dlocki_record *lock, dlock_lock *handle)
 /* Makes a claimed handle UNUSED. */
 static void dlocki_reset(dlock_lock *handle)
 {
-    int names;
-    dlocki_record *lock = dlocki_record_reach(handle, handle, &names);
+    dlocki_record *lock = dlocki_record_lock(handle, handle);
     if (lock != NULL) {
         dlock_factory *factory = lock->_factory;
         dlocki_record_drop(lock, handle);
@@ -368,12 +368,11 @@ DLOCK_DEF bool dlock_move(dlock_lock *to, dlock_lock *from)
 {
     dlocki_record *lock;
     const char *fault;
-    int names;
     if (from == NULL || !dlocki_claim(from)) {
         return false;
     }
     fault = dlocki_target_clear(to, from);
-    lock = dlocki_record_reach(from, from, &names);
+    lock = dlocki_record_lock(from, from);
     if (fault == NULL && lock != NULL) {
         fault = dlocki_address_move(lock, to, from);
     }

@@ -51,8 +51,7 @@ DLOCK_DEF const char *dlock_owner(const dlock_lock *lock)
  * is up to date is not written again, because another thread may be reading it. */
 DLOCK_DEF const char *dlock_key(const dlock_lock *lock)
 {
-    int names;
-    const dlocki_record *record = lock != NULL ? dlocki_record_lock(lock, &names) : NULL;
+    const dlocki_record *record = lock != NULL ? dlocki_record_lock(lock, NULL) : NULL;
     char *copy;
     if (record == NULL) {
         return "";
@@ -78,8 +77,7 @@ static bool dlocki_is_handle(const dlock_lock *lock)
  * once, and under the mutex, because on_lost and another thread may both ask. */
 static const dlock_error *dlocki_loss_fetch(const dlock_lock *handle)
 {
-    int names;
-    const dlocki_record *lock = dlocki_record_lock(handle, &names);
+    const dlocki_record *lock = dlocki_record_lock(handle, NULL);
     if (lock != NULL) {
         if (handle->_loss.code == DLOCK_OK && lock->_lost_why.code == DLOCK_LOST) {
             dlocki_writable(handle)->_loss = lock->_lost_why;

@@ -130,13 +130,12 @@ static bool dlocki_loop_provide(dlock_factory *factory, const dlock_options *opt
 {
     dlocki_own_thread *thread = &factory->callbacks.result_thread;
     dlock_options renewed = *options;
-    dlock_error unused;
     bool provided;
     renewed.auto_renew = true;
     dlocki_factory_lock(factory);
     provided = factory->callbacks.has_loop;
     dlocki_factory_unlock(factory);
-    if (provided || !dlocki_threads_start(factory, &renewed, &unused)) {
+    if (provided || !dlocki_threads_start(factory, &renewed, NULL)) {
         return provided;
     }
     dlocki_factory_lock(factory);
