@@ -345,12 +345,7 @@ static void dlocki_parent_fail(dlock_factory *factory, dlocki_record *parent,
     in.why = &why;
     in.origin = dlocki_origin_of(part);
     in.origin.quotes_stranger = in.origin.quotes_stranger || part->_home->stranger.is_there;
-    if (parent->_phase == DLOCKI_PHASE_REST) {
-        in.kind = DLOCKI_EVENT_REFUSED;
-    } else {
-        in.kind = DLOCKI_EVENT_REPLIED;
-        in.verdict = &verdict;
-        in.sent_under = parent->_home->subscription;
-    }
+    in.verdict = parent->_phase != DLOCKI_PHASE_REST ? &verdict : NULL;
+    in.kind = in.verdict != NULL ? DLOCKI_EVENT_REPLIED : DLOCKI_EVENT_REFUSED;
     dlocki_feed(factory, parent, &in);
 }
