@@ -1,6 +1,7 @@
 /* Fills in a dlock_error. */
 #pragma once
 #include "base/config.h"
+#include "base/scan.h"
 
 #define DLOCKI_TEXT(name, number, text) code == (number) ? (text):
 DLOCK_DEF const char *dlock_code_text(int code)
@@ -15,13 +16,9 @@ DLOCK_DEF int dlock_version(void)
 }
 
 /* Host names, paths and keys are untrusted input, and may contain any byte. */
-static void dlocki_make_printable(char *c)
+static void dlocki_make_printable(char *text)
 {
-    for (; *c != 0; c++) {
-        if (*c < ' ' || *c > '~') {
-            *c = '?';
-        }
-    }
+    dlocki_part_print(dlocki_part_of(text), text, SIZE_MAX);
 }
 
 /* Fills in an error. Always returns false, for use in a return statement. */

@@ -13,6 +13,21 @@ static size_t dlocki_length(dlocki_part part)
     return (size_t)(part.to - part.from);
 }
 
+static dlocki_part dlocki_part_of(const char *text)
+{
+    dlocki_part part = {text, text + strlen(text)};
+    return part;
+}
+
+static void dlocki_part_print(dlocki_part part, char *to, size_t size)
+{
+    size_t length = dlocki_length(part) < size ? dlocki_length(part) : size - 1;
+    for (size_t i = 0; i < length; i++) {
+        to[i] = (char)(part.from[i] < ' ' || part.from[i] > '~' ? '?' : part.from[i]);
+    }
+    to[length] = 0;
+}
+
 /* The first (or last) `wanted` in the part; its end if there is none. */
 static const char *dlocki_find(dlocki_part part, char wanted, bool last)
 {

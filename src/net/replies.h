@@ -100,16 +100,14 @@ static void dlocki_name_patterns(const char *prefix, const char *head, dlock_err
 static void dlocki_name_keys(const dlocki_record *lock, dlock_error *why)
 {
     const dlocki_helpers *names = dlocki_helpers_of(lock->_key, lock->_key_length);
-    char key[19] = "";
-    size_t i;
+    const dlocki_part whole = {lock->_key, lock->_key + lock->_key_length};
+    char key[19];
     if (lock->_factory->prefix_length > 0) {
         dlocki_name_patterns(lock->_factory->url.prefix, names->head, why);
         return;
     }
-    for (i = 0; i < lock->_key_length && i < sizeof key - 1; i++) {
-        key[i] = (char)(lock->_key[i] != 0 ? lock->_key[i] : '?');
-    }
-    memset(key + sizeof key - 4, '.', i < lock->_key_length ? 3 : 0);
+    dlocki_part_print(whole, key, sizeof key);
+    memset(key + sizeof key - 4, '.', lock->_key_length >= sizeof key ? 3 : 0);
     dlocki_append(why, " Its keys are %s, %s%s%s and %s%s%s.", key, names->head, key, names->queue,
                   names->head, key, names->fence);
 }

@@ -5,15 +5,6 @@
 #include "base/errors.h"
 #include "protocol/verdicts.h"
 
-static void dlocki_part_print(dlocki_part part, char *to, size_t size)
-{
-    size_t length = dlocki_length(part) < size ? dlocki_length(part) : size - 1;
-    for (size_t i = 0; i < length; i++) {
-        to[i] = (char)(part.from[i] < ' ' || part.from[i] > '~' ? '?' : part.from[i]);
-    }
-    to[length] = 0;
-}
-
 /* The command dlock ends the label "HOST:PID JOB" of a finished job with a blank and this word. If
  * a program's label ends like that, its blank is stored as a byte that labels cannot have. */
 static const char dlocki_finished[] = "(finished)";

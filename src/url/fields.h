@@ -66,12 +66,6 @@ static bool dlocki_strip(dlocki_part *part, const char *before, const char *behi
     return true;
 }
 
-static dlocki_part dlocki_part_of(const char *text)
-{
-    dlocki_part part = {text, text + strlen(text)};
-    return part;
-}
-
 static bool dlocki_contains(dlocki_part part, const char *wanted)
 {
     return dlocki_seek(part, wanted) < part.to;

@@ -53,7 +53,7 @@ static void dlocki_url_unname(dlocki_part *text)
 
 static dlocki_part dlocki_url_unwrap(const char *text)
 {
-    dlocki_part part = {text, text + strlen(text)};
+    dlocki_part part = dlocki_part_of(text);
     dlocki_url_trim(&part);
     if (!dlocki_is_cli(part)) {
         dlocki_url_unname(&part);
