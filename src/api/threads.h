@@ -159,8 +159,8 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
 {
     (void)factory;
     return !options->auto_renew ||
-           dlocki_say(error, DLOCK_ARGUMENT, 0,
-                      "Without threads only dlock_process can renew: use dlock_acquire_start, or "
+           dlocki_say_argument(
+               error, "Without threads only dlock_process can renew: use dlock_acquire_start, or "
                       "turn renewal off.");
 }
 #endif

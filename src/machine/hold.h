@@ -151,8 +151,7 @@ static unsigned dlocki_adopt_replied(dlocki_record *lock, const dlocki_event *in
                    "This owner does not hold the lock: it has expired, was released, or was "
                    "acquired with another options.holders.");
     } else if (!dlocki_seat_fits(reply->seat, lock->_options.holders)) {
-        dlocki_say(&lock->_why, DLOCK_ARGUMENT, 0,
-                   "The lock was acquired with another options.holders.");
+        dlocki_say_argument(&lock->_why, "The lock was acquired with another options.holders.");
     } else if (in->now >= valid_until) {
         dlocki_say(&lock->_why, DLOCK_UNREACHABLE, 0, DLOCKI_SAYS_LATE);
     } else {

@@ -12,9 +12,9 @@ static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dl
 {
     (void)factory;
     (void)words;
-    return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                      "TLS needs OpenSSL: define DLOCK_TLS where DLOCK_IMPLEMENTATION is, and link "
-                      "with -lssl -lcrypto (Debian: libssl-dev).");
+    return dlocki_say_argument(
+        error, "TLS needs OpenSSL: define DLOCK_TLS where DLOCK_IMPLEMENTATION is, and link "
+               "with -lssl -lcrypto (Debian: libssl-dev).");
 }
 
 #define dlocki_tls_close(factory) ((void)(factory))

@@ -62,10 +62,9 @@ static bool dlocki_url_scheme(dlocki_url *url, dlocki_part *text, dlock_error *e
         url->places->is_unix = dlocki_begins(*text, "/");
         return true;
     }
-    return dlocki_say(
-        error, DLOCK_ARGUMENT, 0,
-        "The URL does not begin with redis://, rediss://, valkey://, tcp://, unix://, "
-        "redis+sentinel:// or redis+cluster://.");
+    return dlocki_say_argument(
+        error, "The URL does not begin with redis://, rediss://, valkey://, tcp://, unix://, "
+               "redis+sentinel:// or redis+cluster://.");
 }
 
 static bool dlocki_url_host(dlocki_place *place, dlocki_part part, int port_default,
@@ -75,17 +74,16 @@ static bool dlocki_url_host(dlocki_place *place, dlocki_part part, int port_defa
     dlocki_part port = part;
     const char *others = ":._-%";   /* '%' starts an IPv6 zone, or else must be an escape */
     if (dlocki_find(part, ',', false) != part.to) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL names several servers (','). Use " DLOCKI_CLUSTER_FORM
-                          ", " DLOCKI_SENTINEL_FORM
-                          ", or for a quorum whole URLs with spaces between them.");
+        return dlocki_say_argument(error,
+                                   "The URL names several servers (','). Use " DLOCKI_CLUSTER_FORM
+                                   ", " DLOCKI_SENTINEL_FORM
+                                   ", or for a quorum whole URLs with spaces between them.");
     }
     if (dlocki_begins(part, "[")) {
         host.from = part.from + 1;
         host.to = dlocki_find(part, ']', false);
         if (host.to == part.to || dlocki_find(host, ':', false) == host.to) {
-            return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                              "The URL's brackets do not hold an IPv6 address.");
+            return dlocki_say_argument(error, "The URL's brackets do not hold an IPv6 address.");
         }
         port.from = host.to + 1;
     } else {
@@ -94,19 +92,19 @@ static bool dlocki_url_host(dlocki_place *place, dlocki_part part, int port_defa
         others = dlocki_is_coded(host) ? "._-%" : "._-";
     }
     if (dlocki_skip(host, others) != host.to) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL's host has an invalid character, such as a '[' or a quote, or "
-                          "is a variable that was not expanded.");
+        return dlocki_say_argument(
+            error, "The URL's host has an invalid character, such as a '[' or a quote, or "
+                   "is a variable that was not expanded.");
     }
     if (dlocki_find(port, ':', false) != dlocki_find(port, ':', true)) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL has more than a host and a port; an IPv6 address needs "
-                          "brackets: redis://[::1]:6379.");
+        return dlocki_say_argument(error,
+                                   "The URL has more than a host and a port; an IPv6 address needs "
+                                   "brackets: redis://[::1]:6379.");
     }
     if (host.from == host.to || (dlocki_number(host, 65535, &place->port) && place->port > 0)) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL names no host: is the variable set? Example: " DLOCKI_URL_FORM
-                          ", or unix:///path for a socket.");
+        return dlocki_say_argument(
+            error, "The URL names no host: is the variable set? Example: " DLOCKI_URL_FORM
+                   ", or unix:///path for a socket.");
     }
     /* Reject a URL that was percent-encoded as a whole: errors would quote its password. */
     if (!dlocki_decode_text(host, false, place->host, sizeof place->host) ||
@@ -119,7 +117,7 @@ static bool dlocki_url_host(dlocki_place *place, dlocki_part part, int port_defa
         bool colon = *port.from == ':';
         port.from++;
         if (!colon || !dlocki_number(port, 65535, &place->port) || place->port == 0) {
-            return dlocki_say(error, DLOCK_ARGUMENT, 0, "The URL's port is not 1 to 65535.");
+            return dlocki_say_argument(error, "The URL's port is not 1 to 65535.");
         }
     }
     return true;
@@ -135,9 +133,9 @@ static bool dlocki_url_database(dlocki_url *url, dlocki_part part, dlock_error *
                                    "rest; if it is a namespace, write ?prefix= and its name.");
     }
     if (!dlocki_number(part, INT32_MAX, &url->database)) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL's database is not a number. Example: " DLOCKI_URL_FORM
-                          ", or unix:///path?db=0 for a socket.");
+        return dlocki_say_argument(error,
+                                   "The URL's database is not a number. Example: " DLOCKI_URL_FORM
+                                   ", or unix:///path?db=0 for a socket.");
     }
     if (before != DLOCKI_NO_DATABASE && before != url->database) {
         return dlocki_say(error, DLOCK_ARGUMENT, 0, "The URL names two databases, %d and %d.",
@@ -176,7 +174,7 @@ static bool dlocki_url_master(dlocki_url *url, dlocki_part part, dlock_error *er
                           DLOCKI_HOST_MAX);
     }
     if (url->master[0] != 0 && strcmp(url->master, name) != 0) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0, "The URL has two master names.");
+        return dlocki_say_argument(error, "The URL has two master names.");
     }
     memcpy(url->master, name, sizeof name);
     return true;
@@ -231,7 +229,7 @@ static bool dlocki_url_secret(const dlocki_url *url, dlocki_part part, char *to,
                               dlock_error *error)
 {
     if (*length > 0) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0, "The URL names two users or two passwords.");
+        return dlocki_say_argument(error, "The URL names two users or two passwords.");
     }
     return dlocki_decode(part, url->is_literal, to, DLOCKI_SECRET_MAX, length) ||
            dlocki_say(error, DLOCK_ARGUMENT, 0,
@@ -293,10 +291,10 @@ static bool dlocki_url_user(dlocki_url *url, dlocki_part *text, dlock_error *err
         return true;
     }
     if (!url->places->is_unix && dlocki_url_is_unclear(url, *text, end)) {
-        return dlocki_say(
-            error, DLOCK_ARGUMENT, 0,
-            "The URL is ambiguous: in a user, a password and a query write @ as %%40, / as %%2F, ? "
-            "as %%3F, # as %%23 and a comma as %%2C, as in redis://user:pass%%40word@host:6379/0.");
+        return dlocki_say_argument(
+            error,
+            "The URL is ambiguous: in a user, a password and a query write @ as %40, / as %2F, ? "
+            "as %3F, # as %23 and a comma as %2C, as in redis://user:pass%40word@host:6379/0.");
     }
     secret.to = end;
     user = dlocki_part_next(&secret, ':');

@@ -89,8 +89,8 @@ static bool dlocki_url_tls(dlocki_url *url, const struct dlocki_option *option, 
         return true;
     }
     if (meaning == DLOCKI_OPTION_TLS_SWITCH && is_off) {
-        return !url->is_tls || dlocki_say(error, DLOCK_ARGUMENT, 0,
-                                          "The URL asks for TLS, but also turns it off. Use "
+        return !url->is_tls ||
+               dlocki_say_argument(error, "The URL asks for TLS, but also turns it off. Use "
                                           "rediss:// for TLS, or redis:// for none.");
     }
     url->is_tls = true;
@@ -108,9 +108,9 @@ static bool dlocki_url_tls(dlocki_url *url, const struct dlocki_option *option, 
 static bool dlocki_url_login(dlocki_url *url, bool is_user, dlocki_part value, dlock_error *error)
 {
     if (!url->is_literal && dlocki_find(value, '+', false) != value.to) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL's query has a '+' in a user or a password: write %%2B, or "
-                          "%%20 for a space.");
+        return dlocki_say_argument(
+            error, "The URL's query has a '+' in a user or a password: write %2B, or "
+                   "%20 for a space.");
     }
     if (is_user) {
         return dlocki_url_secret(url, value, url->username, &url->username_length, error);
@@ -200,9 +200,8 @@ static bool dlocki_url_options(dlocki_url *url, dlocki_part rest, dlock_error *e
         return true;
     }
     if (!dlocki_begins(rest, "?")) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL has options after a ',': write " DLOCKI_URL_FORM
-                          ", or rediss:// for TLS.");
+        return dlocki_say_argument(error, "The URL has options after a ',': write " DLOCKI_URL_FORM
+                                          ", or rediss:// for TLS.");
     }
     rest.from++;
     while (rest.from < rest.to) {

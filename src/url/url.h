@@ -65,8 +65,8 @@ static bool dlocki_url_parse(const char *text, dlocki_url *url, dlock_error *err
 {
     dlocki_part part;
     if (text == NULL) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL is NULL: is the variable set? Example: " DLOCKI_URL_FORM ".");
+        return dlocki_say_argument(
+            error, "The URL is NULL: is the variable set? Example: " DLOCKI_URL_FORM ".");
     }
     part = dlocki_url_unwrap(text);
     if (dlocki_is_cli(part)) {

@@ -15,17 +15,17 @@
 static bool dlocki_url_finish(dlocki_url *url, dlock_error *error)
 {
     if (url->is_sentinel && url->master[0] == 0) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL has no master name. Example: " DLOCKI_SENTINEL_FORM ".");
+        return dlocki_say_argument(
+            error, "The URL has no master name. Example: " DLOCKI_SENTINEL_FORM ".");
     }
     if (url->sentinel_tls && (url->sentinel_plain || !url->is_tls)) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL contradicts its sentinel_tls=true. For TLS to sentinels and "
-                          "servers write rediss+sentinel://.");
+        return dlocki_say_argument(
+            error, "The URL contradicts its sentinel_tls=true. For TLS to sentinels and "
+                   "servers write rediss+sentinel://.");
     }
     if (url->is_tls && url->places->is_unix) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL asks for TLS, which is not supported on a unix socket.");
+        return dlocki_say_argument(
+            error, "The URL asks for TLS, which is not supported on a unix socket.");
     }
     url->is_literal = url->follows_password = false;
     url->database = url->database == DLOCKI_NO_DATABASE ? 0 : url->database;
@@ -57,11 +57,11 @@ static bool dlocki_url_spaces(dlocki_part text, dlock_error *error)
         bool in_hosts = c >= hosts.from && c < hosts.to;
         follows_comma = in_hosts && (*c == ',' || (follows_comma && dlocki_is_blank(*c)));
         if (((unsigned char)*c <= ' ' || *c == 0x7f) && !follows_comma) {
-            return dlocki_say(
-                error, DLOCK_ARGUMENT, 0,
+            return dlocki_say_argument(
+                error,
                 "The URL contains a space or a line break. Give one server, as in " DLOCKI_URL_FORM
                 ", or for a quorum several such URLs. Put commas between the hosts of one URL, and "
-                "write a space in a password as %%20.");
+                "write a space in a password as %20.");
         }
     }
     return true;
@@ -73,16 +73,15 @@ static bool dlocki_url_fill(dlocki_part rest, dlocki_url *url, dlock_error *erro
     dlocki_part options;
     dlocki_part fragment = {NULL, NULL};
     if (rest.from == rest.to) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL is empty: is the variable set? Example: " DLOCKI_URL_FORM ".");
+        return dlocki_say_argument(
+            error, "The URL is empty: is the variable set? Example: " DLOCKI_URL_FORM ".");
     }
     if (!dlocki_url_spaces(rest, error) || !dlocki_url_scheme(url, &rest, error)) {
         return false;
     }
     if (!url->places->is_unix && dlocki_seek(rest, "://") != rest.to) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL has a second \"://\". " DLOCKI_LIST_ADVICE
-                          " In a password write it as %%3A%%2F%%2F.");
+        return dlocki_say_argument(error, "The URL has a second \"://\". " DLOCKI_LIST_ADVICE
+                                          " In a password write it as %3A%2F%2F.");
     }
     if (!dlocki_url_user(url, &rest, error)) {
         return false;
@@ -92,8 +91,8 @@ static bool dlocki_url_fill(dlocki_part rest, dlocki_url *url, dlock_error *erro
         rest = dlocki_part_next(&fragment, '#');
     }
     if (dlocki_find(rest, '#', false) != rest.to) {
-        return dlocki_say(error, DLOCK_ARGUMENT, 0,
-                          "The URL has a '#', which is not allowed here; write it as %%23.");
+        return dlocki_say_argument(
+            error, "The URL has a '#', which is not allowed here; write it as %23.");
     }
     options = rest;
     options.from = dlocki_url_server_end(rest);
