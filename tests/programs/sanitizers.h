@@ -94,6 +94,13 @@ int __lsan_is_turned_off()
     return has_freed_everything ? 0 : 1;
 }
 
+/* UBSan checks a pointer to a vtable by writing it to a new pipe. That pipe can get descriptors 1
+ * and 2, and a thread that prints then dies of SIGPIPE. A bad pointer now crashes instead. */
+bool __wrap__ZN11__sanitizer23IsAccessibleMemoryRangeEmm(uintptr_t, uintptr_t)
+{
+    return true;
+}
+
 const char *__asan_default_options()
 {
     return "detect_stack_use_after_return=1:handle_abort=1";
