@@ -7,17 +7,46 @@
 #define dlocki_unplug(plugs) ((void)(plugs))
 #else
 /* A program may close 0, 1 or 2 and still print. So while dlock or the resolver creates a
- * descriptor, a directory, which can be neither read nor written, occupies each of these numbers
- * that is free. Returns a bit for each such plug. */
+ * descriptor, a plug occupies each of these numbers that is free: a directory, which can be neither
+ * read nor written, opened with flags that no program would combine.
+ *
+ * Threads share a plug, even between copies of dlock, and its last user closes it. The file offset
+ * is their semaphore, because lseek() is atomic and fails rather than go below 0. Each user
+ * subtracts a share, so large that it cannot move a file that has just been given the number. */
+#define DLOCKI_PLUG (O_RDONLY | O_APPEND | O_SYNC)
+#define DLOCKI_PLUG_SHARE (1L << 20)
+#define DLOCKI_PLUG_UNUSED (1L << 30)
+#define DLOCKI_PLUG_TRIES 200
+
+/* A plug that came through fork() shares its offset with the parent's, and is left alone. */
+static bool dlocki_is_plug(int fd, int flags)
+{
+    const bool matches = (flags & (O_ACCMODE | DLOCKI_PLUG)) == DLOCKI_PLUG;
+    const int owner = matches ? fcntl(fd, F_GETOWN) : 0;
+    return matches && (owner <= 0 || owner == getpid());
+}
+
+/* Returns a bit for each plug that the caller now uses. */
 static unsigned dlocki_plug(void)
 {
     unsigned plugs = 0;
-    for (int i = 0; i <= STDERR_FILENO; i++) {
-        int fd = fcntl(i, F_GETFD) < 0 && errno == EBADF ? open("/", O_RDONLY | O_CLOEXEC) : -1;
-        if (fd > STDERR_FILENO) {
-            (void)close(fd);
-        } else if (fd >= 0) {
-            plugs |= 1u << fd;
+    for (int fd = 0; fd <= STDERR_FILENO; fd++) {
+        for (int i = 0; i < DLOCKI_PLUG_TRIES && (plugs >> fd & 1) == 0; i++) {
+            const int flags = fcntl(fd, F_GETFL);
+            const int made = flags < 0 && errno == EBADF ? open("/", DLOCKI_PLUG | O_CLOEXEC) : -1;
+            if (made > STDERR_FILENO) {   /* another thread is opening something on that number */
+                (void)close(made);
+            } else if (made >= 0) {
+                (void)fcntl(made, F_SETOWN, getpid());
+                (void)lseek(made, DLOCKI_PLUG_UNUSED - DLOCKI_PLUG_SHARE, SEEK_SET);
+                plugs |= 1u << made;
+            } else if (!dlocki_is_plug(fd, flags)) {
+                break;
+            } else if (lseek(fd, -DLOCKI_PLUG_SHARE, SEEK_CUR) >= 0) {
+                plugs |= 1u << fd;
+            } else {   /* the offset is 0 while another thread sets the plug up or closes it */
+                (void)poll(NULL, 0, 1);
+            }
         }
     }
     return plugs;
@@ -27,17 +56,19 @@ static unsigned dlocki_plug(void)
 static void dlocki_unplug(unsigned plugs)
 {
     const int kept = errno;
-    struct stat file;
     for (int fd = 0; fd <= STDERR_FILENO; fd++) {
-        if ((plugs >> fd & 1) != 0 && fstat(fd, &file) == 0 && S_ISDIR(file.st_mode)) {
-            (void)close(fd);
+        if ((plugs >> fd & 1) != 0 && dlocki_is_plug(fd, fcntl(fd, F_GETFL))) {
+            const off_t at = lseek(fd, DLOCKI_PLUG_SHARE, SEEK_CUR);
+            if (at < 0 || (at == DLOCKI_PLUG_UNUSED && lseek(fd, -at, SEEK_CUR) == 0)) {
+                (void)close(fd);
+            }
         }
     }
     errno = kept;
 }
 
 /* Takes the result of a call that creates a descriptor, and returns one above 2, or -1 and errno.
- * A sandbox may have refused the plugs, or another thread may have freed a number since. */
+ * A sandbox may have refused the plugs, or the program may have freed a number since. */
 static int dlocki_fd_raise(unsigned plugs, int fd)
 {
     if (fd >= 0 && fd <= STDERR_FILENO) {
