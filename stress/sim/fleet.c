@@ -393,7 +393,8 @@ void fleet_heal(struct world *world)
         world->servers[i].slow_until = 0;
     }
     for (int i = 0; i < SENTINELS; i++) {
-        fleet->sentinels[i].learns_at = soon;
+        struct sentinel *sentinel = &fleet->sentinels[i];   /* a lie is a fault, and ends now */
+        sentinel->learns_at = sentinel->lies_until > world->now ? world->now : soon;
     }
     if (gone < MACHINES && world->is_allowed[FAULT_SENTINEL]) {
         tell(world, "sentinel %d is gone for good", gone - SENTINEL);
