@@ -72,8 +72,10 @@ static unsigned dlocki_command_fail(dlocki_record *lock, const dlocki_event *in,
         dlocki_renewal_plan(lock);
         return DLOCKI_GO(HELD) | dlocki_finish(lock, false);
     case DLOCKI_PHASE_RELEASE:
-        dlocki_append(&lock->_why, " The lock expires in %lld ms at the latest.",
-                      (long long)dlocki_most(0, dlocki_plus(lock->_expired_by, -in->now)));
+        if ((in->traits & DLOCKI_TRAIT_QUOTED) == 0) {
+            dlocki_append(&lock->_why, " The lock expires in %lld ms at the latest.",
+                          (long long)dlocki_most(0, dlocki_plus(lock->_expired_by, -in->now)));
+        }
         return (code == DLOCK_REFUSED ? DLOCKI_GO(RELEASED) : DLOCKI_DO_UNDO | DLOCKI_GO(OWED)) |
                dlocki_finish(lock, false);
     default:

@@ -293,8 +293,8 @@ static bool dlocki_quorums_start(dlock_factory *factory)
         dlocki_quorum_notice, NULL, dlocki_quorum_fault};
     /* All parts queue with one score. A part that has left is still needed if other parts fail. */
     static const dlocki_topology topology = {
-        DLOCKI_TRAIT_NEEDS_SCORE | DLOCKI_TRAIT_LEAVE_HOLDS, dlocki_quorum_watch, NULL, NULL,
-        dlocki_peer_ask, NULL, dlocki_quorum_greeted, NULL, NULL};
+        DLOCKI_TRAIT_NEEDS_SCORE | DLOCKI_TRAIT_LEAVE_HOLDS | DLOCKI_TRAIT_QUOTED,
+        dlocki_quorum_watch, NULL, NULL, dlocki_peer_ask, NULL, dlocki_quorum_greeted, NULL, NULL};
     /* The first servers may grant a lock long before the last, and only a minority may reply. */
     static const dlocki_topology hub = {
         DLOCKI_TRAIT_BACKDATES | DLOCKI_TRAIT_HALF_REPLIES | DLOCKI_TRAIT_NO_JOBS, NULL, NULL, NULL,

@@ -333,6 +333,7 @@ static void a_failed_release_can_be_repeated(void **state)
         dlock_lock *lock = &struck_holder("kkk..")->lock;
         assert_no(dlock_release(lock), lock, DLOCK_UNREACHABLE);
         assert_in_range(promised_lapse(lock), world_lease(on(0), "k"), LEASE + BOUND);
+        assert_null(strstr(strstr(dlock_why(lock)->text, "expires in") + 1, "expires in"));
         assert_no(dlock_release(lock), lock, DLOCK_UNREACHABLE);
         assert_int_equal(stats_of(the_crowd.factories[0]).debts, 3);
         strike("+++..");
