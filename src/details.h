@@ -49,8 +49,8 @@ RENEWAL
 
 THREADS
     Any number of threads may share a factory. Their commands are pipelined, and one of the waiting
-    threads does the I/O for all. A handle allows one call at a time. The only exception is
-    dlock_cancel(), which any thread or signal handler may call.
+    threads does the I/O for all. A handle allows one call at a time. The exceptions are
+    dlock_abandon() and dlock_cancel(), which any thread may call.
 
     Each new connection looks up its host name in a short-lived thread; with DLOCK_NO_THREADS, or if
     no thread can start, the lookup blocks. dlock_close() waits at most 50 ms for a lookup. If dlock
@@ -113,8 +113,8 @@ HOW LONG A CALL TAKES
 
     An acquire or a watch with wait_ms ends at that time, even if a reply is still awaited. After
     that, dlock_acquire_all() only releases or extends its keys, for as long as the servers reply
-    within 100 ms plus four round trips. In a cluster or a quorum, the keys after one that
-    fail_open has covered still get one attempt each, because their servers may work.
+    within 100 ms plus four round trips. In a cluster or a quorum, if fail_open applies to one key,
+    each later key still gets one attempt, because its server may work.
 
     A gateway may drop an idle connection without notice. So after a pause of a second, the first
     reply gets at most half of the time that the call or the lease has left. Then dlock repeats the

@@ -182,7 +182,7 @@ typedef struct dlock_config {
                                      or DLOCK_NO_ABSTAIN; 0 = from the URL, or else 30000        */
     int32_t reserve_locks;        /* allocate room for this many locks at once; 0 = 64           */
     int64_t fence_keep_ms;        /* the server keeps a fence this long after its lock has ended;
-                                     0 = from the URL, or else a minute to a day                 */
+                                     0 = from the URL, or else see docs/reference.md             */
     const char *prefix;           /* is put before every key; "" = none; NULL = from the URL     */
 } dlock_config;
 
@@ -190,7 +190,7 @@ typedef struct dlock_config {
 typedef struct dlock_options {
     int64_t expiry_ms;         /* the lease, 3 ms to 30 days; 0 = 30000                        */
     int32_t retry_count;       /* attempts after the first, or DLOCK_FOREVER; 0 = none         */
-    int32_t retry_delay_ms;    /* longest pause between attempts; 0 = 50 to 250, at random     */
+    int32_t retry_delay_ms;    /* pause between polls; 0 = 50 to 250, at random                */
     int32_t retry_jitter_ms;   /* maximum random addition to each pause; 0 = none              */
     int64_t wait_ms;           /* how long to keep trying, or DLOCK_FOREVER;
                                   0 = only retry_count applies                                 */
@@ -204,7 +204,7 @@ typedef struct dlock_options {
     void (*on_lost)(dlock_lock *lock, void *user);   /* see RENEWAL and THREADS; NULL = none */
     void *user;                /* passed to on_lost                                            */
     const char *label;         /* describes the holder for dlock_inspect; up to 64 printable
-                                  bytes; a waiter needs one more round trip; NULL = none       */
+                                  bytes; costs a waiter one extra round trip; NULL = none      */
     int32_t holders;           /* how many may hold the lock at a time, or DLOCK_SHARED for any
                                   number; 0 or 1 = this client alone; see docs/holders.md      */
     int64_t margin_ms;         /* the validity ends this much earlier; see RENEWAL; 0 = none   */
@@ -406,7 +406,7 @@ DLOCK_DEF void dlock_stop(dlock_factory *factory);
 /* ----------------------------------------------------------------- public: getters without I/O */
 /* For a NULL or unused handle, these functions return false, 0 or "", unless stated otherwise. */
 
-/* Returns true while this process holds the lock, and false as soon as the validity ends. */
+/* True while this process holds the lock or is degraded; false as soon as the validity ends. */
 DLOCK_DEF bool dlock_is_acquired(const dlock_lock *lock);
 
 /* Returns true if fail_open let the acquire succeed without a server. */
@@ -592,7 +592,7 @@ DLOCK_DEF bool dlock_watch_start(dlock_factory *factory, dlock_lock *watch, cons
                                  void *user);
 
 /* Releases another client's lock by force, and hands it to the first waiter. The holder is notified
- * if its inbox is open (it has waited, or it renews); else its next extend or release finds out.
+ * in the cases that RENEWAL lists. Otherwise its next extend or release detects the loss.
  * Returns false with the code OK if the lock was free. Fails with REFUSED if the value is plainly
  * data, such as JSON, or if it has no expiry and does not look like a lock.
  * Blocks: see HOW LONG A CALL TAKES. Thread-safe.
