@@ -297,6 +297,22 @@ static bool adopts(struct world *world, bool excuse)
     return world->broken;
 }
 
+/* A reader has a lease of a second, and the lock outlasts it. Then the clock is set back. */
+static bool has_an_unknown_lease(struct world *world, bool excuse)
+{
+    static const char owner[] = "dl1-0123456789abcdef0123456789abcdef";
+    struct server *server = &world->servers[0];
+    char command[300];
+    (void)snprintf(command, sizeof command,
+                   "*3\r\n$3\r\nSET\r\n$5\r\nlock0\r\n$36\r\ndl1-%032d\r\n"
+                   "*4\r\n$4\r\nZADD\r\n$13\r\n{lock0}:fence\r\n$17\r\n-%lld\r\n$36\r\n%s\r\n",
+                   1, (long long)server_clock(server, world->now + SECOND), owner);
+    converse(world, dial(world, 0), command);
+    world->now += excuse ? 2 * SECOND : 0;
+    server_set_clock(world, server, -5 * SECOND);
+    return kept_until(world, server, 0, owner) > 0 && !was_left(world, owner);
+}
+
 static bool loses_a_moving_lock(struct world *world, bool excuse)
 {
     struct hand *hand = &world->clients[0].hands[0];
@@ -335,6 +351,7 @@ static const struct trial fleet_trials[] = {
     {waits_for_a_second_key, "the key that it holds while it waits is an earlier one"},
     {fails_to_adopt, "the lock that it cannot adopt has expired"},
     {adopts, "the lock that it adopts keeps its fence"},
+    {has_an_unknown_lease, "the lease that it does not know of had expired before a clock step"},
     {NULL, NULL},
 };
 

@@ -109,6 +109,21 @@ void judge_forgotten(struct hand *hand)
     }
 }
 
+void judge_revived(struct world *world, struct server *server, int64_t by_us)
+{
+    const int64_t clock_before = server_clock(server, world->now) - by_us;
+    for (int i = 0; i < LOCKS; i++) {
+        struct holders holders;
+        holders_read(world, server, i, &holders);
+        for (int j = 0; j < holders.count; j++) {
+            if (holders.all[j].ends_us <= clock_before) {
+                memcpy(world->left[world->left_count++ % UNDONE], holders.all[j].owner,
+                       OWNER_LENGTH + 1);
+            }
+        }
+    }
+}
+
 bool was_left(const struct world *world, const char *owner)
 {
     for (int i = 0; i < least(world->left_count, UNDONE); i++) {
