@@ -202,6 +202,7 @@ int kevent(int fd, const struct kevent *changes, int change_count, struct kevent
 /* Without this, a child would close whatever has the number of a former kqueue. */
 int __wrap_close(int fd)
 {
+    static _Thread_local int just_closed = -1;
     if (fd < 0 || fd >= FDS_MAX) {
         return __real_close(fd);
     }
@@ -209,7 +210,10 @@ int __wrap_close(int fd)
     if (watches[fd].events != 0) {
         (void)watch_set(watches[fd].queue, fd, 0);
     }
-    int result = queues[fd].open ? queue_close(fd) : __real_close(fd);
+    const bool is_queue = queues[fd].open;
+    int result = is_queue ? queue_close(fd) : __real_close(fd);
+    assert(result == 0 || fd != just_closed);   /* a kqueue was closed twice */
+    just_closed = is_queue ? fd : -1;
     unlock();
     return result;
 }
