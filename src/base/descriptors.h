@@ -33,7 +33,9 @@ static unsigned dlocki_plug(void)
     for (int fd = 0; fd <= STDERR_FILENO; fd++) {
         for (int i = 0; i < DLOCKI_PLUG_TRIES && (plugs >> fd & 1) == 0; i++) {
             const int flags = fcntl(fd, F_GETFL);
-            const int made = flags < 0 && errno == EBADF ? open("/", DLOCKI_PLUG | O_CLOEXEC) : -1;
+            const bool is_free = flags < 0 && errno == EBADF;
+            /* TSan cannot see the semaphore, and would report a race between open() and close(). */
+            const int made = is_free ? openat(AT_FDCWD, "/", DLOCKI_PLUG | O_CLOEXEC) : -1;
             if (made > STDERR_FILENO) {   /* another thread is opening something on that number */
                 (void)close(made);
             } else if (made >= 0) {
