@@ -11,6 +11,12 @@ typedef struct dlocki_place {
     char host[DLOCKI_HOST_MAX + 1];   /* or the path of the socket */
 } dlocki_place;
 
+/* An entry of the option address_map. */
+typedef struct dlocki_mapping {
+    dlocki_place announced;   /* the server's identity */
+    dlocki_place real;        /* where dlock connects  */
+} dlocki_mapping;
+
 /* The TLS settings that are strings. */
 enum dlocki_tls_word {
     DLOCKI_TLS_CA_FILE,
@@ -45,6 +51,8 @@ typedef struct dlocki_url {
     size_t password_length;
     int place_count;
     dlocki_place places[DLOCKI_SEEDS_MAX];    /* the first may be a socket          */
+    int mapping_count;                        /* 0: there is no address_map         */
+    dlocki_mapping mappings[DLOCKI_MAPPINGS_MAX];
     char master[DLOCKI_HOST_MAX + 1];         /* the master's name at the sentinels */
     char sentinel_username[DLOCKI_HOST_MAX + 1];
     char sentinel_password[DLOCKI_HOST_MAX + 1];

@@ -6,6 +6,7 @@
 #include "url/fields.h"
 #include "url/hosts.h"
 #include "url/settings.h"
+#include "url/address_map.h"
 #include "url/options.h"
 #include "url/whole.h"
 
@@ -259,6 +260,11 @@ static bool dlocki_url_advise(dlocki_part text, dlock_error *error)
          "The URL has a second \"://\", or does not begin with redis://. Kubernetes sets "
          "REDIS_PORT to tcp://host:port; use that variable alone, or REDIS_SERVICE_PORT."},
     };
+    if (dlocki_map_has_scheme(text)) {
+        return dlocki_say_argument(error, "The URL's address_map has a URL or a unix socket in an "
+                                          "entry. Write " DLOCKI_MAP_FORM ".");
+    }
+
     for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
         if ((forms[i].is_prefix ? dlocki_begins : dlocki_contains)(text, forms[i].sign)) {
             return dlocki_say_argument(error, forms[i].advice);

@@ -6,6 +6,7 @@
 #include "url/fields.h"
 #include "url/hosts.h"
 #include "url/settings.h"
+#include "url/address_map.h"
 
 /* What an option means. The values of enum dlocki_tls_word come first. */
 enum dlocki_option_meaning {
@@ -16,6 +17,7 @@ enum dlocki_option_meaning {
     DLOCKI_OPTION_DATABASE,
     DLOCKI_OPTION_CLIENT_NAME,
     DLOCKI_OPTION_PREFIX,
+    DLOCKI_OPTION_ADDRESS_MAP,
     DLOCKI_OPTION_USER,
     DLOCKI_OPTION_PASSWORD,
     DLOCKI_OPTION_IGNORED,   /* it tunes another client */
@@ -34,6 +36,7 @@ static const struct dlocki_option {
     {DLOCKI_OPTION_DATABASE, "db database db_index virtual_host"},
     {DLOCKI_OPTION_CLIENT_NAME, "client_name"},
     {DLOCKI_OPTION_PREFIX, "prefix"},
+    {DLOCKI_OPTION_ADDRESS_MAP, "address_map"},
     {DLOCKI_OPTION_USER, "user username"},
     {DLOCKI_OPTION_PASSWORD, "password pass auth"},
     {DLOCKI_OPTION_MASTER, "sentinel_master_id sentinel_master master_name master_id service_name"},
@@ -151,6 +154,8 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
         return true;
     case DLOCKI_OPTION_PREFIX:
         return dlocki_url_prefix(url, value, error);
+    case DLOCKI_OPTION_ADDRESS_MAP:
+        return dlocki_url_address_map(url, value, error);
     case DLOCKI_OPTION_USER:
     case DLOCKI_OPTION_PASSWORD:
         return dlocki_url_login(url, option->meaning == DLOCKI_OPTION_USER, value, error);
@@ -184,8 +189,9 @@ static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part val
                               dlock_error *error)
 {
     const struct dlocki_option *option = dlocki_option_find(url, name);
-    bool is_valid =
-        dlocki_value_check(value, error) && dlocki_option_apply(url, option, name, value, error);
+    bool is_valid = dlocki_stray_mapping_check(url, name, error) &&
+                    dlocki_value_check(value, error) &&
+                    dlocki_option_apply(url, option, name, value, error);
     if (option->meaning != DLOCKI_OPTION_IGNORED && name.from != name.to) {
         url->follows_password = option->meaning == DLOCKI_OPTION_PASSWORD ||
                                 option->meaning == DLOCKI_OPTION_SENTINEL_PASSWORD;
