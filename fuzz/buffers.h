@@ -24,11 +24,18 @@ static FUZZ_PLAIN bool fuzz_text_fits(const void *at, size_t size)
 
 static const struct fuzz_member fuzz_of_place[] = {FUZZ_STRING(dlocki_place, host), {0}};
 
+static const struct fuzz_member fuzz_of_mapping[] = {
+    FUZZ_STRING(dlocki_mapping, announced.host),
+    FUZZ_STRING(dlocki_mapping, real.host),
+    {0},
+};
+
 static const struct fuzz_member fuzz_of_url[] = {
     FUZZ_STRING(dlocki_url, client_name),
     FUZZ_STRING(dlocki_url, prefix),
     FUZZ_STRING(dlocki_url, ignored),
     FUZZ_STRUCTS(dlocki_url, places, fuzz_of_place),
+    FUZZ_STRUCTS(dlocki_url, mappings, fuzz_of_mapping),
     FUZZ_STRING(dlocki_url, master),
     FUZZ_STRING(dlocki_url, sentinel_username),
     FUZZ_STRING(dlocki_url, sentinel_password),

@@ -135,6 +135,24 @@ static char *write_options(char *to, const dlocki_url *url)
     return to;
 }
 
+static char *write_mapped_place(char *to, const dlocki_place *place)
+{
+    char text[DLOCKI_HOST_MAX + 32];
+    int length = sprintf(text, strchr(place->host, ':') != NULL ? "[%s]:%d" : "%s:%d", place->host,
+                         (int)place->port);
+    return write_coded(to, text, (size_t)length);
+}
+
+/* Each entry of the address map as an option of its own. */
+static char *write_map(char *to, const dlocki_url *url)
+{
+    for (int i = 0; i < url->mapping_count; i++) {
+        to = write_mapped_place(to + sprintf(to, "&address_map="), &url->mappings[i].announced);
+        to = write_mapped_place(to + sprintf(to, "="), &url->mappings[i].real);
+    }
+    return to;
+}
+
 /* The same URL in other words. The caller frees it. */
 static char *url_again(const dlocki_url *url)
 {
@@ -169,8 +187,36 @@ static char *url_again(const dlocki_url *url)
     if (url->is_sentinel) {
         to = write_coded(to + sprintf(to, "&master_name="), url->master, strlen(url->master));
     }
-    write_options(to, url);
+    write_options(write_map(to, url), url);
     return text;
+}
+
+static void mapped_place_check(const dlocki_place *place)
+{
+    size_t length = strnlen(place->host, sizeof place->host);
+    FUZZ_CHECK(!place->is_unix && place->port >= 1 && place->port <= 65535);
+    FUZZ_CHECK(length > 0 && length <= DLOCKI_HOST_MAX);
+    FUZZ_CHECK(strpbrk(place->host, "/?#@,= []") == NULL);   /* errors name this host */
+}
+
+/* Every entry takes effect, in one step, and only for its own port. */
+static void map_check(const dlocki_url *url)
+{
+    FUZZ_CHECK(url->mapping_count >= 0 && url->mapping_count <= DLOCKI_MAPPINGS_MAX);
+    for (int i = 0; i < url->mapping_count; i++) {
+        const dlocki_mapping *mapping = &url->mappings[i];
+        mapped_place_check(&mapping->announced);
+        mapped_place_check(&mapping->real);
+
+        dlocki_place place = mapping->announced;
+        for (char *c = place.host; *c != 0 && *c != '%'; c++) {
+            *c = dlocki_lower(*c);
+        }
+        FUZZ_CHECK(dlocki_place_mapped(url, &place) == &mapping->real);
+
+        place.port++;
+        FUZZ_CHECK(dlocki_place_mapped(url, &place) != &mapping->real);
+    }
 }
 
 static void url_check(const dlocki_url *url)
@@ -196,6 +242,7 @@ static void url_check(const dlocki_url *url)
     } else {
         FUZZ_CHECK(url->places->port >= 1 && url->places->port <= 65535);
     }
+    map_check(url);
     text = url_again(url);
     FUZZ_CHECK(dlocki_url_parse(text, again, &error) && again->ignored[0] == 0);
     FUZZ_CHECK(fuzz_is_printable(url->ignored, sizeof url->ignored));
@@ -227,6 +274,7 @@ static void repeats_check(const char *says, const char *url)
         "sentinel_tls=true",
         "REDIS_SERVICE_PORT",
         "tcp://host:port",
+        "address_map=ANNOUNCED:PORT=REAL:PORT",
     };
     char text[sizeof((dlock_error *)0)->text + 1];
     size_t length = strlen(url);
