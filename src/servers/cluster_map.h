@@ -20,7 +20,13 @@ static dlocki_member *dlocki_member_parse(const dlocki_node *node, dlocki_part h
     if (needed && dlocki_member_find_or_add(node->factory->cluster, &place) == NULL) {
         dlocki_members_make_room(node->factory->cluster);
     }
-    return dlocki_member_find_or_add(node->factory->cluster, &place);
+
+    dlocki_cluster *cluster = node->factory->cluster;
+    dlocki_member *member = dlocki_member_find_or_add(cluster, &place);
+    if (member != NULL && member >= cluster->members + cluster->seeds) {
+        member->announcer = &node->member->place;
+    }
+    return member;
 }
 
 /* Lists the members in the lines of dlocki_reply_map. The first of each range is its master. */

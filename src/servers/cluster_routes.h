@@ -32,6 +32,7 @@
 /* An address in a cluster. */
 typedef struct dlocki_member {
     dlocki_place place;
+    const dlocki_place *announcer;   /* the member that named it; NULL = the URL           */
     char id[DLOCKI_ID_LENGTH + 1];   /* "" = unknown                                       */
     bool listed;               /* in the last map or in the URL, or named since            */
     bool has_passed;           /* the cluster has answered at this address before          */
@@ -195,6 +196,7 @@ static dlocki_node *dlocki_member_node(dlock_factory *factory, dlocki_member *me
     }
     node->member = member;
     node->place = member->place;
+    node->announcer = member->has_passed ? NULL : member->announcer;
     member->node = node;
     return node;
 }
@@ -311,6 +313,7 @@ static void dlocki_unsent_reroute(dlocki_node *node, bool failed)
         why = node->stranger.why;
     } else if (failed) {
         dlocki_say_server(node, &why, DLOCK_UNREACHABLE, 0, "cannot be reached");
+        dlocki_address_explain(&node->link, &why);
     }
     for (i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
         DLOCKI_EACH_LOCK (lock, _in_unsent, node->unsent[i].first) {

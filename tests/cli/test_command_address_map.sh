@@ -110,7 +110,7 @@ check "cluster: the URL's own host is mapped too" is "$status" 0
 
 run 60 "$dlock" -u "redis+cluster://$forwarded" -n '{b}other' true
 check 'cluster: without a map, the error names the option' \
-    eval 'is "$status" 69 && says address_map'
+    eval 'is "$status" 69 && says "announced by 127.0.0.1, port ${forwarded##*:}: see address_map"'
 
 run 60 "$dlock" -u "redis+cluster://:hunter2@$forwarded?address_map=$map,$address" status
 check 'a malformed map: the error has the cause' \

@@ -36,13 +36,16 @@ check 'all are listed: no warning' reaches_all 3
 
 doctor "$one"
 check 'one is listed: a warning' reaches 1 3
-check 'one is listed: the advice' eval 'says "headless" && says "SENTINEL RESET m "'
+check 'one is listed: the advice' eval 'says "list each of them" && says "SENTINEL RESET m "'
 # On a loaded machine the warning that a lock is slow is correct.
 slow=$(grep -c '^warning  *lock  *acquired and released' "$out")
 check 'the warning does not raise the status' is "$status" "$slow"
 
 doctor "$one,$two"
 check 'two are listed: one warning' eval 'reaches 2 3 && is "$(grep -c "URL reaches" "$out")" 1'
+
+doctor "$one,localhost:${one##*:},$two"
+check 'one is listed twice: it counts once' reaches 2 3
 
 forward "$three" 2
 doctor "$one,$two,$forwarded"
