@@ -31,13 +31,6 @@ static void on_signal(int number)
     dlock_stop(factory);   /* also where the wait has not begun yet */
 }
 
-/* Called in a thread of the library's, while lead() may be in the middle of its work. */
-static void on_lost(dlock_lock *lock, void *user)
-{
-    (void)user;
-    fprintf(stderr, "leader: %s\n", dlock_why(lock)->text);
-}
-
 static void lead(void)
 {
     printf("we lead, fence %llu\n", (unsigned long long)dlock_fence(&leadership));
@@ -46,7 +39,11 @@ static void lead(void)
         /* The work: in short pieces, and what it writes carries the fence. */
         nanosleep(&(struct timespec){0, 100000000}, NULL);
     }
-    dlock_release(&leadership);
+    /* If the lock was lost, the release fails with the reason. on_lost is no substitute: it does
+     * not run if this thread releases the lock first. */
+    if (!dlock_release(&leadership)) {
+        fprintf(stderr, "leader: %s\n", dlock_why(&leadership)->text);
+    }
     printf("we do not lead any more\n");
     fflush(stdout);
 }
@@ -89,8 +86,7 @@ int main(int argc, char **argv)
     }
     signal(SIGINT, on_signal);
     signal(SIGTERM, on_signal);
-    dlock_options options = {
-        .expiry_ms = 3000, .wait_ms = DLOCK_FOREVER, .auto_renew = true, .on_lost = on_lost};
+    dlock_options options = {.expiry_ms = 3000, .wait_ms = DLOCK_FOREVER, .auto_renew = true};
     options.label = address;
     int status = 0;
     while (!ended && status == 0) {
