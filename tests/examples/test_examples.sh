@@ -204,6 +204,8 @@ children="$children $second"
 check 'leader: the next one is first in line' until_true 20 eval 'key=leader; waiting 1'
 out=$work/third
 start "$build/leader" "$url" three:80
+# The thread that follows starts before the signal handlers are set. The acquire comes after that.
+check 'leader: the third one is in line, too' until_true 20 eval 'key=leader; waiting 2'
 check 'leader: a follower names the leader and its fence' until_true 20 follows one:80
 kill -s TERM "$first"
 check 'leader: and then the new one, by default as HOST:PID' \
