@@ -62,7 +62,8 @@ static bool gone_soon(struct live *live, const char *key)
     return true;
 }
 
-/* The server has read what was sent to it before: two round trips and a little rest. */
+/* The server has read what was sent to it before, and has written the replies: two round trips and
+ * a little rest. */
 static void server_settled(struct live *live)
 {
     server_do(&live->server, "PING");
@@ -333,6 +334,10 @@ static void close_is_bounded_while_the_server_is_stopped_and_leaves_no_orphan(vo
             assert_yes(dlock_release(&held), &held);
             assert_yes(dlock_acquire(live->factory, &held, "held", &once), &held);
         }
+        /* The first acquire sends CLIENT SETNAME, and does not wait for the reply. If Redis stops
+         * just before it writes that reply, the write fails after the close. Redis then drops the
+         * connection without reading the releases, so the locks are left to expire. */
+        server_settled(live);
         server_pause(&live->server);
         int64_t start = now_ms();
         assert_no(dlock_acquire(live->factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
