@@ -473,14 +473,17 @@ static void a_dripping_reply_is_read_and_does_not_stretch_the_bound(void **state
     int64_t asked = now_ms();
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
     int64_t dripped = now_ms() - asked;
-    /* The lease began before the reply came: validity counts from before the request. */
     assert_true(dripped >= 50);
-    assert_true(dlock_remaining_ms(&lock) <= 30000 - 302 - dripped + 3);
+    /* The lease began before the reply came: validity counts from before the request. The server's
+     * lease is the measure, because any time may pass between `asked` and the request. */
+    int64_t lease = server_integer(&live->server, "PTTL k");
+    assert_true(lease <= 30000);
+    assert_true(dlock_remaining_ms(&lock) <= lease - 302 + 2);
     assert_held(&live->server, &lock, "k");
-    asked = now_ms();
     assert_yes(dlock_extend(&lock, 60000), &lock);
-    dripped = now_ms() - asked;
-    assert_true(dlock_remaining_ms(&lock) <= 60000 - 602 - dripped + 3);
+    lease = server_integer(&live->server, "PTTL k");
+    assert_true(lease <= 60000);
+    assert_true(dlock_remaining_ms(&lock) <= lease - 602 + 2);
     assert_yes(dlock_release(&lock), &lock);
     through_proxy(live, SHORT_MS);
     proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_DRIP, .delay_ms = SHORT_MS / 4});
