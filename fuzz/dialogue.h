@@ -154,7 +154,7 @@ static bool dialogue_has_named(const struct dialogue *world, const char *host, i
 static void dialogue_announcements_check(const struct dialogue *world)
 {
     const dlocki_sentinels *sentinels = world->factory->node.sentinels;
-    for (int i = 0; sentinels != NULL && i < sentinels->count; i++) {
+    for (int i = 0; sentinels != NULL && i < sentinels->room; i++) {
         const dlocki_place *old = &sentinels->all[i].replaced;
         char words[sizeof "main " + DLOCKI_HOST_MAX];
         snprintf(words, sizeof words, "main %s", old->host);

@@ -30,7 +30,8 @@ RENEWAL
     max_hold_ms. A renewal that gets no reply is retried. The lock is lost when its validity ends,
     or when the server reports that the key is gone or has another owner. dlock_is_acquired() then
     returns false, dlock_why() reports LOST, and on_lost runs once. If your own extend or release
-    detects the loss first, that call fails with LOST and on_lost does not run.
+    detects the loss, or begins before on_lost has started, that call fails with LOST and on_lost
+    does not run.
 
     After a blocking acquire, a thread renews the lease. After dlock_acquire_start(), that is left
     to dlock_process(), so a blocked event loop can lose its locks.
@@ -53,9 +54,10 @@ THREADS
     dlock_abandon() and dlock_cancel(), which any thread may call.
 
     Each new connection looks up its host name in a short-lived thread; with DLOCK_NO_THREADS, or if
-    no thread can start, the lookup blocks. dlock_close() waits at most 50 ms for a lookup. If dlock
-    is in a shared library, it then keeps that library loaded. That works only if you close the
-    factory before dlclose(), and not in the library's destructor.
+    no thread can start, the lookup blocks. While the factory is in use, such a thread looks the
+    name up again every 5 s, and may outlast the call that started it. dlock_close() waits only
+    until a lookup is 50 ms old. If dlock is in a shared library, it then keeps that library loaded.
+    That works only if you close the factory before dlclose(), and not in the library's destructor.
 
     No other thread starts until a blocking acquire or adopt with auto_renew. That call starts a
     renewal thread, and a callback thread if you use on_lost or on_event; dlock_close() ends them.

@@ -123,6 +123,7 @@ static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *con
     }
     factory->ends_at = DLOCKI_NEVER;
     factory->names.collect_at = DLOCKI_NEVER;
+    factory->names.due_at = DLOCKI_NEVER;
     factory->loop_fd = -1;
     factory->crew.renewer_waker.read_fd = factory->crew.renewer_waker.write_fd = -1;
     dlocki_mutex_open(&factory->waits.mutex);

@@ -51,6 +51,8 @@ typedef struct dlocki_topology {
     bool (*redirect)(struct dlocki_node *, const struct dlocki_flight *, dlocki_verdict *);
     /* Releases what the servers store for a handle, in place of a debt. */
     void (*undo)(dlocki_record *);
+    /* One of the node's links was confirmed, or its name was looked up. This closes no link. */
+    void (*review)(struct dlocki_node *);
 } dlocki_topology;
 
 /* The servers that a search for locks must ask. */

@@ -7,7 +7,9 @@
 #include "factory/state.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
+#include "net/names.h"
 #include "net/replicas.h"
+#include "net/link.h"
 #include "net/hang_ups.h"
 
 /* Writes a command that is not about a lock, as dlocki_put_query does, and returns its flight. */
@@ -37,16 +39,6 @@ static void dlocki_put_greeting(dlocki_link *link, int kind, const char *command
     dlocki_put_request(link, kind, command, NULL)->copy = greeting;
     link->barrier = true;
     link->unchecked = true;
-}
-
-/* Lets commands about locks use the connection. */
-static void dlocki_link_admit(dlocki_link *link)
-{
-    if (link->barrier) {
-        dlocki_debts_await_asks(link->node);
-    }
-    link->barrier = false;
-    link->unchecked = false;
 }
 
 /* Can a short command be added to a connection that is in use? */
@@ -103,6 +95,38 @@ static void dlocki_put_handshake(dlocki_link *link)
     }
 }
 
+/* Asks for the run id, which can confirm a connection to a remembered address. */
+static void dlocki_put_id_question(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    if (node->id_source == DLOCKI_ID_NOT_ASKED) {
+        return;
+    }
+
+    if (node->id_source == DLOCKI_ID_BY_INFO) {
+        dlocki_put_query(&link->out, "INFO server", NULL, 0);
+    } else {
+        dlocki_put_run_id_script(&link->out, node->url->username_length == 0);
+    }
+    node->identity.bytes[0] = 0;
+    dlocki_flight_add(link, DLOCKI_COMMAND_SELF)->copy = &node->identity;
+}
+
+/* A connection that has worked for a lock asks for the run id, for the sake of later ones. */
+static void dlocki_link_ask_id(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    if (link->id[0] != 0 || node->factory->closing || !dlocki_link_may_move(link) ||
+        !dlocki_link_has_room(link)) {
+        return;
+    }
+
+    if (node->id_source == DLOCKI_ID_BY_SCRIPT && !link->runs_scripts) {
+        node->id_source = DLOCKI_ID_BY_INFO;
+    }
+    dlocki_put_id_question(link);
+}
+
 /* Tells operators who this is. Some proxies hang up on that, so it is not part of the handshake: a
  * connection is named when it has worked for a lock, and a hang-up then costs only a reconnect. */
 static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *link)
@@ -114,6 +138,7 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *lin
             dlocki_put_request(link, DLOCKI_COMMAND_SETNAME, "CLIENT SETNAME",
                                node->factory->own_name);
         }
+        dlocki_link_ask_id(link);
     }
 }
 
@@ -128,6 +153,9 @@ static void dlocki_commands_greet(dlocki_link *link)
     dlocki_put_handshake(link);
     if (link->node->topology->greeted == NULL) {   /* only its replies can show a replica */
         link->node->stranger.is_there = false;
+    }
+    if (dlocki_is_unconfirmed(link) && link->node->id[0] != 0) {
+        dlocki_put_id_question(link);
     }
     if (link->node->topology->greet != NULL) {
         link->node->topology->greet(link);

@@ -33,6 +33,12 @@ static void dlocki_say_link(const dlocki_link *link, dlock_error *error, int cod
     dlocki_say_place(link->node, link->place, link->purpose->noun, error, code, os_errno, says);
 }
 
+/* May the other end be a stranger, for all that is known? See net/trust.h. */
+static inline bool dlocki_is_unconfirmed(const dlocki_link *link)
+{
+    return (link->doubts & DLOCKI_UNCONFIRMED) != 0;
+}
+
 /* Removes the link's descriptor from the set of dlock_fd. */
 static void dlocki_link_unwatch(dlocki_link *link, int fd)
 {

@@ -45,6 +45,8 @@ static dlocki_node *dlocki_node_add(dlock_factory *factory, const dlocki_topolog
     node->topology = topology;
     node->url = &factory->url;
     node->is_found = true;
+    node->identity.bytes = node->identity_bytes;
+    node->identity.size = sizeof node->identity_bytes;
     dlocki_link_start(node, &node->link, &dlocki_for_commands);
     dlocki_link_start(node, &node->inbox, &dlocki_for_inbox);
     node->inbox.is_inbox = true;

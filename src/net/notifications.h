@@ -75,6 +75,7 @@ static void dlocki_inbox_locate(dlocki_node *node, const dlocki_flight *flight, 
         return;   /* the ask was not sent under the current subscription */
     }
     if (!unheard) {
+        inbox->doubts = 0;
         inbox->strays = 0;
         inbox->stray_until = 0;
         node->is_mute = false;

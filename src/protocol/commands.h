@@ -454,6 +454,20 @@ static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *comma
     dlocki_put_text(out, command->query->argument);
 }
 
+/* `dares`: a denial in ACL LOG is unlikely, so a server that cannot rule it out is asked too. */
+static void dlocki_put_run_id_script(dlocki_out *out, bool dares)
+{
+    dlocki_query query = DLOCK_INIT;
+    dlocki_command command = DLOCK_INIT;
+    query.script = DLOCKI_SCRIPT_RUN_ID;
+    command.kind = DLOCKI_COMMAND_LIST;
+    command.query = &query;
+    command.whole = true;
+    command.key = dares ? "1" : "0";
+    command.key_length = 1;
+    dlocki_put_script(out, &command, 0, 1);
+}
+
 static void dlocki_put_break(dlocki_out *out, const dlocki_command *command)
 {
     dlocki_put_script(out, command, 3, command->forces ? 3 : command->mark != 0 ? 2 : 0);

@@ -226,7 +226,7 @@ static bool dlocki_cluster_start(dlock_factory *factory)
     static const dlocki_topology topology = {
         DLOCKI_TRAIT_MANY_CLOCKS | DLOCKI_TRAIT_LAZY_INBOX, dlocki_cluster_watch, NULL,
         dlocki_cluster_doubt, dlocki_cluster_greet, dlocki_cluster_answered, dlocki_cluster_greeted,
-        dlocki_cluster_redirect, NULL};
+        dlocki_cluster_redirect, NULL, NULL};
     /* clang-format on */
     dlocki_node *first = &factory->node;
     dlocki_cluster *cluster;
@@ -303,4 +303,4 @@ static bool dlocki_cluster_discover(dlocki_node *node, const dlocki_flight *flig
 }
 
 static const dlocki_topology dlocki_one_server = {
-    0, NULL, NULL, NULL, NULL, NULL, NULL, dlocki_cluster_discover, NULL};
+    0, NULL, NULL, NULL, NULL, NULL, NULL, dlocki_cluster_discover, NULL, NULL};

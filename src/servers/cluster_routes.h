@@ -23,6 +23,7 @@
 #include "net/link.h"
 #include "net/flights.h"
 #include "net/failure.h"
+#include "net/trust.h"
 #include "net/connect.h"
 #include "net/receive.h"
 #include "net/send.h"
@@ -52,6 +53,7 @@ typedef struct dlocki_cluster {
     uint64_t doubts_mapped;    /* and that number when the last map was accepted           */
     bool discovering;          /* a plain URL's server has yet to give its map             */
     bool mapped;               /* a map was accepted                                       */
+    int64_t fresh_until;       /* no node of that map can have joined another cluster yet  */
     int64_t survey_until;      /* the seeds' maps are being compared; 0 = they are not     */
     int64_t divided_until;     /* they were of different clusters: no node is used         */
     int64_t staggered_at;      /* when commands last left the slow members                 */
@@ -196,6 +198,7 @@ static dlocki_node *dlocki_member_node(dlock_factory *factory, dlocki_member *me
     }
     node->member = member;
     node->place = member->place;
+    node->id[0] = 0;
     node->announcer = member->has_passed ? NULL : member->announcer;
     member->node = node;
     return node;

@@ -13,6 +13,7 @@
 #include "factory/resources.h"
 #include "net/flights.h"
 #include "net/failure.h"
+#include "net/trust.h"
 
 enum { DLOCKI_MODE_PLAIN = 1, DLOCKI_MODE_CLUSTER = 2, DLOCKI_MODE_SENTINEL = 4 };
 
@@ -44,6 +45,7 @@ static dlocki_part dlocki_info_value(const char *info, const char *name)
 /* Redis 6.2 cannot be asked for two sections at once. */
 static void dlocki_peer_ask(dlocki_link *link)
 {
+    link->node->id_source = DLOCKI_ID_NOT_ASKED;
     dlocki_put_greeting(link, DLOCKI_COMMAND_SELF, "INFO");
 }
 
@@ -51,7 +53,7 @@ static void dlocki_peer_ask(dlocki_link *link)
 static bool dlocki_peer_is_old(dlocki_node *node)
 {
     return node->factory->now >= node->trusted_until && node->link.state == DLOCKI_LINK_UP &&
-           !node->link.barrier &&
+           !node->link.barrier && node->link.doubts == 0 &&
            (node->unsent[DLOCKI_POLLING].first != NULL ||
             node->unsent[DLOCKI_QUEUEING].first != NULL) &&
            dlocki_link_has_room(&node->link);
@@ -68,13 +70,12 @@ static dlocki_peer dlocki_peer_read(const dlocki_node *node)
         {"vmode\nvcluster", DLOCKI_MODE_CLUSTER},        {"vmode\nvsentinel", DLOCKI_MODE_SENTINEL},
         {"_mode:cluster", DLOCKI_MODE_CLUSTER},          {"_mode:sentinel", DLOCKI_MODE_SENTINEL}};
     const char *text = node->greeting.bytes;
-    dlocki_part id = dlocki_info_value(text, "run_id:");
     dlocki_peer peer = DLOCK_INIT;
     for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
         peer.mode = strstr(text, signs[i].words) != NULL ? signs[i].mode : peer.mode;
     }
     peer.is_replica = strstr(text, "role:slave") != NULL;
-    peer.run_id = dlocki_length(id) >= DLOCKI_ID_LENGTH ? id.from : NULL;
+    peer.run_id = dlocki_run_id_in(text);
     if (!dlocki_number(dlocki_info_value(text, "uptime_in_seconds:"), INT32_MAX, &peer.uptime)) {
         peer.uptime = -1;
     }

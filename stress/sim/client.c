@@ -240,6 +240,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
         hand->options.holders == DLOCK_SHARED ? UNLIMITED : (int)most(1, hand->options.holders);
     client->hurries = client->hurries || hand->options.expiry_ms < QUICK_MS;
     hand->refusals = 0;
+    hand->denied_until = 0;
     judge_wait_begins(hand);
     hand->renews = false;
     hand->unheard = false;
@@ -540,6 +541,10 @@ void client_begin(struct world *world, int number)
                                                : 1;
     client->waits_until = world->now;
     client->no_epoch = world->fleet.stands && one_in(world, world->maintenance.is_alone ? 16 : 3);
+    /* A quorum needs INFO, and so does a client that compares the run id with the sentinels'. */
+    client->no_info = world->names.move && world->quorum.need == 0 &&
+                      (world->fleet.stands ? client->no_epoch : one_in(world, 3));
+    client->knowledge = (struct knowledge){.busy_at = world->now};
     client->no_warnings =
         world->fleet.stands && one_in(world, world->maintenance.is_alone ? 16 : 6);
     client->replicas =

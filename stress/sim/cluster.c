@@ -26,7 +26,7 @@ static void node_name(struct node *node, int address)
     (void)snprintf(node->host, sizeof node->host, "node%d", address);
 }
 
-int cluster_connect(struct client *client, int address)
+int cluster_connect(struct client *client, int address, bool counts)
 {
     struct world *world = client->world;
     const struct cluster *cluster = &world->cluster;
@@ -34,7 +34,7 @@ int cluster_connect(struct client *client, int address)
     const struct node *node = &cluster->nodes[host];
     bool gone = node->address != address || world->now < node->dead_until;
     bool leads = !gone && cluster->masters[host % SHARDS] == host;
-    int number = net_connect(client, host % SHARDS, leads);
+    int number = net_connect(client, host % SHARDS, leads && counts);
     if (number >= 0) {
         struct socket *socket = &world->sockets[number];
         socket->host = host;

@@ -70,21 +70,25 @@ static int64_t misled_until(const struct client *client)
     return until;
 }
 
-/* While a sentinel is asked again, its last vote binds only a client that has followed it. */
+/* While a sentinel is asked again, its last vote binds only a client that has followed it. A vote
+ * from a remembered address binds from the time when a lookup vouches for that address. */
 int64_t knows_master_since(const struct client *client)
 {
     const struct world *world = client->world;
     int64_t first = NEVER;
     int64_t last = misled_until(client);
     bool followed = client->dialled_epoch == world->fleet.epoch;
+    bool has_voted[SENTINELS] = {false};   /* a process with two addresses has one vote */
     int votes = 0;
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
-        if (informer(client, socket) != NULL && socket->vote.read_at > 0 &&
+        int64_t known_at = most(socket->vote.read_at, socket->route.vouched_at);
+        if (informer(client, socket) != NULL && socket->vote.read_at > 0 && known_at < NEVER &&
             socket->vote.epoch == world->fleet.epoch && (followed || !socket->asked_again)) {
-            first = least(first, socket->vote.read_at + COUNTED_US);
-            last = most(last, socket->vote.read_at + COUNTED_US);
-            votes++;
+            first = least(first, known_at + COUNTED_US);
+            last = most(last, known_at + COUNTED_US);
+            votes += !has_voted[socket->server - SENTINEL];
+            has_voted[socket->server - SENTINEL] = true;
         }
     }
     return !client->no_epoch ? first : 2 * votes > SENTINELS ? last : NEVER;

@@ -27,6 +27,12 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_LOOKUP) {
         return true;
     }
+    if (fault >= FAULT_POD_REPLACED) {
+        return world->names.move;
+    }
+    if (world->names.move && (fault == FAULT_PLANNED || fault == FAULT_ROLLING)) {
+        return false; /* the conditions of their promise say nothing about names */
+    }
     if (fault == FAULT_STRANGER || fault == FAULT_PLANNED) {
         return world->cluster.stands || world->fleet.stands;
     }
@@ -471,6 +477,8 @@ static void strike(struct world *world, int fault)
     world->counts->faults[fault]++;
     if (fault == FAULT_LOOKUP) {
         resolver_strike(world);
+    } else if (fault >= FAULT_POD_REPLACED) {
+        names_strike(world, fault);
     } else if (fault == FAULT_STRANGER) {
         stranger_strike(world);
     } else if (fault == FAULT_ROLLING && world->quorum.need > 0) {

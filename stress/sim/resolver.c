@@ -1,6 +1,6 @@
 /* The fault "lookup": some of a client's host names are slow, or cannot be found. The client must
  * not block, and has one lookup at a time for a name. A slow name excuses only its own server, and
- * a name that was found before and now fails at once excuses nothing. */
+ * a name that was found before and now fails at once excuses no holder. */
 #include "stress/sim/world.h"
 
 #include <stdlib.h>
@@ -48,38 +48,48 @@ static void excuse(const struct client *client, int host, int64_t until)
            until + SECOND);
 }
 
-bool resolver_ask(struct client *client, struct lookups *lookups, int host)
+static void excuse_lookup(struct client *client, const struct lookups *lookups,
+                          const struct lookup *lookup)
 {
-    if (!is_affected(client, host)) {
-        lookups->found |= 1U << host;
-        return true;
+    bool fails = lookup->answer.count == 0;
+    bool is_slow = lookup->ends_at > client->world->now;
+    bool is_unknown = (lookups->found >> lookup->host & 1U) == 0 || client->world->cluster.stands;
+    if (is_slow || (fails && is_unknown)) {
+        excuse(client, lookup->host, lookup->ends_at);
     }
-    if (client->resolver.takes_us > 0) {
-        find(client->world, "client %d blocks on a slow lookup", client->number);
+    if (fails) {
+        judge_failed_lookup(client, lookup->host, lookup->ends_at);
     }
-    if ((lookups->found >> host & 1U) == 0 || client->world->cluster.stands) {
-        excuse(client, host, client->world->now);
-    }
-    return false;
 }
 
 struct lookup *resolver_begin(struct client *client, struct lookups *lookups, int host)
 {
     struct world *world = client->world;
-    struct lookup *lookup;
     if ((lookups->running >> host & 1U) != 0) {
         find(world, "client %d looks up one name twice at a time", client->number);
     }
-    if (!is_affected(client, host) || client->resolver.takes_us == 0) {
+    judge_lookup(client, host);
+
+    struct lookup *lookup = malloc(sizeof *lookup);
+    if (lookup == NULL) {
         return NULL;
     }
-    lookup = malloc(sizeof *lookup);
-    if (lookup != NULL) {
-        lookup->host = host;
+
+    *lookup = (struct lookup){host, world->now, names_answer(world, host)};
+    if (is_affected(client, host)) {
         lookup->ends_at = least(world->calm_at, world->now + client->resolver.takes_us);
-        lookup->fails = client->resolver.fails;
-        lookups->running |= 1U << host;
-        excuse(client, host, lookup->ends_at);
+    }
+    if (is_affected(client, host) && client->resolver.fails) {
+        lookup->answer.count = 0;
+    }
+    tell(world, "client %d looks up name %d: %d addresses at %lld ms", client->number, host,
+         lookup->answer.count, (long long)(lookup->ends_at / MS));
+
+    excuse_lookup(client, lookups, lookup);
+    names_note_answer(client, host, &lookup->answer, lookup->ends_at);
+    lookups->running |= 1U << host;
+    if (lookup->answer.count > 0 && lookup->ends_at == world->now) {
+        lookups->found |= 1U << host;
     }
     return lookup;
 }

@@ -2,6 +2,8 @@
 #ifndef SIM_RESOLVER_H
 #define SIM_RESOLVER_H
 
+#include "stress/sim/names.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -25,15 +27,12 @@ struct lookups {
 struct lookup {
     int host;
     int64_t ends_at;
-    bool fails;
+    struct answer answer;
 };
 
 void resolver_strike(struct world *world);
 
-/* A lookup for which the client waits. False: it fails. */
-bool resolver_ask(struct client *client, struct lookups *lookups, int host);
-
-/* A lookup in the background. NULL: this one takes no time. */
+/* A lookup in the background. NULL: there is no memory. */
 struct lookup *resolver_begin(struct client *client, struct lookups *lookups, int host);
 void resolver_drop(struct lookups *lookups, struct lookup *lookup);
 

@@ -188,6 +188,7 @@ static void switch_for(struct world *world, struct server *server, const struct 
 {
     switch_all(server, world->now);
     model_switches(server->model)->no_epoch = world->clients[socket->client].no_epoch;
+    model_switches(server->model)->no_info = world->clients[socket->client].no_info;
     model_switches(server->model)->watched = true;
     model_switches(server->model)->master_id = "0000000000000000000000000000000000000000";
     if (socket->model.machine != MODEL_SERVER) {
@@ -197,9 +198,12 @@ static void switch_for(struct world *world, struct server *server, const struct 
         cluster_show(world, socket);
     } else if (server->number >= SENTINEL) {
         leader_show(world, socket);
+        model_switches(server->model)->run_id = names_run_id(world, socket);
     } else if (world->quorum.need > 0) {
         model_switches(server->model)->run_id = server->run_id;
         model_switches(server->model)->started_us = server_clock(server, server->started_at);
+    } else if (!world->fleet.stands) {
+        model_switches(server->model)->run_id = names_run_id(world, socket);
     }
 }
 
@@ -209,13 +213,19 @@ static void server_execute(struct world *world, struct server *server, struct so
     struct model_reply *reply = &server->reply;
     int64_t clock = server_clock(server, world->now);
     struct scene scene;
-    if (stranger_executes(world, socket, order)) {
+    if (squatter_executes(world, socket, order) || stranger_executes(world, socket, order)) {
         return;
     }
     reply->length = 0;
     switch_for(world, server, socket);
     if (world->now < server->away_until) {
         net_reply(world, socket, server->turns_away, strlen(server->turns_away));
+        return;
+    }
+    if (names_denies_id(world, socket, order)) {
+        static const char denial[] =
+            "-NOPERM this user has no permissions to run the 'sentinel|myid' command\r\n";
+        net_reply(world, socket, denial, sizeof denial - 1);
         return;
     }
     if (word_is(&order->request, 0, "SUBSCRIBE")) {
@@ -226,6 +236,7 @@ static void server_execute(struct world *world, struct server *server, struct so
             socket->model.machine = MODEL_STRANGER;
         }
     }
+    judge_named_command(world, socket, order);
     judge_before(world, server, order, &scene);
     model_execute(server->model, &socket->model, order->request.count, order->request.words,
                   order->request.lengths, clock, reply);

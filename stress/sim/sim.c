@@ -20,6 +20,7 @@ enum {
     SECONDS = 60,
     BROKEN_MAX = 10,   /* lives; then it is given up                 */
     TAIL = 60,         /* lines of the trace of the first of them    */
+    NAMED_EVERY = 20, /* seeds; then one more life has moving names */
     LINE = 256
 };
 
@@ -45,6 +46,7 @@ static struct settings {
     bool wanted[KINDS];
     enum kind kind;
     bool mixed;        /* no kind was chosen */
+    bool names;
     bool trials;
     bool first;
     const char *faults;
@@ -68,6 +70,8 @@ static const char usage[] =
     "  --shared        run only lives with readers, writers and permits\n"
     "  --cluster       run only lives in a cluster, with moving slots and failovers\n"
     "  --quorum N      run only lives with a quorum of N servers: 3 or 5\n"
+    "  --names         run only lives with names that move; unless a kind is chosen\n"
+    "                  too, the seed chooses it\n"
     "  --faults LIST   comma-separated faults, \"all\" or \"none\" (default: all)\n"
     "  --first         stop at the first life that breaks a rule, not the tenth\n"
     "  --list-faults   list the faults\n"
@@ -115,6 +119,7 @@ static const struct setting options[] = {
     {"shared", .given = &settings.wanted[KIND_SHARED]},
     {"cluster", .given = &settings.wanted[KIND_CLUSTER]},
     {"quorum", .number = &settings.quorum, 1},
+    {"names", .given = &settings.names},
     {.name = NULL},
 };
 
@@ -244,9 +249,13 @@ static void show_end(uint64_t seed, enum kind kind)
     (void)fclose(trace);
 }
 
-static void live(uint64_t seed, enum kind kind)
+static void live(uint64_t seed, enum kind kind, bool names)
 {
-    const char *option = kinds[kind].option;
+    char option[32];
+    bool needs_plain = names && kind == KIND_PLAIN; /* or the seed would choose the kind */
+    (void)snprintf(option, sizeof option, "%s%s", names ? " --names" : "",
+                   needs_plain ? " --plain" : kinds[kind].option);
+    run.world->names.move = names;
     run.lives++;
     if (world_live(run.world, seed, kind, NULL)) {
         return;
@@ -259,6 +268,15 @@ static void live(uint64_t seed, enum kind kind)
         printf("all of it: sim --seed %" PRIu64 "%s\n\n", seed, option);
     }
     fflush(stdout);
+}
+
+/* Lives with a quorum take longest, so they are the rarest. */
+static enum kind named_kind(uint64_t seed)
+{
+    static const enum kind mix[] = {KIND_PLAIN,    KIND_SENTINELS, KIND_CLUSTER, KIND_PLAIN,
+                                    KIND_QUORUM_3, KIND_SENTINELS, KIND_SHARED,  KIND_PLAIN,
+                                    KIND_CLUSTER,  KIND_SENTINELS, KIND_QUORUM_5};
+    return settings.mixed ? mix[seed % (sizeof mix / sizeof *mix)] : settings.kind;
 }
 
 static void live_all(void)
@@ -274,10 +292,15 @@ static void live_all(void)
         if (settings.seeds < 0 ? now_ms() >= ends_ms : run.next > (uint64_t)settings.seeds) {
             break;
         }
-        for (enum kind kind = 0; kind < KINDS && run.broken < broken_max; kind++) {
+        for (enum kind kind = 0; kind < KINDS && run.broken < broken_max && !settings.names;
+             kind++) {
             if (settings.mixed ? run.next % kinds[kind].every == 0 : kind == settings.kind) {
-                live(run.next, kind);
+                live(run.next, kind, false);
             }
+        }
+        bool has_names = settings.names || (settings.mixed && run.next % NAMED_EVERY == 0);
+        if (has_names && run.broken < broken_max) {
+            live(run.next, named_kind(run.next), true);
         }
         show_progress();
     }
@@ -335,12 +358,17 @@ static void print_table(void)
     }
     printf("%" PRIu64 " lives, seeds %" PRIu64 " to %" PRIu64 ", %.1f s: %.1f simulated hours, "
            "%" PRIu64 " commands, digest %016" PRIx64 "\n",
-           counts->lives[settings.kind], run.first, run.next - 1,
-           (double)(now_ms() - run.began_ms) / 1000, (double)counts->simulated_us / 3.6e9,
-           counts->commands, counts->digests[settings.kind]);
-    for (int i = KIND_PLAIN + 1; i < KINDS && settings.mixed; i++) {
+           settings.names ? counts->named_lives : counts->lives[settings.kind], run.first,
+           run.next - 1, (double)(now_ms() - run.began_ms) / 1000,
+           (double)counts->simulated_us / 3.6e9, counts->commands,
+           settings.names ? counts->named_digest : counts->digests[settings.kind]);
+    for (int i = KIND_PLAIN + 1; i < KINDS && settings.mixed && !settings.names; i++) {
         printf("%-10s %" PRIu64 " more lives with them, digest %016" PRIx64 "\n", kinds[i].name,
                counts->lives[i], counts->digests[i]);
+    }
+    if (settings.mixed && !settings.names) {
+        printf("%-10s %" PRIu64 " more lives with moving ones, digest %016" PRIx64 "\n", "names",
+               counts->named_lives, counts->named_digest);
     }
     printf("grants     %" PRIu64 ", of which %" PRIu64 " were handed over\n", counts->grants,
            counts->handed_over);
@@ -382,7 +410,10 @@ static int say_verdict(void)
 /* Tells one life. */
 static int replay(void)
 {
-    bool good = world_live(run.world, (uint64_t)settings.seed, settings.kind, stdout);
+    uint64_t seed = (uint64_t)settings.seed;
+    enum kind kind = settings.names ? named_kind(seed) : settings.kind;
+    run.world->names.move = settings.names;
+    bool good = world_live(run.world, seed, kind, stdout);
     printf("seed %" PRId64 ", digest %016" PRIx64 ": %s\n", settings.seed, run.world->digest,
            good ? "no rule was broken" : run.world->finding);
     return good ? GOOD : VIOLATED;

@@ -135,6 +135,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->ends_at = world->strict_at + least(5 * SECOND, longest_us);
     world->patience_us = (CLIENTS * HANDS * HOLDS_MAX + 4) * longest_us + 5000 * SECOND;
     nemesis_begin(world);
+    names_begin(world);
     maintenance_begin(world);
     for (int i = 0; i < world->server_count; i++) {
         server_begin(world, i);
@@ -277,8 +278,13 @@ bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
         judge_end(world);
     }
     digest(world, &world->now, sizeof world->now);
-    world->counts->digests[kind] ^= world->digest;
-    world->counts->lives[kind]++;
+    if (world->names.move) {
+        world->counts->named_digest ^= world->digest;
+        world->counts->named_lives++;
+    } else {
+        world->counts->digests[kind] ^= world->digest;
+        world->counts->lives[kind]++;
+    }
     life_end(world);
     return !world->broken;
 }

@@ -89,6 +89,30 @@ static void a_replica_is_not_believed_that_the_lock_is_free(void **state)
     crowd_close(crowd);
 }
 
+static void first_address_recovers(struct world *world)
+{
+    world->addresses[0].later_errno = 0;
+}
+
+/* No other address is left to try, so the extend is sent before the server has named its role. */
+static void an_extend_that_reaches_a_replica_is_sent_again(void **state)
+{
+    struct crowd *crowd = begin(2, 0);
+    struct fake_address *addresses = crowd->world->addresses;
+    struct call *call = crowd_take(crowd, 0, "k", &one_attempt);
+    (void)state;
+    model_load_script(addresses[1].model, SCRIPT_TEXT(EXTEND), strlen(SCRIPT_TEXT(EXTEND)));
+    crowd_run(crowd, 1000);
+    world_cut_commands(crowd->world);
+    crowd_run(crowd, 100);
+
+    addresses[0].later_errno = ECONNREFUSED;
+    addresses[0].delay_ms = LATENCY;
+    world_at(crowd->world, 1, first_address_recovers);
+    assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+    crowd_close(crowd);
+}
+
 /* The user lacks the right, or a proxy closes the connection. */
 static void the_master_is_found_without_info(void **state)
 {
@@ -110,6 +134,7 @@ int main(void)
         cmocka_unit_test(one_attempt_finds_the_master_after_each_failover),
         cmocka_unit_test(a_name_with_only_replicas_is_tried_once_and_reported),
         cmocka_unit_test(a_replica_is_not_believed_that_the_lock_is_free),
+        cmocka_unit_test(an_extend_that_reaches_a_replica_is_sent_again),
         cmocka_unit_test(the_master_is_found_without_info),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

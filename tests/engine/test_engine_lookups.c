@@ -1,57 +1,17 @@
 /* Host names whose lookups are slow, fail, or lead to a new address. */
 #include "tests/engine/cluster.h"
+#include "tests/engine/resolver.h"
 
-enum { OLD = 0, NEW = 1, SENTINEL = 2, HOUR = 3600000 };
+enum { OLD = 0, NEW = 1, SENTINEL = 2 };
 
 static const dlock_options once = {.expiry_ms = 10000};
 
-static struct {
-    const char *name;   /* the only one that is affected; NULL: all are */
-    int64_t takes_ms;
-    bool fails;
-    int running;
-} dns;
-
 static struct model_master masters[2];
 
-static void *lookup_begin(void *world, const char *host, int port)
-{
-    dlocki_found *found = calloc(1, sizeof *found);
-    bool affected = dns.name == NULL || strcmp(dns.name, host) == 0;
-    assert_non_null(found);
-    found->count = fake_resolve(world, host, port, found->addresses, DLOCKI_ADDRESS_MAX);
-    found->count = affected && dns.fails ? -ENOENT : found->count;
-    found->at = the_world.now + (affected ? dns.takes_ms : 0);
-    dns.running++;
-    return found;
-}
-
-static bool lookup_collect(void *world, void *lookup, dlocki_found *found)
-{
-    *found = *(dlocki_found *)lookup;
-    return world_of(world)->now >= found->at;
-}
-
-static void lookup_drop(void *world, void *lookup, bool forked)
-{
-    (void)world;
-    (void)forked;
-    dns.running--;
-    free(lookup);
-}
-
-/* This kernel has no lookup that blocks. */
 static void factory_join(const char *url)
 {
-    static dlocki_kernel kernel;
-    kernel = fake_kernel;
-    kernel.resolve = NULL;
-    kernel.lookup_begin = lookup_begin;
-    kernel.lookup_collect = lookup_collect;
-    kernel.lookup_drop = lookup_drop;
-    memset(&dns, 0, sizeof dns);
-    the_world.url = url;
-    crowd_join(&the_crowd, &kernel, NULL);
+    dns_reset();
+    dns_join(url);
 }
 
 /* Both hosts have the same data. */
@@ -75,10 +35,12 @@ static struct crowd *begin(const char *url)
     return crowd;
 }
 
-/* The factory has found the name before, and has no command connection now. */
-static struct crowd *begin_known(const char *url)
+/* The factory has found the name before, and has no command connection now. With INFO it knows the
+ * server's run id. */
+static struct crowd *begin_known(const char *url, bool has_info)
 {
     struct crowd *crowd = begin(url);
+    world_switches(crowd->world)->no_info = !has_info;
     crowd_release(crowd_take(crowd, 0, "j", &once));
     crowd_run(crowd, 2000);
     world_cut_commands(crowd->world);
@@ -152,15 +114,22 @@ static void an_answer_that_lay_unread_is_not_fresh(void **state)
     end(crowd);
 }
 
+/* Without INFO nothing would confirm the last address, so the lock is acquired beforehand. */
 static void both_links_use_the_last_address(void **state)
 {
     static const dlock_options renewed = {.expiry_ms = 1000, .auto_renew = true};
     (void)state;
-    for (int slow = 0; slow < 2; slow++) {
-        struct crowd *crowd = begin_known("redis://db");
+    for (int way = 0; way < 4; way++) {
+        bool slow = way % 2;
+        bool has_info = way < 2;
+        struct crowd *crowd = begin_known("redis://db", has_info);
+        struct call *call = has_info ? NULL : crowd_take(crowd, 0, "k", &renewed);
         dns.fails = true;
-        dns.takes_ms = slow ? HOUR : 0;
-        struct call *call = crowd_take(crowd, 0, "k", &renewed);
+        dns.takes_ms = slow ? HANGS : 0;
+        if (has_info) {
+            call = crowd_take(crowd, 0, "k", &renewed);
+        }
+
         for (int i = 0; i < 3; i++) {
             world_cut(crowd->world, ANY_SIDE, NULL);
             crowd_run(crowd, 2000);
@@ -174,17 +143,24 @@ static void both_links_use_the_last_address(void **state)
 
 static void the_last_address_is_tried_again_while_the_lookup_hangs(void **state)
 {
-    struct crowd *crowd = begin_known("redis://db");
     (void)state;
-    dns.fails = true;
-    the_world.addresses[OLD].now_errno = ECONNREFUSED;
-    attempt_fails(crowd, "refuses connections. The lookup of its name failed, so its last");
-    dns.takes_ms = HOUR;
-    attempt_fails(crowd, "too slow");
-    assert_in_range(the_world.connects, 3, 12);
-    the_world.addresses[OLD].now_errno = 0;
-    crowd_take(crowd, 0, "k", &once);
-    end(crowd);
+    for (int has_info = 0; has_info < 2; has_info++) {
+        struct crowd *crowd = begin_known("redis://db", has_info);
+        dns.fails = true;
+        the_world.addresses[OLD].now_errno = ECONNREFUSED;
+        attempt_fails(crowd, "refuses connections. The lookup of its name failed, so its last");
+        dns.takes_ms = HANGS;
+        attempt_fails(crowd, "too slow");
+        assert_in_range(the_world.connects, 3, 12);
+
+        the_world.addresses[OLD].now_errno = 0;
+        if (has_info) {
+            crowd_take(crowd, 0, "k", &once);
+        } else {
+            attempt_fails(crowd, "its last address may be another server's");
+        }
+        end(crowd);
+    }
 }
 
 /* The old address refuses, is silent, or leads to a replica. */
@@ -192,7 +168,7 @@ static void one_attempt_follows_a_slow_name_that_has_moved(void **state)
 {
     (void)state;
     for (int i = 0; i < 4; i++) {
-        struct crowd *crowd = begin_known("redis://db");
+        struct crowd *crowd = begin_known("redis://db", true);
         struct fake_address *old = &the_world.addresses[OLD];
         name_moves();
         dns.takes_ms = 2200;
@@ -216,14 +192,22 @@ static void one_attempt_follows_a_slow_name_that_has_moved(void **state)
 static void a_late_answer_ends_only_a_connection_that_it_contradicts(void **state)
 {
     (void)state;
-    for (int moves = 0; moves < 2; moves++) {
-        struct crowd *crowd = begin_known("redis://db");
+    for (int way = 0; way < 4; way++) {
+        bool moves = way % 2;
+        bool has_info = way < 2;
+        struct crowd *crowd = begin_known("redis://db", has_info);
         if (moves) {
             name_moves();
         }
+        int64_t answered_at = the_world.now + 3000;
         dns.takes_ms = 3000;
-        crowd_take(crowd, 0, "j", &once);
-        crowd_run(crowd, 3000);
+        if (has_info) {
+            crowd_take(crowd, 0, "j", &once);
+        } else {
+            attempt_fails(crowd, "its last address may be another server's");
+        }
+
+        crowd_run(crowd, answered_at + 100 - the_world.now);
         crowd_take(crowd, 0, "k", &once);
         assert_int_equal(the_world.addresses[OLD].connects, 2);
         assert_int_equal(the_world.addresses[NEW].connects, moves);
@@ -235,9 +219,9 @@ static void a_late_answer_ends_only_a_connection_that_it_contradicts(void **stat
 static void a_name_never_gets_the_address_of_another(void **state)
 {
     static char host[] = "a";
-    struct crowd *crowd = begin_known("redis+sentinel://s0,s1/led");
+    struct crowd *crowd = begin_known("redis+sentinel://s0,s1/led", true);
     (void)state;
-    for (int i = 1; i < 10; i++) {
+    for (int i = 1; i < 26; i++) {
         host[0]++;
         masters[0] = masters[1] = (struct model_master){"led", host, 6379, i};
         attempt_fails(crowd, "cannot be found. The lookup of its name failed.");
@@ -254,7 +238,7 @@ static void a_slow_sentinel_delays_only_itself(void **state)
     int64_t began = the_world.now;
     (void)state;
     dns.name = "s0";
-    dns.takes_ms = HOUR;
+    dns.takes_ms = HANGS;
     crowd_take(crowd, 0, "k", &once);
     assert_in_range(the_world.now - began, 0, 200);
     end(crowd);
@@ -266,9 +250,10 @@ static void a_dead_master_with_a_slow_name_is_left(void **state)
     static const dlock_options waits = {.wait_ms = 4000};
     (void)state;
     for (int known = 0; known < 2; known++) {
-        struct crowd *crowd = (known ? begin_known : begin)("redis+sentinel://s0,s1/led");
+        const char *url = "redis+sentinel://s0,s1/led";
+        struct crowd *crowd = known ? begin_known(url, true) : begin(url);
         dns.name = "db";
-        dns.takes_ms = HOUR;
+        dns.takes_ms = HANGS;
         the_world.addresses[OLD].now_errno = ECONNREFUSED;
         struct call *call = crowd_acquire(crowd, 0, "k", known ? &once : &waits);
         crowd_run(crowd, 100);
@@ -312,7 +297,7 @@ static void a_slow_host_of_a_cluster_delays_only_itself(void **state)
     cluster_begin(0);
     factory_join("redis+cluster://s0,s1,s2");
     dns.name = "s0";
-    dns.takes_ms = HOUR;
+    dns.takes_ms = HANGS;
     assert_true(within(1000, ask_for(0, &once)));
     servers_end();
 }

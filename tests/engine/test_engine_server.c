@@ -110,7 +110,7 @@ static void an_undo_behind_a_refused_handshake_is_not_believed(void **state)
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
     (void)state;
-    world->url = "redis://model/3";
+    world->url = "redis://localhost/3";
     factory = world_open(world, NULL);
     world_fault(world, FAULT_ANSWER_AFTER, DLOCKI_COMMAND_ASK)->text = "-WEIRD thing\r\n";
     world_answer(world, DLOCKI_COMMAND_RELEASE, "-LOADING x\r\n");
@@ -137,7 +137,7 @@ static void a_release_behind_a_refused_handshake_stays_owed(void **state)
     dlock_factory *factory;
     dlock_lock lock;
     (void)state;
-    world->url = "redis://model/3";
+    world->url = "redis://localhost/3";
     world->database = 3;
     factory = world_open(world, NULL);
     hold(factory, &lock);

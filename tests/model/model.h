@@ -164,12 +164,13 @@ struct model_switches {
     const char *time_error;         /* the reply to TIME in a script; NULL = the time       */
     void (*interrupt)(const char *command);   /* scripts are not atomic: this runs before
                                        each of their commands. It must not run a script     */
-    const char *run_id;             /* for INFO; NULL = 40 zeros                            */
+    const char *run_id;             /* for INFO; NULL = 40 zeros, and no SENTINEL MYID      */
     const char *master_id;          /* a sentinel has seen this run id; NULL = none,        */
     int master_seen_ms;             /* this long ago,                                       */
     bool master_lost;               /* and is not connected to that master now              */
     const char *failover_state;     /* NULL, unless this sentinel leads a failover,         */
     const char *failover_flags;     /* and the master's flags meanwhile                     */
+    const char *other_sentinels;    /* how many this sentinel knows; NULL = it does not say */
     bool watched;                   /* a sentinel subscribes to its channel here            */
     int64_t started_us;             /* INFO counts the uptime from here                     */
     const struct model_cluster *cluster;   /* NULL, unless it is a node of that cluster     */

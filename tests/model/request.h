@@ -78,7 +78,7 @@ static inline int64_t word_number(const struct request *request, int i)
 
 #include "tests/support/scripts.h"
 
-enum { SCRIPTS = 9 };
+enum { SCRIPTS = 10 };
 
 static const struct script {
     int kind; /* enum dlocki_command_kind */
@@ -95,6 +95,7 @@ static const struct script {
     {DLOCKI_COMMAND_EXTEND, 3, SCRIPT_TEXT(PROLONG), DLOCKI_LUA_PROLONG_SHA1},
     {DLOCKI_COMMAND_ADOPT, 3, SCRIPT_TEXT(ADOPT), DLOCKI_LUA_ADOPT_SHA1},
     {DLOCKI_COMMAND_EXTEND, 5, SCRIPT_TEXT(ONCE), DLOCKI_LUA_ONCE_SHA1},
+    {DLOCKI_COMMAND_SELF, 0, SCRIPT_TEXT(RUN_ID), DLOCKI_LUA_RUN_ID_SHA1},
 };
 
 /* The script that it runs; NULL: none of the library's. */
@@ -134,6 +135,7 @@ static inline int request_kind(const struct request *request)
         {"SUBSCRIBE", NULL, DLOCKI_COMMAND_SUBSCRIBE},
         {"UNSUBSCRIBE", NULL, DLOCKI_COMMAND_SUBSCRIBE},
         {"SENTINEL", "MASTER", DLOCKI_COMMAND_EPOCH},
+        {"SENTINEL", "MYID", DLOCKI_COMMAND_SELF},
         {"SENTINEL", NULL, DLOCKI_COMMAND_SEEK},
         {"INFO", "replication", DLOCKI_COMMAND_ROLE},
         {"INFO", NULL, REQUEST_INFO_SERVER},

@@ -54,6 +54,7 @@ check '--seeds: all states of the machine' says '12 of 12 states'
 check '--seeds: handles are used in every way' says '^handles( +[1-9][0-9]* [a-z ,;]+){5}$'
 check '--seeds: jobs are done, skipped and taken over' says '^jobs( +[1-9][0-9]* [a-z ]+,){3}'
 check '--seeds: some with sentinels' says '^sentinels  50 more lives'
+check '--seeds: some with moving names' says '^names  *10 more lives'
 
 run 300 "$sim" --seeds 40
 all=$(digest "$out")
@@ -105,6 +106,13 @@ for servers in 3 5; do
     run 300 "$sim" --seeds 8 --quorum $servers
     check "--quorum $servers: status 0" is "$status" 0
     check "--quorum $servers: a minority is gone in some lives" says ' minority [1-9]'
+done
+
+run 300 "$sim" --seeds 44 --names
+check '--names: status 0' is "$status" 0
+check '--names: as many lives' says '^44 lives, seeds 1 to 44, '
+for fault in pod-replaced address-reused name-moves; do
+    check "--names: $fault strikes" says " $fault [1-9]"
 done
 
 run 300 "$sim" --seeds 50 --faults none

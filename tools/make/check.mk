@@ -31,7 +31,7 @@ CHECK_FUZZ_FLAGS := -seed=1 -runs=2000 -use_cmp=0 -reload=0
 LATELY := $(if $(filter check,$(MAKECMDGOALS)),$(shell git rev-parse -q --verify \
     HEAD~30 2>/dev/null))
 CHECK_MUTANTS := --quick $(LATELY:%=--since=%) $(MUTANTS_FLAGS)
-SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels
+SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels --names
 
 # The queue ends with the engine's suites, and a processor would idle beside a slow one.
 SLOW_ENGINE := $(addprefix test_engine_,patience tls told replies awake random renew)

@@ -54,13 +54,18 @@ static void run_wait(struct call *call)
     }
 }
 
+static void run_myid(struct call *call)
+{
+    put_text(call->out, call->model->switches.run_id);
+}
+
 static bool knows_master(const struct call *call)
 {
     const char *name = call->model->switches.master->name;
     return name != NULL && same_bytes(call->argv[2], call->lengths[2], name, strlen(name));
 }
 
-/* Eight of the twenty fields that a real sentinel has, and one that only a leader has. */
+/* Up to nine of the twenty fields that a real sentinel has, and one that only a leader has. */
 static void run_master(struct call *call)
 {
     const struct model_master *master = call->model->switches.master;
@@ -79,6 +84,7 @@ static void run_master(struct call *call)
         {"failover-state", switches->failover_state},
         {"info-refresh", seen},
         {"config-epoch", epoch},
+        {"num-other-sentinels", switches->other_sentinels},
         {"quorum", "2"},
     };
     if (!knows_master(call)) {
@@ -88,7 +94,8 @@ static void run_master(struct call *call)
     (void)snprintf(port, sizeof port, "%d", master->port);
     (void)snprintf(seen, sizeof seen, "%d", switches->master_seen_ms);
     (void)snprintf(epoch, sizeof epoch, "%d", master->epoch);
-    put_number(call->out, '*', switches->failover_state != NULL ? 18 : 16);
+    int optional = (switches->failover_state != NULL) + (switches->other_sentinels != NULL);
+    put_number(call->out, '*', 2 * (8 + optional));
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         if (fields[i][1] != NULL) {
             put_text(call->out, fields[i][0]);

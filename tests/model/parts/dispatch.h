@@ -57,6 +57,7 @@ static const struct command commands[] = {
     {"keys", 2, 0, run_keys},
     {"info", -1, SENTINELS_TOO, run_info},
     {"wait", 3, NOT_IN_SCRIPTS, run_wait},
+    {"sentinel|myid", 2, SENTINELS_ONLY, run_myid},
     {"sentinel|master", 3, SENTINELS_ONLY, run_master},
     {"sentinel|get-master-addr-by-name", 3, SENTINELS_ONLY, run_get_master},
 };
@@ -82,6 +83,7 @@ static bool command_is(const char *name, int argc, const char *const *argv, cons
 static bool is_lacking(const struct model_switches *switches, void (*run)(struct call *))
 {
     return (run == run_eval && switches->lacks_scripts) ||
+           (run == run_myid && switches->run_id == NULL) ||
            (run == run_delifeq && !switches->has_delifeq) ||
            (run == run_delex && !switches->has_delex);
 }

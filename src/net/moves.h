@@ -1,0 +1,250 @@
+/* Follows names that move. The name of an open connection is looked up again while the factory is
+ * in use, and each answer confirms that connection or ends it. A failed lookup changes nothing. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "url/url.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/lists.h"
+#include "factory/calls.h"
+#include "net/names.h"
+#include "net/addresses.h"
+#include "net/replicas.h"
+#include "net/link.h"
+#include "net/failure.h"
+#include "net/trust.h"
+#include "net/locate.h"
+
+/* --- leaving an address */
+
+static void dlocki_moved_replace(dlocki_link *link)
+{
+    dlock_error why;
+    link->naming = DLOCKI_NAMING_ANSWERED;
+    dlocki_say_link(link, &why, DLOCK_UNREACHABLE, 0, "has moved to another address");
+    dlocki_link_replace(link, &why);
+}
+
+/* The new address may lead to a server without our locks. Holders and waiters find that out now. */
+static void dlocki_handles_follow(dlocki_node *node)
+{
+    dlock_factory *factory = node->factory;
+    dlocki_feed_pending(node, DLOCKI_EVENT_HINTED, true, NULL);
+
+    DLOCKI_EACH_LOCK (lock, _in_phase, factory->handles.held.first) {
+        bool has_timer = lock->_due_at < DLOCKI_NEVER;
+        if (lock->_home == node && lock->_phase == DLOCKI_PHASE_HELD && has_timer) {
+            dlocki_feed_kind(factory, lock, DLOCKI_EVENT_FAILED_OVER, NULL);
+        }
+    }
+}
+
+/* Or it may lead to the same server, as those of a load balancer do. So no command is cut off: a
+ * command connection that has moved gets no new ones, and ends when its replies are in. */
+static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_moved_drain(dlocki_node *node)
+{
+    dlocki_link *link = &node->link;
+    bool awaits_replies = link->flight_count > 0 || dlocki_acks_hold_replies(node->acks);
+    if (!awaits_replies || (link->barrier && !link->proven)) {
+        dlocki_moved_replace(link);
+        dlocki_handles_follow(node);
+    }
+}
+
+static bool dlocki_has_waiters(const dlocki_node *node)
+{
+    DLOCKI_EACH_LOCK (lock, _in_phase, node->factory->handles.pending.first) {
+        if (lock->_home == node && DLOCKI_ACQUIRES(lock->_phase) && dlocki_queues(lock)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A waiter without a subscription can lose its place. So an inbox with waiters stays, until the
+ * reply to an ask says that the server does not see it: dlocki_inbox_locate. */
+static void dlocki_link_move(dlocki_link *link)
+{
+    if (dlocki_is_command_link(link)) {
+        link->doubts |= DLOCKI_MOVED;
+        dlocki_moved_drain(link->node);
+    } else if (!link->is_inbox || dlocki_is_unconfirmed(link) || !dlocki_has_waiters(link->node)) {
+        dlocki_moved_replace(link);
+    }
+}
+
+/* --- what an answer means */
+
+/* The name lacks the connection's address. A pod that is not ready drops out of a name for several,
+ * and may still be the master. So a confirmed connection stays for a while, if the name still has
+ * another address of the answer that it came from. */
+static bool dlocki_link_may_stay(dlocki_link *link, const dlocki_host *name)
+{
+    if (link->missing_until == 0) {
+        link->missing_until = dlocki_plus(name->last.at, DLOCKI_MISSING_MS);
+    }
+    return (link->doubts & DLOCKI_REMEMBERED) == 0 && name->last.at < link->missing_until &&
+           dlocki_name_has_any(name, link->addresses, link->address_count);
+}
+
+/* Compares an open connection with the answer of a lookup. */
+static void dlocki_link_compare(dlocki_link *link, const dlocki_host *name)
+{
+    bool is_older = dlocki_plus(name->last.at, DLOCKI_LOOKUP_FRESH_MS) < link->dialled_at;
+    if (name->os_errno != 0 || is_older) {
+        return;
+    }
+
+    if (dlocki_name_has(name, dlocki_link_address(link))) {
+        link->missing_until = 0;
+        (void)dlocki_link_vouch(link, DLOCKI_REMEMBERED | DLOCKI_MOVED);
+    } else if (!dlocki_link_may_stay(link, name)) {
+        dlocki_link_move(link);
+    }
+}
+
+/* A lookup of the link's name has ended. */
+static void dlocki_link_answered(dlocki_link *link, const dlocki_host *name)
+{
+    bool has_asked = link->naming == DLOCKI_NAMING_ASKED;
+    if (has_asked) {
+        link->naming = DLOCKI_NAMING_NONE;
+    }
+
+    if (link->state == DLOCKI_LINK_UP) {
+        dlocki_link_compare(link, name);
+    } else if (link->state == DLOCKI_LINK_CONNECTING && has_asked &&
+               (link->fd < 0 || name->os_errno == 0)) {
+        link->naming = DLOCKI_NAMING_ANSWERED;
+        dlocki_link_locate(link);
+    }
+    dlocki_node_review(link->node);
+}
+
+/* --- when a name is looked up */
+
+static void dlocki_names_collect(dlock_factory *factory)
+{
+    factory->names.collect_at = DLOCKI_NEVER;
+    for (dlocki_host *name = factory->names.first; name != NULL; name = name->next) {
+        bool ended = dlocki_name_collect(factory, name);
+        DLOCKI_EACH_LINK (link, factory) {
+            if (ended && dlocki_is_place(dlocki_link_target(link), &name->place)) {
+                dlocki_link_answered(link, name);
+            }
+        }
+    }
+}
+
+/* No call waits for an inbox to be confirmed. */
+static bool dlocki_awaits_answer(const dlocki_link *link)
+{
+    return link->state == DLOCKI_LINK_UP && (link->doubts & DLOCKI_REMEMBERED) != 0 &&
+           !link->is_inbox;
+}
+
+/* When does an open connection want its name to be looked up again? */
+static int64_t dlocki_lookup_due(const dlocki_link *link, const dlocki_host *name)
+{
+    int64_t pause_ms = dlocki_awaits_answer(link) ? DLOCKI_DIAL_MS : DLOCKI_LOOKUP_AGAIN_MS;
+    return dlocki_most(dlocki_plus(name->began_at, pause_ms),
+                       dlocki_plus(name->last.at, DLOCKI_DIAL_MS));
+}
+
+/* Begins a lookup for an open connection if one is due, and plans the next. It never blocks. */
+static void dlocki_link_refresh(const dlocki_link *link, dlocki_host *name)
+{
+    const dlocki_node *node = link->node;
+    dlock_factory *factory = node->factory;
+    bool is_used = node->is_active || link->used_at > name->began_at;
+    if (!is_used) {   /* an idle node of a cluster */
+        dlocki_names_remind(factory, dlocki_plus(factory->now, DLOCKI_LOOKUP_AGAIN_MS));
+        return;
+    }
+
+    bool is_busy = factory->handles.pending.first != NULL || factory->handles.timers != NULL ||
+                   node->debts.count > 0;
+    if (is_busy && factory->now >= dlocki_lookup_due(link, name)) {
+        (void)dlocki_name_begin(factory, name);
+    }
+    if (name->lookup == NULL) {
+        dlocki_names_remind(factory, dlocki_lookup_due(link, name));
+    }
+}
+
+/* Collects the answers that have come, and begins the lookups that are due. */
+static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_names_tend(dlock_factory *factory)
+{
+    if (factory->now >= factory->names.collect_at) {
+        dlocki_names_collect(factory);
+    }
+
+    factory->names.due_at = factory->names.collect_at;
+    if (factory->closing || factory->kernel->lookup_begin == NULL) {
+        return;
+    }
+
+    DLOCKI_EACH_LINK (link, factory) {
+        if (link->state == DLOCKI_LINK_UP && dlocki_link_may_move(link)) {
+            dlocki_host *name = dlocki_name_find(factory, dlocki_link_target(link));
+            if (name != NULL && name->lookup == NULL) {
+                dlocki_link_refresh(link, name);
+            }
+        }
+    }
+}
+
+/* A call cannot go on unless a lookup confirms one of the node's connections. That is worth even a
+ * lookup that blocks. True: one is running. */
+static bool dlocki_answers_seek(dlocki_node *node)
+{
+    dlock_factory *factory = node->factory;
+    bool runs = false;
+    DLOCKI_EACH_LINK (link, node) {
+        if (dlocki_awaits_answer(link)) {
+            const dlocki_host *name =
+                dlocki_name_ask(factory, dlocki_link_target(link), factory->now - DLOCKI_DIAL_MS);
+            if (name == NULL || name->lookup != NULL) {
+                runs = true;
+            } else if (name->os_errno == 0) {
+                dlocki_link_answered(link, name);
+            }
+        }
+    }
+    return runs;
+}
+
+/* An unconfirmed server does not know our lock. The name may be back, or another of its last
+ * addresses may lead to the right server. */
+static void dlocki_suspect_leave(dlocki_node *node)
+{
+    dlocki_link *link = &node->link;
+    (void)dlocki_answers_seek(node);
+
+    if (dlocki_awaits_answer(link) && link->address_count > 1) {
+        dlock_error why;
+        dlocki_useless_note(node);
+        dlocki_say_cause(node, &why, DLOCKI_CAUSE_UNCONFIRMED);
+        dlocki_link_replace(link, &why);
+    }
+}
+
+/* Returns `why` if a lookup holds up the commands of this home, and otherwise NULL. A home without
+ * links of its own depends on all nodes. */
+static const dlock_error *dlocki_lookup_blame(const dlocki_node *home, dlock_error *why)
+{
+    DLOCKI_EACH_LINK (link, &home->factory->active) {
+        if (home->link.state != DLOCKI_LINK_UP && link->naming == DLOCKI_NAMING_ASKED &&
+            link->state == DLOCKI_LINK_CONNECTING &&
+            (link->node == home || home->link_count == 0) &&
+            (dlocki_is_command_link(link) || !link->node->is_found)) {
+            dlocki_say_link(link, why, DLOCK_UNREACHABLE, ETIMEDOUT,
+                            "cannot be found: the lookup of its name is too slow");
+            return why;
+        }
+    }
+    return NULL;
+}

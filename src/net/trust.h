@@ -1,0 +1,140 @@
+/* A remembered address continues what we have, and begins nothing.
+ *
+ * While a lookup fails or is slow, a link dials the name's last addresses. Another server may have
+ * got one of them, and would grant any lock. So such a connection is unconfirmed: it only extends
+ * and releases, and of its replies only a success counts. It is confirmed by
+ *
+ *   - a lookup that has its address (net/moves.h);
+ *   - that success, because only our own data has our random owner;
+ *   - the run id of an earlier connection, or the ids that a set-up knows (servers/). */
+#pragma once
+#include "base/config.h"
+#include "base/scan.h"
+#include "protocol/causes.h"
+#include "protocol/verdicts.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/debts.h"
+#include "net/link.h"
+#include "net/failure.h"
+
+static int dlocki_doubt_cause(const dlocki_link *link)
+{
+    return (link->doubts & DLOCKI_HEARSAY) != 0 ? DLOCKI_CAUSE_HEARSAY : DLOCKI_CAUSE_UNCONFIRMED;
+}
+
+static void dlocki_node_review(dlocki_node *node)
+{
+    if (node->topology->review != NULL) {
+        node->topology->review(node);
+    }
+}
+
+/* Removes doubts about a connection. True: it has become a confirmed one. */
+static bool dlocki_link_vouch(dlocki_link *link, unsigned doubts)
+{
+    dlocki_node *node = link->node;
+    bool was_unconfirmed = dlocki_is_unconfirmed(link);
+    link->doubts &= ~doubts;
+    if (!was_unconfirmed || dlocki_is_unconfirmed(link)) {
+        return false;
+    }
+
+    if (dlocki_is_command_link(link) && link->id[0] != 0) {
+        memcpy(node->id, link->id, sizeof node->id);
+    }
+    if (dlocki_is_command_link(link) && !link->stale) {
+        node->stranger.is_there = false;
+    }
+    return true;
+}
+
+/* The other end has proved who it is. */
+static void dlocki_link_confirm(dlocki_link *link)
+{
+    if (dlocki_link_vouch(link, DLOCKI_UNCONFIRMED)) {
+        dlocki_node_review(link->node);
+    }
+}
+
+/* Finds the run id in a reply to INFO. NULL: it has none. */
+static const char *dlocki_run_id_in(const char *info)
+{
+    const char *line = strstr(info, "run_id:");
+    if (line == NULL) {
+        return NULL;
+    }
+
+    const char *id = line + strlen("run_id:");
+    return strcspn(id, "\r\n") >= DLOCKI_ID_LENGTH ? id : NULL;
+}
+
+/* The server on the command link has given its run id. */
+static void dlocki_run_id_note(dlocki_node *node, const char *id)
+{
+    dlocki_link *link = &node->link;
+    memcpy(link->id, id, DLOCKI_ID_LENGTH);
+    if (!dlocki_is_unconfirmed(link)) {
+        memcpy(node->id, link->id, sizeof node->id);
+    } else if (strcmp(link->id, node->id) == 0) {
+        dlocki_link_confirm(link);
+    }
+}
+
+/* A server that keeps its id to itself is not asked again. */
+static void dlocki_identity_replied(dlocki_node *node, const dlocki_verdict *verdict)
+{
+    const dlocki_link *link = &node->link;
+    const char *id = dlocki_run_id_in(node->identity.bytes);
+    if (link->refused || verdict->kind == DLOCKI_VERDICT_LATER) {
+        return;
+    }
+
+    if (id != NULL && verdict->kind == DLOCKI_VERDICT_FINE) {
+        dlocki_run_id_note(node, id);
+    } else if (!dlocki_is_unconfirmed(link)) {
+        node->id_source = DLOCKI_ID_NOT_ASKED;
+    }
+}
+
+/* Turns a reply about a lock into "try later", unless it confirms the connection, or only asks for
+ * the script or another address. */
+static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_reply_mistrust(dlocki_link *link,
+                                                                     dlocki_verdict *verdict)
+{
+    if (verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->flags != 0) {
+        dlocki_link_confirm(link);
+    } else if (verdict->kind != DLOCKI_VERDICT_NOSCRIPT && !verdict->elsewhere) {
+        link->is_suspect = true;
+        verdict->kind = DLOCKI_VERDICT_LATER;
+        verdict->cause = dlocki_doubt_cause(link);
+    }
+}
+
+/* Lets commands about locks use the connection. An unconfirmed server counts as a stranger from now
+ * on: something is alive there, and so may the right server be, with a holder. */
+static void dlocki_link_admit(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    if (link->barrier) {
+        dlocki_debts_await_asks(node);
+    }
+    link->barrier = false;
+    link->unchecked = false;
+    link->on_trial = false;
+
+    if (dlocki_is_unconfirmed(link)) {
+        dlock_error why;
+        dlocki_say_cause(node, &why, dlocki_doubt_cause(link));
+        node->stranger.is_spare = false;
+        dlocki_stranger_report(node, &why);
+    }
+}
+
+/* May the handle's command be sent on an unconfirmed connection? */
+static bool dlocki_only_continues(const dlocki_record *lock)
+{
+    int command = dlocki_phases[lock->_phase].command;
+    return command == DLOCKI_COMMAND_EXTEND || command == DLOCKI_COMMAND_RELEASE;
+}

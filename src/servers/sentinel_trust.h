@@ -1,0 +1,202 @@
+/* Decides whose votes count. Each process has one, however many addresses lead to it.
+ *
+ * At a remembered address there may be a sentinel of another set, with a master of the same name
+ * and a higher epoch. But to drop such votes would favour a master that has been replaced. So they
+ * count, without their epochs, and a master that only they name is unconfirmed too: net/trust.h. A
+ * sentinel is confirmed by a lookup, by its id, or by naming the master of a confirmed link. */
+#pragma once
+#include "servers/sentinel_votes.h"
+#include "servers/sentinel_pause.h"
+
+/* --- ids */
+
+static bool dlocki_is_sentinel_id(const dlocki_node *node, const char *id)
+{
+    DLOCKI_EACH_SENTINEL (each, node) {
+        if (id[0] != 0 && strcmp(each->id, id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Handles the reply to SENTINEL MYID. */
+static void dlocki_sentinel_id_replied(dlocki_link *link, const dlocki_verdict *verdict)
+{
+    const dlocki_reply *reply = &link->reply;
+    if (reply->type == REDIS_REPLY_STRING && strlen(reply->text) >= DLOCKI_ID_LENGTH) {
+        memcpy(link->id, reply->text, DLOCKI_ID_LENGTH);
+    } else if (verdict->cause == DLOCKI_CAUSE_FORBIDDEN && !dlocki_is_unconfirmed(link)) {
+        link->node->sentinels->denies_ids = true;
+    }
+
+    if (dlocki_is_sentinel_id(link->node, link->id)) {
+        dlocki_link_confirm(link);
+    }
+}
+
+/* Are ids needed? They are when a lookup has failed, for the connections that may follow, and when
+ * more addresses have voted than there are sentinels. */
+static bool dlocki_ids_would_help(const dlocki_node *node)
+{
+    int64_t known = 0;
+    int voters = 0;
+    DLOCKI_EACH_SENTINEL (each, node) {
+        const dlocki_host *name = dlocki_name_find(node->factory, dlocki_link_target(&each->link));
+        dlocki_part field = dlocki_info_value(each->fields, "\nnum-other-sentinels\n");
+        int64_t others = 0;
+        if (name != NULL && name->os_errno != 0 && name->last.count > 0) {
+            return true;
+        }
+
+        if (each->state == DLOCKI_SENTINEL_VOTED && dlocki_number(field, INT16_MAX, &others)) {
+            known = dlocki_most(known, others + 1);
+            voters++;
+        }
+    }
+    return voters > known;
+}
+
+static void dlocki_ids_ask(dlocki_node *node)
+{
+    if (node->sentinels->wants_ids || !dlocki_ids_would_help(node)) {
+        return;
+    }
+
+    node->sentinels->wants_ids = true;
+    DLOCKI_EACH_SENTINEL (each, node) {
+        if (each->link.state == DLOCKI_LINK_UP && dlocki_sentinel_needs_id(&each->link)) {
+            dlocki_sentinel_doubt(each);
+        }
+    }
+}
+
+/* --- votes that do not count */
+
+/* The id of the process that is connected, or else of the one that has voted. */
+static const char *dlocki_sentinel_id(const dlocki_sentinel *sentinel)
+{
+    return sentinel->link.state == DLOCKI_LINK_UP ? sentinel->link.id : sentinel->id;
+}
+
+static bool dlocki_sentinel_is_known(const dlocki_sentinel *sentinel)
+{
+    return sentinel->state == DLOCKI_SENTINEL_VOTED || sentinel->link.state == DLOCKI_LINK_UP;
+}
+
+static bool dlocki_are_twins(const dlocki_sentinel *one, const dlocki_sentinel *other)
+{
+    const char *id = dlocki_sentinel_id(one);
+    bool has_same_id = id[0] != 0 && strcmp(id, dlocki_sentinel_id(other)) == 0;
+    return one != other && dlocki_sentinel_is_known(one) && dlocki_sentinel_is_known(other) &&
+           (has_same_id || dlocki_is_address(&one->address, &other->address));
+}
+
+/* Of two ways to one process, does the first stand for it? That with the latest vote does. */
+static bool dlocki_twin_precedes(const dlocki_sentinel *one, const dlocki_sentinel *other)
+{
+    bool has_voted = one->state == DLOCKI_SENTINEL_VOTED;
+    if (has_voted != (other->state == DLOCKI_SENTINEL_VOTED)) {
+        return has_voted;
+    }
+    if (one->asked_at != other->asked_at) {
+        return one->asked_at > other->asked_at;
+    }
+    return one < other;
+}
+
+static bool dlocki_sentinel_is_twin(const dlocki_sentinel *sentinel)
+{
+    DLOCKI_EACH_SENTINEL (other, sentinel->link.node) {
+        if (dlocki_are_twins(other, sentinel) && dlocki_twin_precedes(other, sentinel)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is an unconfirmed vote known to be foreign or outdated? It is if a new process names another
+ * master, or if a confirmed sentinel names another one, with an epoch that is no lower. */
+static bool dlocki_hearsay_is_refuted(const dlocki_sentinel *voter)
+{
+    const dlocki_node *node = voter->link.node;
+    bool is_new_process = voter->id[0] != 0 && voter->link.id[0] != 0;
+    if (is_new_process && !dlocki_is_place(&voter->master, &node->place)) {
+        return true;
+    }
+
+    DLOCKI_EACH_SENTINEL (other, node) {
+        bool contradicts = other->state == DLOCKI_SENTINEL_VOTED && !dlocki_is_hearsay(other) &&
+                           !dlocki_is_place(&other->master, &voter->master);
+        if (contradicts && voter->epoch >= 0 && voter->epoch <= other->epoch) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- before the votes are counted */
+
+/* A confirmed master and a confirmed sentinel that names it vouch for each other. */
+static void dlocki_confirmations_pass_on(dlocki_node *node)
+{
+    dlocki_link *master = &node->link;
+    bool is_sure = master->state == DLOCKI_LINK_UP && !master->unchecked && master->doubts == 0;
+    DLOCKI_EACH_SENTINEL (each, node) {
+        if (each->state != DLOCKI_SENTINEL_VOTED || !dlocki_is_place(&each->master, &node->place)) {
+            continue;
+        }
+
+        if (is_sure) {
+            (void)dlocki_link_vouch(&each->link, DLOCKI_UNCONFIRMED);
+        }
+        if (!dlocki_is_hearsay(each)) {
+            node->sentinels->is_hearsay = false;
+            (void)dlocki_link_vouch(master, DLOCKI_HEARSAY);
+        }
+    }
+}
+
+/* The hook `review`. */
+static void dlocki_sentinels_review(dlocki_node *node)
+{
+    dlocki_confirmations_pass_on(node);
+    node->sentinels->is_outdated = true;
+    node->sentinels->count_at = node->factory->now;
+}
+
+/* Sets `is_void` of each sentinel, and their `count`. */
+static void dlocki_votes_sift(dlocki_node *node)
+{
+    dlocki_confirmations_pass_on(node);
+    dlocki_ids_ask(node);
+
+    node->sentinels->count = 0;
+    DLOCKI_EACH_SENTINEL (each, node) {
+        bool is_twin = dlocki_sentinel_is_twin(each);
+        node->sentinels->count += !is_twin;
+        each->is_void = is_twin || (dlocki_is_hearsay(each) && dlocki_hearsay_is_refuted(each));
+        if (each->link.id[0] != 0 && !dlocki_is_unconfirmed(&each->link)) {
+            memcpy(each->id, each->link.id, sizeof each->id);
+        }
+    }
+}
+
+/* After the votes were counted: begins or ends the pause for a dissent. An address causes only one,
+ * until a confirmed vote has come from it. */
+static void dlocki_dissents_follow(dlocki_node *node)
+{
+    DLOCKI_EACH_SENTINEL (each, node) {
+        if (each->dissents_until == 0 && dlocki_sentinel_dissents(each)) {
+            each->dissents_until = dlocki_plus(node->factory->now, DLOCKI_HELLO_MS);
+        }
+        if (each->dissents_until == 0) {
+            continue;
+        }
+
+        if (each->state == DLOCKI_SENTINEL_VOTED && !dlocki_is_hearsay(each)) {
+            each->dissents_until = 0;
+        }
+        dlocki_sentinel_warns(each, each->warns_until);
+    }
+}
