@@ -76,6 +76,7 @@ UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 NEEDS_cli := promtool=prometheus tmux=tmux python3=python3 zsh=zsh fish=fish \
     systemd-analyze=systemd $(NEEDS_certificates)
 NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(NEEDS_linters) \
+    ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base \
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
     lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
     glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
@@ -100,6 +101,7 @@ REST_WAITING := $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock
     'tests/examples/test_python.sh build/debug/any build/debug/any-dlock build/debug/dlock' \
     'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \
     'tests/stress/test_network.sh build/debug/network' \
+    'tests/stress/test_network_names.sh build/debug/dlock' \
     'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
     $(addprefix build/debug/,$(filter-out $(call TESTS_IN,live engine unit),$(TESTS))) \
     build/cxx/test_cxx-own-20-debug build/cxx/test_cxx_bare-own-11-debug

@@ -107,7 +107,7 @@ inline void act(const step &it, const dlock_lock *handle = nullptr)
     case action::print:
         for (int fd = 0; fd < 3; fd++) {
             if ((program->closed_files >> fd & 1) != 0) {
-                (void)!write(fd, line.data(), line.size());
+                write_to_closed_file(fd, line);
             }
         }
         break;

@@ -21,6 +21,7 @@ enum class form {
     cxx_loss,
     mutex_loss,
     listing,
+    lookup,
     plain
 };
 inline constexpr const char *form_names[] = {"dlock_acquire",
@@ -35,6 +36,7 @@ inline constexpr const char *form_names[] = {"dlock_acquire",
                                              "lose a dlock::lock",
                                              "lose a dlock::mutex",
                                              "dlock_list",
+                                             "close another factory during a lookup",
                                              "no call"};
 
 /* Which key a step wants. The last five are held by a rival, and say how the wait ends. */
@@ -174,6 +176,9 @@ private:
         }
         if (it.key == contest::stop_token && (how == form::c_call || how == form::c_start)) {
             it.key = contest::token;
+        }
+        if (how == form::lookup) {
+            it.reaction = one_of({action::nothing, action::fork, action::fork});
         }
         return it;
     }

@@ -8,7 +8,7 @@ PROGRAMS_asan = $(asan_FLAGS) -g1 -fno-sanitize=function
 PROGRAMS_tsan = $(tsan_FLAGS) -g1
 PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; clang++ -std=c++20 $(1) $(OUR_FLAGS) \
     $(PROGRAMS_$(@F)) $(HIREDIS_CFLAGS) -o $@ $(filter %.cc %.o,$^) $(HIREDIS_LIBS) -lpthread \
-    -Wl,--wrap=_ZN11__sanitizer23IsAccessibleMemoryRangeEmm
+    -Wl,--wrap=_ZN11__sanitizer23IsAccessibleMemoryRangeEmm -Wl,--wrap=getaddrinfo
 
 # `make check` builds these two copies of the library anyway.
 build/programs/asan: build/check-asan/$(LINKED_LIBRARY)

@@ -42,8 +42,11 @@ public:
         }
         board = static_cast<shared_board *>(shared);
         const std::string socket = path("socket");
+        server_port = port_find();
+        const std::string port = std::to_string(server_port);
         const char *const arguments[] = {
-            "--port", "0", "--unixsocket", socket.c_str(), "--dir", folder_, "--save", "", nullptr};
+            "--port", port.c_str(), "--bind", "127.0.0.1", "--unixsocket", socket.c_str(),
+            "--dir",  folder_,      "--save", "",          nullptr};
         socket_url(socket.c_str(), url_);
         server_url = url_;
         server_ = redis_start(folder_, nullptr, arguments);

@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <sanitizer/common_interface_defs.h>
 #include <string>
+#include <string_view>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -28,6 +29,13 @@ inline void join_without_timer(pthread_t thread)
     pthread_sigmask(SIG_BLOCK, &timer, nullptr);
     pthread_join(thread, nullptr);
     pthread_sigmask(SIG_UNBLOCK, &timer, nullptr);
+}
+
+/* TSan takes a write() to a closed descriptor for a race with the close of dlock's plug on that
+ * number. It does not see the plain system call. */
+inline void write_to_closed_file(int fd, std::string_view text)
+{
+    syscall(SYS_write, fd, text.data(), text.size());
 }
 
 /* If all other threads have just ended, TSan does watch the child, and takes what those threads

@@ -13,6 +13,7 @@ enum { LONG_MS = 3600000 };
 
 inline const plan *program;
 inline const char *server_url;
+inline int server_port;   /* on 127.0.0.1; only the steps with a lookup use it */
 
 inline std::atomic<dlock::factory *> tested;   /* NULL once its close has begun            */
 inline std::atomic<int> callers;               /* how many with_factory calls are running  */

@@ -1,6 +1,7 @@
 /* The blocking steps, and the function that runs any step. */
 #pragma once
 #include "tests/programs/async.h"
+#include "tests/programs/lookups.h"
 #include "tests/programs/losses.h"
 
 inline void run_blocking(job &of)
@@ -114,6 +115,8 @@ inline void run_step(const step &it)
         run_mutex(it);
     } else if (it.how == form::listing) {
         run_listing(of);
+    } else if (it.how == form::lookup) {
+        run_lookup(it);
     } else if (it.how == form::plain) {
         pause_us(it.pause_us);
         act(it);
