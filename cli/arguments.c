@@ -33,7 +33,8 @@ enum {
     OPTION_MAX_HOLD,
     OPTION_REENTER,
     OPTION_LABEL,
-    OPTION_URL_FILE
+    OPTION_URL_FILE,
+    OPTION_PASSWORD_FILE
 };
 
 /* '+' stops at the first word that is not an option. ':' reports a missing value differently from
@@ -52,6 +53,7 @@ static const struct option names[] = {
     {"u", required_argument, NULL, 'u'},   /* these two are older than --url-file */
     {"ur", required_argument, NULL, 'u'},
     {"url-file", required_argument, NULL, OPTION_URL_FILE},
+    {"password-file", required_argument, NULL, OPTION_PASSWORD_FILE},
     {"label", required_argument, NULL, OPTION_LABEL},
     {"verbose", no_argument, NULL, 'v'},
     {"help", no_argument, NULL, 'h'},
@@ -79,6 +81,7 @@ static const struct option names[] = {
     {"match", required_argument, NULL, OPTION_MATCH},
     {"watch", no_argument, NULL, OPTION_WATCH},
     {"prometheus", no_argument, NULL, OPTION_PROMETHEUS},
+    {"p", no_argument, NULL, OPTION_PROMETHEUS},   /* older than --password-file */
     {"max-locks", required_argument, NULL, OPTION_MAX_LOCKS},
     {"max", required_argument, NULL, OPTION_MAX_LOCKS},   /* these two are older than --max-hold */
     {"max-", required_argument, NULL, OPTION_MAX_LOCKS},
@@ -215,6 +218,20 @@ static void read_once_option(struct settings *settings, int option, char **argv)
     }
 }
 
+static void read_file_option(struct settings *settings, int option, char **argv)
+{
+    switch (option) {
+    case OPTION_URL_FILE:
+        settings->url_file = optarg;
+        break;
+    case OPTION_PASSWORD_FILE:
+        settings->password_file = optarg;
+        break;
+    default:
+        read_once_option(settings, option, argv);
+    }
+}
+
 static void read_long_option(struct settings *settings, int option, char **argv)
 {
     switch (option) {
@@ -235,9 +252,6 @@ static void read_long_option(struct settings *settings, int option, char **argv)
         break;
     case OPTION_LABEL:
         settings->label = *optarg != '\0' ? optarg : NULL;
-        break;
-    case OPTION_URL_FILE:
-        settings->url_file = optarg;
         break;
     case OPTION_ON_LOST:
         settings->on_lost = read_on_lost(optarg);
@@ -270,7 +284,7 @@ static void read_long_option(struct settings *settings, int option, char **argv)
         settings->force = true;
         break;
     default:
-        read_once_option(settings, option, argv);
+        read_file_option(settings, option, argv);
     }
 }
 
@@ -557,6 +571,7 @@ static void find_url(struct settings *settings)
     if (settings->url_file != NULL) {
         read_url_file(settings);
     }
+    settings->is_url_variable = settings->url == NULL;
     for (size_t i = 0; settings->url == NULL && i < 2; i++) {
         const char *value = getenv(variables[i]);
         if (value != NULL && *value == '\0') {
@@ -567,6 +582,21 @@ static void find_url(struct settings *settings)
     if (settings->url == NULL) {
         usage("which server? Name it with -u URL, $DLOCK_URL or $REDIS_URL");
     }
+}
+
+/* A URL cannot name this file, or its author could have any local file sent to a server. */
+static void find_password_file(struct settings *settings)
+{
+    const char *variable = getenv("DLOCK_PASSWORD_FILE");
+    if (settings->password_file != NULL || variable == NULL) {
+        return;
+    }
+    if (*variable == '\0') {
+        usage("$DLOCK_PASSWORD_FILE is empty");
+    }
+
+    settings->password_file = variable;
+    settings->is_password_file_variable = true;
 }
 
 static void check_key(const char *key)
@@ -633,4 +663,5 @@ void read_arguments(struct settings *settings, int argc, char **argv)
         usage("--grace must be at most half of --lease");
     }
     find_url(settings);
+    find_password_file(settings);
 }

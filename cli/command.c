@@ -1,4 +1,4 @@
-/* The functions that all actions share: messages, exit statuses and opening a factory. */
+/* The functions that all actions share: messages and exit statuses. */
 #include "command.h"
 
 #include "library.h"
@@ -80,17 +80,4 @@ void tell_ignored(const struct settings *settings, const dlock_factory *factory)
     if (settings->verbose && ignored.names[0] != '\0') {
         complain(IGNORED_FORMAT, ignored.names);
     }
-}
-
-dlock_factory *open_factory(const struct settings *settings)
-{
-    dlock_error error;
-    dlock_config config = {.tls_insecure = settings->insecure};
-    dlock_factory *factory = dlock_open(settings->url, &config, &error);
-    if (factory == NULL) {
-        complain("%s", error.text);
-        exit(status_of(settings, error.code));
-    }
-    tell_ignored(settings, factory);
-    return factory;
 }

@@ -21,7 +21,9 @@
  *   outer        finds an enclosing dlock       outer_text parses $DLOCK_OUTER
  *   reenter      runs under that dlock's lock
  *   once         begins and records a job       once_record  reads the records of jobs
- *   slips        refuses a guessed action       proc_text  parses the files of /proc */
+ *   slips        refuses a guessed action       proc_text  parses the files of /proc
+ *   login        follows logins that change     password_text  parses --password-file
+ *   text_file    reads a secret file            reread     reads it again, without blocking */
 #ifndef COMMAND_H
 #define COMMAND_H
 
@@ -58,9 +60,12 @@ struct settings {
     enum on_lost on_lost;
     char *url;            /* allocated; never printed, because it may hold a password           */
     const char *url_file; /* --url-file, unless a later -u has replaced it; or NULL             */
+    const char *password_file;        /* NULL = none                                            */
+    bool is_password_file_variable;   /* it comes from the environment, not from an option      */
+    bool is_url_variable;             /* the same for the URL                                   */
     const char *label;    /* --label; NULL = not given                                          */
     const char *key;      /* ACTION_DOCTOR: the prefix of its test key, or NULL                 */
-                          /* ACTION_STATUS: NULL = all locks                                    */
+                       /* ACTION_STATUS: NULL = all locks                                    */
     const char *match;    /* --match; NULL = not given                                          */
     char **command;       /* ends with NULL                                                     */
     int64_t wait_ms;      /* 0 = one attempt; DLOCK_FOREVER. With --keep: only for the server   */
@@ -112,9 +117,6 @@ int status_of(const struct settings *settings, int code);
 
 /* With -v, names the options of the URL that have no effect. */
 void tell_ignored(const struct settings *settings, const dlock_factory *factory);
-
-/* Exits if the URL is invalid. */
-dlock_factory *open_factory(const struct settings *settings);
 
 /* Milliseconds since boot, including time in suspend. The library uses the same clock. */
 int64_t clock_ms(void);

@@ -16,7 +16,7 @@ _dlock()
     local options='--url --nonblock --wait --conflict-exit-code --command --lease --keep --on-lost
         --grace --shared --exclusive --holders --no-scripts --insecure --json --verbose --help
         --version --match --watch --prometheus --max-locks --force --url-file --label --max-hold
-        --once --remember --reenter --close -o -u -n -w -E -c -s -x -v -h -V'
+        --once --remember --reenter --password-file --close -o -u -n -w -E -c -s -x -v -h -V'
     [[ $word != = ]] || word=
     [[ $before != = ]] || before=${COMP_WORDS[COMP_CWORD - 2]}
     if [[ $word == --*=* ]]; then # before version 4, bash does not split words at "="
@@ -27,7 +27,7 @@ _dlock()
         case ${COMP_WORDS[first]} in
         -[uwEc] | -[nsvx][uwEc] | --url | --wait | --conflict-exit-code | --command | --lease | \
             --keep | --on-lost | --grace | --holders | --match | --max-locks | --url-file | \
-            --label | --max-hold | --once | --remember)
+            --label | --max-hold | --once | --remember | --password-file)
             [[ ${COMP_WORDS[first + 1]} != = ]] || ((first++))
             ((first++))
             ;;
@@ -49,7 +49,7 @@ _dlock()
         fi
     elif [[ $before == --on-lost ]]; then
         _dlock_offer -W 'term kill ignore' -- "$word"
-    elif [[ $before == --url-file ]]; then
+    elif [[ $before == --url-file || $before == --password-file ]]; then
         COMPREPLY=() # bash then offers files
     elif [[ $word == -* ]]; then
         _dlock_offer -W "$options" -- "$word"

@@ -8,7 +8,7 @@ function __dlock_operands
         switch $words[1]
             case -{,n,s,v,x}{u,w,E,c} --url --wait --conflict-exit-code --command --lease \
                 --keep --on-lost --grace --holders --match --max-locks --url-file --label \
-                --max-hold --once --remember
+                --max-hold --once --remember --password-file
                 set -e words[1]
             case --
                 break
@@ -55,6 +55,7 @@ complete $action -a help -d 'Print the help'
 set -l option -c dlock -n __dlock_takes_options
 complete $option -s u -l url -x -d 'The Redis servers'
 complete $option -l url-file -rF -d 'Read the URL from a file'
+complete $option -l password-file -rF -d 'Read the password from a file'
 complete $option -s n -l nonblock -d 'Do not wait for the lock'
 complete $option -s w -l wait -x -d 'Wait at most this long'
 complete $option -s E -l conflict-exit-code -x -d 'Exit status if the lock is held'

@@ -4,6 +4,7 @@
 local -a options_of_dlock=(
     {-u+,--url=}'[the Redis servers]:URL:'
     '--url-file=[read the URL from a file]:file:_files'
+    '--password-file=[read the password from a file]:file:_files'
     {-n,--nonblock}'[do not wait for the lock]'
     {-w+,--wait=}'[wait at most this long]:time:'
     {-E+,--conflict-exit-code=}'[exit status if the lock is held]:exit status:'
@@ -47,7 +48,7 @@ local -i first
 for ((first = 2; first < CURRENT; first++)); do
     case $words[first] in
     --) ((first++)); break ;;
-    -(|[nsvx])[uwEc] | --(url-file|label|max-hold|once|remember) | \
+    -(|[nsvx])[uwEc] | --(url-file|password-file|label|max-hold|once|remember) | \
         --(url|wait|conflict-exit-code|command|lease|keep|on-lost|grace|holders|match|max-locks))
         ((first++))
         ;;

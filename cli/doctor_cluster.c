@@ -2,6 +2,7 @@
  * between nodes, so each master gets its own test lock. */
 #include "doctor.h"
 #include "doctor_nodes.h"
+#include "login.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,7 +110,7 @@ static bool is_stranger(struct server *server, const struct node *node)
 static dlock_factory *read_map(const struct report *report)
 {
     dlock_config config = report->config;
-    dlock_factory *factory = dlock_open(report->settings->url, &config, NULL);
+    dlock_factory *factory = login_open(report->settings->url, config, NULL);
     if (factory != NULL) {
         library_expect_cluster(factory);
         dlock_server_command(factory, "CLUSTER INFO", NULL, NULL, 0, NULL);

@@ -1,5 +1,6 @@
 /* Finds out what a server allows by trying locks on it. */
 #include "doctor.h"
+#include "login.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -150,7 +151,7 @@ static bool is_granted_twice(const struct report *report, const char *key)
     dlock_acquire(report->server.factory, &held, key, &options);
     for (int i = 0; i < RIVALS && !twice && dlock_is_acquired(&held); i++) {
         dlock_lock rival = DLOCK_INIT;
-        dlock_factory *factory = dlock_open(report->url, &report->config, NULL);
+        dlock_factory *factory = login_open(report->url, report->config, NULL);
         twice = dlock_acquire(factory, &rival, key, &options) && dlock_extend(&held, 0);
         dlock_close(factory);
     }

@@ -1,5 +1,6 @@
 /* Prints the doctor's findings, and opens the server that they are about. */
 #include "doctor.h"
+#include "login.h"
 #include "text.h"
 #include "words.h"
 
@@ -101,6 +102,6 @@ bool visit(struct report *report, const char *url, dlock_config config)
     report->why_mute.text[0] = '\0';
     config.on_event = on_event;
     config.user = report;
-    report->server.factory = dlock_open(url, &config, &report->server.error);
+    report->server.factory = login_open(url, config, &report->server.error);
     return report->server.factory != NULL;
 }

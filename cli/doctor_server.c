@@ -1,5 +1,6 @@
 /* Judges one server's INFO, settings, clock and replicas. */
 #include "doctor.h"
+#include "login.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -271,7 +272,7 @@ static const char *read_replica_clock(const struct report *report, const char *f
     dlock_config config = report->config;
     config.host = host.text;
     config.port = (int)port;
-    replica->factory = dlock_open(report->url, &config, &replica->error);
+    replica->factory = login_open(report->url, config, &replica->error);
     if (replica->factory == NULL || !server_read_info(replica)) {
         return replica->error.text;
     }

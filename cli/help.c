@@ -10,6 +10,8 @@ static const char help[] =
     "Runs COMMAND while holding the lock KEY, shared by all hosts that use one Redis.\n"
     "  -u, --url URL       the Redis servers (default: $DLOCK_URL, then $REDIS_URL)\n"
     "      --url-file FILE read the URL from a secret file or an environment file\n"
+    "      --password-file FILE  read the password from it (or $DLOCK_PASSWORD_FILE).\n"
+    "                      Both files are read again before each connection\n"
     "  -w, --wait TIME     wait at most this long;  -n, --nonblock: do not wait\n"
     "  -s, --shared        lock for reading;  -x, --exclusive: for writing (default)\n"
     "      --holders N     allow N holders at a time, each with a seat from 0 to N-1\n"

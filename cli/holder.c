@@ -4,6 +4,7 @@
 #include "label.h"
 #include "library.h"
 #include "line.h"
+#include "login.h"
 #include "once_record.h"
 #include "reenter.h"
 #include "system.h"
@@ -19,6 +20,10 @@
 static void on_event(const dlock_event *event, void *user)
 {
     struct holder *holder = user;
+    if (event->kind == DLOCK_EVENT_DISCONNECTED) {
+        login_update_sentinels(holder->factory);
+    }
+
     if (event->kind == DLOCK_EVENT_MUTE && event->text[0] != '\0' && holder->settings->verbose) {
         complain("%s", event->text);
         words_tell(holder->settings, holder->factory);
@@ -310,7 +315,7 @@ static bool prepare_factory(struct holder *holder, int *status)
     dlock_error error;
     dlock_config config = {
         .on_event = on_event, .user = holder, .tls_insecure = settings->insecure};
-    holder->factory = dlock_open(settings->url, &config, &error);
+    holder->factory = login_open(settings->url, config, &error);
     if (holder->factory == NULL) {
         complain("%s", error.text);
         *status = status_of(settings, error.code);

@@ -4,6 +4,7 @@
  *     build/release/dlock --help
  */
 #include "command.h"
+#include "login.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -30,6 +31,7 @@ int main(int argc, char **argv)
     struct settings settings;
     occupy_standard_descriptors();
     read_arguments(&settings, argc, argv);
+    login_prepare(&settings);
     refuse_slip(&settings);
     int status = actions[settings.action](&settings);
     free(settings.url);

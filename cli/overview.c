@@ -1,5 +1,6 @@
 /* The action status: picks its form, and prints the forms that can cover many locks. */
 #include "describe.h"
+#include "login.h"
 #include "metrics.h"
 #include "screen.h"
 #include "status.h"

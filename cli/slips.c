@@ -1,6 +1,7 @@
 /* Refuses a guessed action. `dlock unlock backup` would run the program backup under the key
  * "unlock", while another host runs it under the key "backup". */
 #include "command.h"
+#include "login.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -35,7 +36,7 @@ static const char *meant_by(const char *word)
 static bool is_held(const struct settings *settings, const char *key)
 {
     dlock_config config = {.tls_insecure = settings->insecure};
-    dlock_factory *factory = dlock_open(settings->url, &config, NULL);
+    dlock_factory *factory = login_open(settings->url, config, NULL);
     dlock_info info;
     if (factory == NULL) {
         return false;

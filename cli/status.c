@@ -2,6 +2,7 @@
 #include "status.h"
 
 #include "describe.h"
+#include "login.h"
 #include "text.h"
 #include "words.h"
 

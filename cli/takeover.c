@@ -1,6 +1,7 @@
 /* See takeover.h. */
 #include "takeover.h"
 
+#include "login.h"
 #include "once_record.h"
 #include "system.h"
 
@@ -19,11 +20,11 @@ static dlock_factory *open_server(const struct takeover *takeover, int server, d
     const struct settings *settings = takeover->settings;
     if (library_setup(takeover->whole).quorum == 0) {
         dlock_config config = {.tls_insecure = settings->insecure};
-        return dlock_open(settings->url, &config, error);
+        return login_open(settings->url, config, error);
     }
     struct quorum_server member = library_quorum_server(takeover->whole, settings->url, server);
     char *url = strndup(member.url, member.url_length);
-    dlock_factory *factory = dlock_open(url, &member.config, error);
+    dlock_factory *factory = login_open(url, member.config, error);
     free(url);
     return factory;
 }
@@ -110,7 +111,7 @@ void takeover_start(struct takeover *takeover, const struct settings *settings,
     *takeover =
         (struct takeover){.settings = settings, .tenure = *tenure, .valid_until = valid_until};
     if (!tenure->is_held || clock_ms() >= valid_until || pipe(takeover->ending) != 0 ||
-        (takeover->whole = dlock_open(settings->url, &config, NULL)) == NULL) {
+        (takeover->whole = login_open(settings->url, config, NULL)) == NULL) {
         return;
     }
     set_private(takeover->ending, O_NONBLOCK);

@@ -1,5 +1,6 @@
 /* The actions break and hold. */
 #include "holder.h"
+#include "login.h"
 #include "words.h"
 
 #include <errno.h>

@@ -3,9 +3,11 @@
 #ifndef URL_FILE_H
 #define URL_FILE_H
 
+#include "text_file.h"
+
 #include <stddef.h>
 
-enum { URL_FILE_MAX = 65536 };
+enum { URL_FILE_MAX = TEXT_FILE_MAX };
 
 /* Returns NULL after it has written the URL, or else the error. */
 const char *url_file_read(const char *path, char url[URL_FILE_MAX + 1]);

@@ -1,5 +1,6 @@
 /* status --watch: reads the locks again and again, until a signal ends dlock. */
 #include "changes.h"
+#include "login.h"
 #include "screen.h"
 #include "status.h"
 #include "table.h"

@@ -2,6 +2,7 @@
 #include "words.h"
 
 #include "library.h"
+#include "login.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -75,6 +76,9 @@ struct words words_take(dlock_factory *factory)
         return words;
     }
     for (int i = 0; library_secret(factory, i, &secret); i++) {
+        mark_secret(text, hidden, secret);
+    }
+    for (int i = 0; login_former_password(i, &secret); i++) {
         mark_secret(text, hidden, secret);
     }
     mark_owners(text, hidden);

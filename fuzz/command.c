@@ -6,6 +6,7 @@
  *     key         any bytes, to be shown in each format
  *     words       a password on one line, and then a server's error
  *     url         the file of --url-file
+ *     token       the file of --password-file
  *     outer       $DLOCK_OWNER and $DLOCK_FENCE, each on one line, and then $DLOCK_OUTER
  *     job         the reply about the jobs of --once
  *     busy        the value of a busy lock
@@ -259,6 +260,26 @@ static void url_file_try(struct fuzz_input file)
         FUZZ_CHECK(url_text_parse(world.out.text, world.out.length, again) == NULL);
         FUZZ_CHECK(strcmp(url, again) == 0);
     }
+}
+
+/* A damaged file keeps the last password. A password that was found is read again as the same. */
+static void password_file_try(struct fuzz_input file)
+{
+    char password[PASSWORD_MAX + 1] = SECRET;
+    char again[PASSWORD_MAX + 1];
+    char *text = fuzz_copy(file.at, file.left, 1);
+    const char *error = password_text_parse(text, file.left, password);
+    free(text);
+    if (error != NULL) {
+        FUZZ_CHECK(strcmp(password, SECRET) == 0);
+        return;
+    }
+
+    FUZZ_CHECK(password[0] != 0 && strpbrk(password, "\r\n") == NULL);
+    printf("\xef\xbb\xbf%s\r\n", password);
+    FUZZ_CHECK(fflush(stdout) == 0);
+    FUZZ_CHECK(password_text_parse(world.out.text, world.out.length, again) == NULL);
+    FUZZ_CHECK(strcmp(password, again) == 0);
 }
 
 static void outer_try(struct fuzz_input input)
@@ -572,6 +593,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         words_try(text);
     } else if (how[0] == 'u') {
         url_file_try(input);
+    } else if (how[0] == 't') {
+        password_file_try(input);
     } else if (how[0] == 'o') {
         outer_try(input);
     } else if (how[0] == 'j') {

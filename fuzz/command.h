@@ -104,9 +104,11 @@ static int world_gethostname(char *name, size_t size)
 #include "cli/metrics.c"
 #include "cli/once_record.c"
 #include "cli/outer_text.c"
+#include "cli/password_text.c"
 #include "cli/proc_text.c"
 #include "cli/server.c"
 #include "cli/text.c"
+#include "cli/text_file.c"
 #include "cli/url_file.c"
 #include "cli/url_text.c"
 #include "cli/words.c"
@@ -119,20 +121,24 @@ struct dlock_factory {
 static dlock_factory world_master = {""};
 static dlock_factory world_replica = {"replica "};
 
-/* This is dlock_open. doctor opens only replicas here, and sends them the login. So the address
- * must be a plain one that the master has named. */
-dlock_factory *dlocki_open(const char *url, const dlock_config *config, dlock_error *error,
-                           size_t lock_size, int version)
+/* doctor opens only replicas here, and sends them the login. So the address must be a plain one
+ * that the master has named. */
+dlock_factory *login_open(const char *url, dlock_config config, dlock_error *error)
 {
-    const char *host = config->host;
+    const char *host = config.host;
     (void)url;
     (void)error;
-    (void)lock_size;
-    (void)version;
     FUZZ_CHECK(host[0] != 0 && fuzz_is_printable(host, strlen(host) + 1));
     FUZZ_CHECK(strpbrk(host, " /@?#,") == NULL && strstr(world.input, host) != NULL);
-    FUZZ_CHECK(config->port > 0 && config->port < 65536);
+    FUZZ_CHECK(config.port > 0 && config.port < 65536);
     return &world_replica;
+}
+
+bool login_former_password(int i, struct secret *secret)
+{
+    (void)i;
+    (void)secret;
+    return false;
 }
 
 void dlock_close(dlock_factory *factory)
