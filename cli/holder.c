@@ -75,6 +75,7 @@ static void done(dlock_lock *lock, bool answer, void *user)
 
 enum {
     RETRY_MS = 200,
+    LOGIN_RETRY_MS = 500,     /* a waiter may retry for days                   */
     FIRST_ATTEMPT_MS = 500,   /* even a shorter -w gets a lock that is free      */
     CLOSE_MS = 250,           /* to leave the queue, once -w has passed          */
     LATE_SERVER_MS = 10000,   /* for all attempts, if neither -w nor -n is given */
@@ -166,6 +167,12 @@ static bool is_late(const struct holder *holder, const dlock_error *error)
     return error->code == DLOCK_TIMEOUT || (error->code == DLOCK_UNREACHABLE && holder->was_late);
 }
 
+/* A first login that is refused is more likely a mistake than a token that is late. */
+static bool awaits_login(const struct holder *holder, const dlock_error *error)
+{
+    return holder->waiting.has_logged_in && login_may_be_late(error);
+}
+
 /* For how long single attempts are repeated after this error. With -w, the library repeats them
  * itself if dlock may wait for the lock. */
 static int64_t patience_ms(const struct holder *holder, const dlock_error *error)
@@ -178,7 +185,8 @@ static int64_t patience_ms(const struct holder *holder, const dlock_error *error
     if (settings->wait_ms == DLOCK_FOREVER) {
         return is_late(holder, error) ? LATE_SERVER_MS : 0;
     }
-    bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error) || is_failing_over;
+    bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error) || is_failing_over ||
+                   awaits_login(holder, error);
     return (settings->keep_ms > 0 || may_reenter(holder)) && is_away ? settings->wait_ms : 0;
 }
 
@@ -222,6 +230,34 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
     return true;
 }
 
+/* The library ends a wait when a login is refused, but the next token may only be late. So this
+ * waits again, up to the time `until`. `error` has the last result. False: as for acquire(). */
+static bool outlast_refusals(struct holder *holder, int64_t until, struct signal *signal,
+                             dlock_error *error)
+{
+    const dlock_error *why = dlock_why(&holder->lock);
+    while (awaits_login(holder, error)) {
+        if (!waiting_pause(&holder->waiting, earlier(until, clock_ms() + LOGIN_RETRY_MS), signal)) {
+            return false;
+        }
+        int64_t left_ms = until - clock_ms();
+        if (left_ms <= 0) {
+            return true;
+        }
+
+        holder->waiting.look.is_refused = false;
+        if (!acquire(holder, until == NEVER ? DLOCK_FOREVER : left_ms, NEVER, signal)) {
+            return false;
+        }
+        bool was_too_short = why->code == DLOCK_UNREACHABLE && why->node < 0 &&
+                             left_ms < DLOCK_DEFAULT_COMMAND_TIMEOUT_MS;
+        if (!was_too_short) {
+            *error = *why;
+        }
+    }
+    return true;
+}
+
 /* The first attempt shows whether the server is reachable, so that dlock does not wait forever for
  * a mistyped host name. With -w, dlock waits for the server too. A host that waited for a kept lock
  * would run the job again. `error` receives the result, and holder->cause its cause. */
@@ -259,7 +295,9 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
     } else {
         holder->cause = first_cause;
     }
-    return true;
+
+    int64_t until = wait_ms == DLOCK_FOREVER ? NEVER : began + settings->wait_ms;
+    return outlast_refusals(holder, until, signal, error);
 }
 
 static void tell_acquired(const struct holder *holder, int64_t took_ms)
@@ -406,8 +444,8 @@ static bool keep(struct holder *holder, int64_t until)
             return true;
         }
         const dlock_error *why = dlock_why(&holder->lock);
-        if (why->code == DLOCK_LOST || why->code == DLOCK_REFUSED ||
-            clock_ms() + RETRY_MS >= gives_up_at) {
+        bool is_denied = why->code == DLOCK_REFUSED && !login_may_be_late(why);
+        if (why->code == DLOCK_LOST || is_denied || clock_ms() + RETRY_MS >= gives_up_at) {
             return false;
         }
         if (holder->settings->verbose && !holder->retries_keep) {
@@ -419,6 +457,7 @@ static bool keep(struct holder *holder, int64_t until)
             holder->ended_by = signal;
             return false;
         }
+        login_update_sentinels(holder->factory);
     }
 }
 
@@ -439,6 +478,26 @@ static bool release(struct holder *holder)
     return true;
 }
 
+/* Repeats a release whose login is refused, until the lease ends or a signal comes. That signal
+ * does not replace the exit status of the job, which has ended. */
+static bool release_with_late_login(struct holder *holder)
+{
+    int64_t lease_ends = holder_valid_until(holder);
+    while (!release(holder)) {
+        struct signal signal;
+        if (!login_may_be_late(dlock_why(&holder->lock)) || clock_ms() + RETRY_MS >= lease_ends) {
+            return false;
+        }
+
+        signals_wait(-1, -1, clock_ms() + RETRY_MS);
+        if (signals_end(&signal)) {
+            return false;
+        }
+        login_update_sentinels(holder->factory);
+    }
+    return true;
+}
+
 void holder_await_call(struct holder *holder)
 {
     const int fds[] = {dlock_fd(holder->factory), -1, -1};
@@ -455,7 +514,7 @@ bool holder_close(struct holder *holder, bool is_success)
     waiting_note_pause(&holder->waiting);
     int64_t until = holder->asked_at + settings->keep_ms;
     bool keeps = is_success && clock_ms() < until;
-    bool released = keeps ? keep(holder, until) : release(holder);
+    bool released = keeps ? keep(holder, until) : release_with_late_login(holder);
     int64_t left_ms = keeps ? until - clock_ms() : 0;
     dlock_error why = *dlock_why(&holder->lock);
     if (!released && why.code == DLOCK_LOST) {

@@ -1,6 +1,7 @@
 /* See once.h. */
 #include "once.h"
 
+#include "login.h"
 #include "once_record.h"
 #include "words.h"
 
@@ -19,7 +20,8 @@ static bool tries_again(struct holder *holder, int64_t until, dlock_error *why)
     if (why->code == DLOCK_LOST) {
         holder_tell_lost(holder, why->text);
     }
-    if (status_of(settings, why->code) != STATUS_NO_SERVER || clock_ms() + RETRY_MS >= until) {
+    bool may_pass = status_of(settings, why->code) == STATUS_NO_SERVER || login_may_be_late(why);
+    if (!may_pass || clock_ms() + RETRY_MS >= until) {
         return false;
     }
     if (settings->verbose && is_first) {

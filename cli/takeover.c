@@ -31,7 +31,7 @@ static dlock_factory *open_server(const struct takeover *takeover, int server, d
 
 /* Renews the lock until the job is over, or the lock is lost. A job that ends early needs no
  * renewal, so the first one is due when dlock would have sent it. */
-static void renew(const struct takeover *takeover, dlock_lock *lock)
+static void renew(const struct takeover *takeover, dlock_factory *factory, dlock_lock *lock)
 {
     const int fds[SYSTEM_WAIT_FDS] = {takeover->ending[0], -1, -1};
     int64_t lease_ms = takeover->settings->lease_ms;
@@ -41,36 +41,44 @@ static void renew(const struct takeover *takeover, dlock_lock *lock)
         int64_t now = clock_ms();
         if (now >= due_at) {
             int64_t pause_ms = lease_ms / RENEWALS_PER_LEASE;
+            login_update_sentinels(factory);
             due_at = now + (dlock_extend(lock, 0) ? pause_ms : earlier(pause_ms, RETRY_MS));
         }
         system_wait(fds, due_at);
     }
 }
 
-static void record(const struct settings *settings, dlock_lock *lock)
+static bool may_pass(const dlock_error *error)
+{
+    return error->code == DLOCK_UNREACHABLE || login_may_be_late(error);
+}
+
+static void record(const struct settings *settings, dlock_factory *factory, dlock_lock *lock)
 {
     const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
     int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
     while (!dlock_once_finish(lock, settings->once, settings->remember_ms)) {
-        if (dlock_why(lock)->code != DLOCK_UNREACHABLE || clock_ms() >= gives_up_at) {
+        if (!may_pass(dlock_why(lock)) || clock_ms() >= gives_up_at) {
             complain(UNRECORDED_FORMAT, settings->once, dlock_why(lock)->text);
             return;
         }
         system_wait(no_fds, clock_ms() + RETRY_MS);
+        login_update_sentinels(factory);
     }
 }
 
-static void release(const struct takeover *takeover, dlock_lock *lock)
+static void release(const struct takeover *takeover, dlock_factory *factory, dlock_lock *lock)
 {
     const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
     int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
     while (true) {
         int64_t keep_ms = takeover->keep_until - clock_ms();
         if ((keep_ms > 0 ? dlock_release_after(lock, keep_ms) : dlock_release(lock)) ||
-            dlock_why(lock)->code != DLOCK_UNREACHABLE || clock_ms() >= gives_up_at) {
+            !may_pass(dlock_why(lock)) || clock_ms() >= gives_up_at) {
             return;
         }
         system_wait(no_fds, clock_ms() + RETRY_MS);
+        login_update_sentinels(factory);
     }
 }
 
@@ -90,11 +98,11 @@ static void *hold_on(void *user)
     }
     if (library_take_over(factory, &lock, settings->key, &options, &takeover->tenure, taken->server,
                           takeover->valid_until - clock_ms())) {
-        renew(takeover, &lock);
+        renew(takeover, factory, &lock);
         if (takeover->is_done) {
-            record(settings, &lock);
+            record(settings, factory, &lock);
         }
-        release(takeover, &lock);
+        release(takeover, factory, &lock);
     }
     taken->error = *dlock_why(&lock);
     if (takeover->keep_until > clock_ms()) {

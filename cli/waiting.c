@@ -149,6 +149,9 @@ static void tell_no_expiry(struct waiting *waiting)
 void waiting_note_failure(struct waiting *waiting, const dlock_error *why, struct cause cause)
 {
     waiting->why = *why;
+    if (is_held(why) || library_is_rejected_for_now(why, cause)) {
+        waiting->has_logged_in = true;
+    }
     if (is_held(why) && library_lacks_expiry(cause)) {
         tell_no_expiry(waiting);
     }

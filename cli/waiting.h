@@ -13,6 +13,7 @@ struct waiting {
     bool is_at_terminal;
     bool has_told_expiry;
     bool has_told_outer;
+    bool has_logged_in;   /* a server has replied to an acquire, and has not refused it */
     bool is_paused;   /* by a planned failover */
     int64_t began;
     int64_t draws_at;

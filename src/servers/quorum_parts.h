@@ -341,6 +341,11 @@ static void dlocki_parent_fail(dlock_factory *factory, dlocki_record *parent,
     dlocki_say(&why, DLOCK_UNREACHABLE, part->_why.os_errno,
                "%d of %d servers failed, and %d must agree. %s", tally->failed, factory->node_count,
                need, part->_why.text);
+    if (verdict.kind == DLOCKI_VERDICT_REFUSED && part->_phase == DLOCKI_PHASE_OWED &&
+        factory->login != NULL) {   /* as on one server, the release can be repeated */
+        verdict.kind = DLOCKI_VERDICT_DOUBT;
+        why.code = DLOCK_REFUSED;
+    }
     why.node = part->_why.node;
     in.why = &why;
     in.origin = dlocki_origin_of(part);
