@@ -47,20 +47,59 @@ static bool has_info(const struct report *report, const char *name)
     return server_info(&report->server, name).text[0] != '\0';
 }
 
-static void check_version(struct report *report)
+static const struct product *find_product(const struct report *report)
 {
     const struct product *product = products;
-    int major = 0;
-    int minor = 0;
     while (product->field != NULL && !has_info(report, product->field)) {
         product++;
     }
+    return product;
+}
+
+/* False for other products, and if INFO shows no version. */
+static bool is_redis_before(const struct report *report, int major, int minor, int patch)
+{
+    struct value version = server_info(&report->server, "redis_version");
+    int is[3] = {0, 0, 0};
+    if (find_product(report)->field != NULL ||
+        sscanf(version.text, "%4d.%4d.%4d", &is[0], &is[1], &is[2]) < 2) {
+        return false;
+    }
+
+    if (is[0] != major) {
+        return is[0] < major;
+    }
+    if (is[1] != minor) {
+        return is[1] < minor;
+    }
+    return is[2] < patch;
+}
+
+/* Older versions apply min-replicas-to-write only to commands outside of scripts. */
+static bool ignores_min_replicas(const struct report *report)
+{
+    return is_redis_before(report, 6, 2, 7);
+}
+
+static void check_version(struct report *report)
+{
+    const struct product *product = find_product(report);
     struct value version =
         server_info(&report->server, product->field != NULL ? product->field : "redis_version");
-    bool old = product->field == NULL && sscanf(version.text, "%4d.%4d", &major, &minor) == 2 &&
-               (major < 6 || (major == 6 && minor < 2));
-    say(report, old ? LEVEL_PROBLEM : LEVEL_OK, "version", "%s %.31s%s", product->name,
-        version.text, old ? ": 6.2 or later is needed" : "");
+    bool is_replicated =
+        number(report, "connected_slaves") > 0 || has_info(report, "min_slaves_good_slaves");
+
+    if (is_redis_before(report, 6, 2, 0)) {
+        say(report, LEVEL_PROBLEM, "version", "Redis %.31s: 6.2 or later is needed", version.text);
+    } else if (ignores_min_replicas(report)) {
+        say(report, is_replicated ? LEVEL_WARNING : LEVEL_OK, "version",
+            "Redis %.31s: scripts ignore min-replicas-to-write, so with replicas use 6.2.7 or "
+            "later",
+            version.text);
+    } else {
+        say(report, LEVEL_OK, "version", "%s %.31s", product->name, version.text);
+    }
+
     if (product->risk != NULL) {
         report->at_risk = true;
         say(report, LEVEL_WARNING, "safety", "%s: %s", product->name, product->risk);
@@ -198,6 +237,44 @@ static void check_resync(struct report *report)
     }
 }
 
+/* If the only replica is required, each of its restarts stops all renewals. */
+static void advise_min_replicas(struct report *report, long long connected)
+{
+    if (connected == 1) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose minutes of locks: add a second replica, and only then limit the "
+            "lag with min-replicas-to-write; with one replica, that setting loses locks whenever "
+            "the replica is down");
+        return;
+    }
+    say(report, LEVEL_WARNING, "min replicas",
+        "a failover can lose minutes of locks: set min-replicas-to-write 1 and "
+        "min-replicas-max-lag %d %s",
+        RECOMMENDED_MAX_LAG_S, how_to_set(report));
+}
+
+static void check_min_replicas(struct report *report, long long connected, long long wanted,
+                               long long max_lag)
+{
+    if (ignores_min_replicas(report)) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose minutes of locks: min-replicas-to-write limits that only from "
+            "Redis 6.2.7 on");
+    } else if (connected <= wanted) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "no replica is spare, so renewals fail and locks are lost while one is down: "
+            "add another replica, or set min-replicas-to-write %lld %s",
+            connected - 1, how_to_set(report));
+    } else if (max_lag > RECOMMENDED_MAX_LAG_S) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose the locks of the last %lld s: set min-replicas-max-lag %d %s",
+            max_lag, RECOMMENDED_MAX_LAG_S, how_to_set(report));
+    } else {
+        say(report, LEVEL_OK, "min replicas",
+            "min-replicas-to-write %lld, min-replicas-max-lag %lld", wanted, max_lag);
+    }
+}
+
 /* The master enforces the two settings only if neither is 0. */
 static void check_replicas(struct report *report)
 {
@@ -205,7 +282,13 @@ static void check_replicas(struct report *report)
     long long wanted = setting(report, "min-replicas-to-write");
     long long max_lag = wanted < 0 ? -1 : setting(report, "min-replicas-max-lag");
     long long good = number(report, "min_slaves_good_slaves");
-    if (max_lag > 0 && good < wanted) {
+    bool has_too_few = max_lag > 0 && good < wanted;
+    if (has_too_few && ignores_min_replicas(report)) {
+        say(report, LEVEL_PROBLEM, "replicas",
+            "%lld up to date, and min-replicas-to-write is %lld, but this version still grants "
+            "locks",
+            good, wanted);
+    } else if (has_too_few) {
         say(report, LEVEL_PROBLEM, "replicas",
             "%lld up to date, but the master grants locks only with %lld (min-replicas-to-write)",
             good, wanted);
@@ -225,17 +308,9 @@ static void check_replicas(struct report *report)
             "not checked: cannot read min-replicas-to-write and min-replicas-max-lag: %s",
             report->server.error.text);
     } else if (wanted == 0 || max_lag == 0) {
-        say(report, LEVEL_WARNING, "min replicas",
-            "a failover can lose minutes of locks: set min-replicas-to-write 1 and "
-            "min-replicas-max-lag %d %s",
-            RECOMMENDED_MAX_LAG_S, how_to_set(report));
-    } else if (max_lag > RECOMMENDED_MAX_LAG_S) {
-        say(report, LEVEL_WARNING, "min replicas",
-            "a failover can lose the locks of the last %lld s: set min-replicas-max-lag %d %s",
-            max_lag, RECOMMENDED_MAX_LAG_S, how_to_set(report));
+        advise_min_replicas(report, connected);
     } else {
-        say(report, LEVEL_OK, "min replicas",
-            "min-replicas-to-write %lld, min-replicas-max-lag %lld", wanted, max_lag);
+        check_min_replicas(report, connected, wanted, max_lag);
     }
     if (wanted > 0 && max_lag > 0 && !report->in_cluster) {
         check_resync(report);
