@@ -86,7 +86,7 @@ static void a_config_at_its_limits_is_taken_as_it_is(void **state)
     config.username = long_secret;
     config.password = long_secret;
     config.client_name = long_name;
-    factory = open_in_world(URL "/7", &config);
+    factory = open_in_world("redis://localhost/7", &config);
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_int_equal(earth.commands, 4);   /* AUTH, SELECT, CLIENT SETNAME, and the ask */
     assert_int_equal(earth.sends, 1);

@@ -291,6 +291,9 @@ static void the_whole_script_stands_where_its_sha1_stood(void **state)
         const char *tail;
         size_t before;
         size_t length;
+        if (scripts[i].kind == DLOCKI_COMMAND_SELF) {
+            continue;   /* it is only ever sent whole */
+        }
         if (strcmp(scripts[i].sum, DLOCKI_LUA_JOIN_SHA1) == 0 ||
             strcmp(scripts[i].sum, DLOCKI_LUA_PROLONG_SHA1) == 0) {
             command.holders = 5;
