@@ -170,7 +170,7 @@ static bool is_late(const struct holder *holder, const dlock_error *error)
 /* A first login that is refused is more likely a mistake than a token that is late. */
 static bool awaits_login(const struct holder *holder, const dlock_error *error)
 {
-    return holder->waiting.has_logged_in && login_may_be_late(error);
+    return holder->waiting.has_logged_in && login_may_be_late(holder->factory, error);
 }
 
 /* For how long single attempts are repeated after this error. With -w, the library repeats them
@@ -444,7 +444,7 @@ static bool keep(struct holder *holder, int64_t until)
             return true;
         }
         const dlock_error *why = dlock_why(&holder->lock);
-        bool is_denied = why->code == DLOCK_REFUSED && !login_may_be_late(why);
+        bool is_denied = why->code == DLOCK_REFUSED && !login_may_be_late(holder->factory, why);
         if (why->code == DLOCK_LOST || is_denied || clock_ms() + RETRY_MS >= gives_up_at) {
             return false;
         }
@@ -485,7 +485,8 @@ static bool release_with_late_login(struct holder *holder)
     int64_t lease_ends = holder_valid_until(holder);
     while (!release(holder)) {
         struct signal signal;
-        if (!login_may_be_late(dlock_why(&holder->lock)) || clock_ms() + RETRY_MS >= lease_ends) {
+        if (!login_may_be_late(holder->factory, dlock_why(&holder->lock)) ||
+            clock_ms() + RETRY_MS >= lease_ends) {
             return false;
         }
 

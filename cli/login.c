@@ -193,10 +193,10 @@ dlock_factory *open_factory(const struct settings *settings)
     return factory;
 }
 
-bool login_may_be_late(const dlock_error *error)
+bool login_may_be_late(dlock_factory *factory, const dlock_error *error)
 {
     bool can_change = files.url_file.path != NULL || files.password_file.path != NULL;
-    return can_change && library_is_refused_login(error);
+    return can_change && library_is_refused_login(factory, error);
 }
 
 bool login_former_password(int i, struct secret *secret)

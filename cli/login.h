@@ -19,7 +19,7 @@ dlock_factory *open_factory(const struct settings *settings);
 void login_update_sentinels(dlock_factory *factory);
 
 /* Has a server refused a login that a file may yet replace? */
-bool login_may_be_late(const dlock_error *error);
+bool login_may_be_late(dlock_factory *factory, const dlock_error *error);
 
 /* The passwords that a newer one has replaced, from number 0 on. A server's error can still quote
  * them. False: there is no more. */

@@ -20,7 +20,8 @@ static bool tries_again(struct holder *holder, int64_t until, dlock_error *why)
     if (why->code == DLOCK_LOST) {
         holder_tell_lost(holder, why->text);
     }
-    bool may_pass = status_of(settings, why->code) == STATUS_NO_SERVER || login_may_be_late(why);
+    bool may_pass = status_of(settings, why->code) == STATUS_NO_SERVER ||
+                    login_may_be_late(holder->factory, why);
     if (!may_pass || clock_ms() + RETRY_MS >= until) {
         return false;
     }

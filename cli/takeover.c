@@ -48,9 +48,9 @@ static void renew(const struct takeover *takeover, dlock_factory *factory, dlock
     }
 }
 
-static bool may_pass(const dlock_error *error)
+static bool may_pass(dlock_factory *factory, const dlock_error *error)
 {
-    return error->code == DLOCK_UNREACHABLE || login_may_be_late(error);
+    return error->code == DLOCK_UNREACHABLE || login_may_be_late(factory, error);
 }
 
 static void record(const struct settings *settings, dlock_factory *factory, dlock_lock *lock)
@@ -58,7 +58,7 @@ static void record(const struct settings *settings, dlock_factory *factory, dloc
     const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
     int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
     while (!dlock_once_finish(lock, settings->once, settings->remember_ms)) {
-        if (!may_pass(dlock_why(lock)) || clock_ms() >= gives_up_at) {
+        if (!may_pass(factory, dlock_why(lock)) || clock_ms() >= gives_up_at) {
             complain(UNRECORDED_FORMAT, settings->once, dlock_why(lock)->text);
             return;
         }
@@ -74,7 +74,7 @@ static void release(const struct takeover *takeover, dlock_factory *factory, dlo
     while (true) {
         int64_t keep_ms = takeover->keep_until - clock_ms();
         if ((keep_ms > 0 ? dlock_release_after(lock, keep_ms) : dlock_release(lock)) ||
-            !may_pass(dlock_why(lock)) || clock_ms() >= gives_up_at) {
+            !may_pass(factory, dlock_why(lock)) || clock_ms() >= gives_up_at) {
             return;
         }
         system_wait(no_fds, clock_ms() + RETRY_MS);

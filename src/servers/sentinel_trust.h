@@ -105,10 +105,22 @@ static bool dlocki_twin_precedes(const dlocki_sentinel *one, const dlocki_sentin
     return one < other;
 }
 
+/* Has the name lost this sentinel's address, and gained the other's? Unless both have ids, that may
+ * be one process that has moved. */
+static bool dlocki_may_have_moved_to(const dlocki_sentinel *sentinel, const dlocki_sentinel *other)
+{
+    const dlocki_link *link = &sentinel->link;
+    bool have_ids = link->id[0] != 0 && dlocki_sentinel_id(other)[0] != 0;
+    bool is_gained = other->link.place == link->place && other->link.missing_until == 0 &&
+                     !dlocki_address_is_in(link->addresses, link->address_count, &other->link.pin);
+    return link->missing_until != 0 && is_gained && !have_ids;
+}
+
 static bool dlocki_sentinel_is_twin(const dlocki_sentinel *sentinel)
 {
     DLOCKI_EACH_SENTINEL (other, sentinel->link.node) {
-        if (dlocki_are_twins(other, sentinel) && dlocki_twin_precedes(other, sentinel)) {
+        bool is_second = dlocki_are_twins(other, sentinel) && dlocki_twin_precedes(other, sentinel);
+        if (is_second || dlocki_may_have_moved_to(sentinel, other)) {
             return true;
         }
     }

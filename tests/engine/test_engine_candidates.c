@@ -89,6 +89,33 @@ static void a_sentinel_with_two_names_has_one_vote(void **state)
     pods_end();
 }
 
+/* S3 is outdated, and answers at its old address and at its new one. */
+static void a_sentinel_that_has_moved_has_one_vote_without_ids(void **state)
+{
+    enum { NEW_ADDRESS = S5 + 1 };
+    (void)state;
+    sentinels_build(4, "all");
+    forbid_epochs();
+    server_at(NEW_ADDRESS)->name = NO_NAME;
+    for (int i = S3; i <= NEW_ADDRESS; i++) {
+        world_switches(on(i))->run_id = NULL;
+    }
+    dns_join(ONE_NAME);
+    locks_at(MASTER);
+
+    name_moves(S3, NEW_ADDRESS);
+    crowd_run(&the_crowd, FOLLOWS);
+    locks_at(MASTER);
+    crowd_run(&the_crowd, PAUSE);
+
+    sentinel_names(S4, PROMOTED, 2);
+    sentinel_names(S5, PROMOTED, 2);
+    world_cut_commands(&the_world);
+    crowd_run(&the_crowd, PAUSE);
+    locks_at(PROMOTED);
+    pods_end();
+}
+
 /* It might lack the right, so it asks only when more addresses have voted than sentinels exist. */
 static void a_user_with_a_name_asks_for_ids_only_with_a_reason(void **state)
 {
@@ -555,6 +582,7 @@ int main(void)
         cmocka_unit_test(the_announcement_of_any_sentinel_is_heard),
         cmocka_unit_test(a_sentinel_with_two_addresses_has_one_vote),
         cmocka_unit_test(a_sentinel_with_two_names_has_one_vote),
+        cmocka_unit_test(a_sentinel_that_has_moved_has_one_vote_without_ids),
         cmocka_unit_test(a_user_with_a_name_asks_for_ids_only_with_a_reason),
         cmocka_unit_test(only_one_family_of_a_name_is_used),
         cmocka_unit_test(the_other_family_is_tried_when_the_first_fails),
