@@ -21,12 +21,13 @@ static bool dlocki_is_sentinel_id(const dlocki_node *node, const char *id)
 }
 
 /* Handles the reply to SENTINEL MYID. */
-static void dlocki_sentinel_id_replied(dlocki_link *link, const dlocki_verdict *verdict)
+static void dlocki_sentinel_id_replied(dlocki_link *link)
 {
     const dlocki_reply *reply = &link->reply;
+    bool is_denied = reply->type == REDIS_REPLY_ERROR && strncmp(reply->text, "NOPERM", 6) == 0;
     if (reply->type == REDIS_REPLY_STRING && strlen(reply->text) >= DLOCKI_ID_LENGTH) {
         memcpy(link->id, reply->text, DLOCKI_ID_LENGTH);
-    } else if (verdict->cause == DLOCKI_CAUSE_FORBIDDEN && !dlocki_is_unconfirmed(link)) {
+    } else if (is_denied && !dlocki_is_unconfirmed(link)) {
         link->node->sentinels->denies_ids = true;
     }
 
@@ -105,15 +106,15 @@ static bool dlocki_twin_precedes(const dlocki_sentinel *one, const dlocki_sentin
     return one < other;
 }
 
-/* Has the name lost this sentinel's address, and gained the other's? Unless both have ids, that may
- * be one process that has moved. */
+/* Has the name lost this sentinel's address, and gained the other's? Without an id, that may be
+ * one process that has moved. A vote with an epoch does no harm if it counts twice. */
 static bool dlocki_may_have_moved_to(const dlocki_sentinel *sentinel, const dlocki_sentinel *other)
 {
     const dlocki_link *link = &sentinel->link;
-    bool have_ids = link->id[0] != 0 && dlocki_sentinel_id(other)[0] != 0;
+    bool is_anonymous = link->id[0] == 0 && sentinel->epoch < 0;
     bool is_gained = other->link.place == link->place && other->link.missing_until == 0 &&
                      !dlocki_address_is_in(link->addresses, link->address_count, &other->link.pin);
-    return link->missing_until != 0 && is_gained && !have_ids;
+    return link->missing_until != 0 && is_gained && is_anonymous;
 }
 
 static bool dlocki_sentinel_is_twin(const dlocki_sentinel *sentinel)

@@ -89,6 +89,26 @@ static void a_sentinel_with_two_names_has_one_vote(void **state)
     pods_end();
 }
 
+/* Only a denial is an entry in ACL LOG, and a reason to stop asking. */
+static void a_sentinel_without_an_id_does_not_hide_those_of_others(void **state)
+{
+    (void)state;
+    sentinels_build(3, "all");
+    forbid_epochs();
+    dns.second_family[S3] = AF_INET;
+    world_switches(on(S4))->run_id = NULL;
+    dns_join(ONE_NAME);
+    locks_at(MASTER);
+    crowd_run(&the_crowd, PAUSE);
+
+    sentinel_names(S4, PROMOTED, 2);
+    sentinel_names(S5, PROMOTED, 2);
+    world_cut(&the_world, ANY_SIDE, NULL);
+    crowd_run(&the_crowd, PAUSE);
+    locks_at(PROMOTED);
+    pods_end();
+}
+
 /* S3 is outdated, and answers at its old address and at its new one. */
 static void a_sentinel_that_has_moved_has_one_vote_without_ids(void **state)
 {
@@ -582,6 +602,7 @@ int main(void)
         cmocka_unit_test(the_announcement_of_any_sentinel_is_heard),
         cmocka_unit_test(a_sentinel_with_two_addresses_has_one_vote),
         cmocka_unit_test(a_sentinel_with_two_names_has_one_vote),
+        cmocka_unit_test(a_sentinel_without_an_id_does_not_hide_those_of_others),
         cmocka_unit_test(a_sentinel_that_has_moved_has_one_vote_without_ids),
         cmocka_unit_test(a_user_with_a_name_asks_for_ids_only_with_a_reason),
         cmocka_unit_test(only_one_family_of_a_name_is_used),
