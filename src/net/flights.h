@@ -131,7 +131,8 @@ static void dlocki_link_ask_id(dlocki_link *link)
  * connection is named when it has worked for a lock, and a hang-up then costs only a reconnect. */
 static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *link)
 {
-    const dlocki_node *node = link->node;
+    dlocki_node *node = link->node;
+    node->refuses_login = node->refuses_login && link->refused;
     if (dlocki_link_has_room(link)) {
         link->is_named = true;
         if (node->factory->own_name[0] != 0 && !node->name_unsafe && !node->factory->closing) {
