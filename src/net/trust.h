@@ -83,7 +83,9 @@ static void dlocki_run_id_note(dlocki_node *node, const char *id)
 }
 
 /* A server that keeps its id to itself is not asked again. */
-static void dlocki_identity_replied(dlocki_node *node, const dlocki_verdict *verdict)
+static DLOCKI_ATTRIBUTE((cold,
+                         noinline)) void dlocki_identity_replied(dlocki_node *node,
+                                                                 const dlocki_verdict *verdict)
 {
     const dlocki_link *link = &node->link;
     const char *id = dlocki_run_id_in(node->identity.bytes);
