@@ -93,7 +93,7 @@ static bool dlocki_are_twins(const dlocki_sentinel *one, const dlocki_sentinel *
            (has_same_id || dlocki_is_address(&one->address, &other->address));
 }
 
-/* Of two ways to one process, does the first stand for it? That with the latest vote does. */
+/* Of two connections to one process, does the first count? The one with the latest vote does. */
 static bool dlocki_twin_precedes(const dlocki_sentinel *one, const dlocki_sentinel *other)
 {
     bool has_voted = one->state == DLOCKI_SENTINEL_VOTED;

@@ -1,6 +1,6 @@
 /* Names that move, and addresses that are reused.
  *
- * A pod is the process that a host name stands for, and has the name's number. Its addresses belong
+ * A pod is the process that a host name leads to, and has the name's number. Its addresses belong
  * to a generation, which grows whenever the name moves. In other lives each name has one address.
  *
  *   names.c         the table, its cache, and the faults that change it
@@ -21,7 +21,7 @@ struct world;
 
 enum {
     PODS = 32,
-    HEADLESS = 8,       /* with sentinels: the name that stands for all three */
+    HEADLESS = 8,       /* with sentinels: the name that leads to all three   */
     FOREIGN_MASTER = 9, /* and the host that a foreign sentinel names         */
     ANSWER_MAX = 6,
     FRESH_US = 2500000 /* a client may dial an address this long after an answer gave it */
