@@ -270,17 +270,23 @@ static int64_t socket_next(const struct socket *socket)
     return socket->served ? at : NEVER;
 }
 
-int64_t server_next(const struct world *world, const struct server *server)
+void servers_next(const struct world *world, int64_t next[MACHINES])
 {
-    int64_t at = NEVER;
+    for (int i = 0; i < MACHINES; i++) {
+        next[i] = NEVER;
+    }
+
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
-        if (socket->server == server->number) {
-            at = least(at, socket_next(socket));
+        if (socket->served) {
+            next[socket->server] = least(next[socket->server], socket_next(socket));
         }
     }
-    at = at < NEVER ? most(at, most(server->stopped_until, server->free_at)) : at;
-    return at;
+
+    for (int i = 0; i < world->machine_count; i++) {
+        const struct server *server = &world->servers[i];
+        next[i] = most(next[i], most(server->stopped_until, server->free_at));
+    }
 }
 
 /* All that has arrived on one connection. How many commands? */

@@ -208,9 +208,10 @@ static struct turn next_turn(struct world *world)
     struct turn turn = {least(nemesis_next(world), least(fleet_next(world), cluster_next(world))),
                         NULL, NULL, NULL};
     turn_offer(&turn, maintenance_next(world), NULL, NULL, NULL);
+    int64_t next[MACHINES];
+    servers_next(world, next);
     for (int i = 0; i < world->machine_count; i++) {
-        struct server *server = &world->servers[i];
-        turn_offer(&turn, server_next(world, server), server, NULL, NULL);
+        turn_offer(&turn, next[i], &world->servers[i], NULL, NULL);
     }
     for (int i = 0; i < world->client_count; i++) {
         struct client *client = &world->clients[i];

@@ -77,9 +77,9 @@ static void run_time(struct call *call)
         put_number(call->out, ':', call->now_us % 1000000 / 1000 * 1000);
         return;
     }
-    (void)snprintf(text, sizeof text, "%lld", (long long)(call->now_us / 1000000));
+    (void)integer_text(call->now_us / 1000000, text);
     put_text(call->out, text);
-    (void)snprintf(text, sizeof text, "%lld", (long long)(call->now_us % 1000000));
+    (void)integer_text(call->now_us % 1000000, text);
     put_text(call->out, text);
 }
 

@@ -67,13 +67,13 @@ enum { COMMANDS = sizeof commands / sizeof *commands };
 /* Is `name` what a command's first word, or its first two, say? */
 static bool command_is(const char *name, int argc, const char *const *argv, const size_t *lengths)
 {
-    size_t first;
-    /* Each command is compared with most names, so the first letter decides quickly. */
-    if (lengths[0] == 0 || (argv[0][0] | ('a' - 'A')) != name[0]) {
-        return false;
+    size_t first = 0;
+    for (; name[first] != 0 && name[first] != '|'; first++) {
+        if (first == lengths[0] || (argv[0][first] | ('a' - 'A')) != name[first]) {
+            return false;
+        }
     }
-    first = strcspn(name, "|");
-    if (lengths[0] != first || strncasecmp(name, argv[0], first) != 0) {
+    if (first != lengths[0]) {
         return false;
     }
     return name[first] == 0 || (argc > 1 && lengths[1] == strlen(name + first + 1) &&

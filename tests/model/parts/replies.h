@@ -20,15 +20,13 @@ static void put(struct model_reply *out, const void *bytes, size_t count)
     out->length += count;
 }
 
-/* ":12\r\n", "*2\r\n", "$5\r\n" */
-static void put_number(struct model_reply *out, char mark, long long number)
+/* Like "%lld", but several times as fast. Returns the length. */
+static size_t integer_text(long long number, char *text)
 {
     char digits[DIGITS_MAX];
     char *at = digits + sizeof digits;
     unsigned long long rest =
         number < 0 ? 0ULL - (unsigned long long)number : (unsigned long long)number;
-    *--at = '\n';
-    *--at = '\r';
     do {
         *--at = (char)('0' + rest % 10);
         rest /= 10;
@@ -36,8 +34,20 @@ static void put_number(struct model_reply *out, char mark, long long number)
     if (number < 0) {
         *--at = '-';
     }
-    *--at = mark;
-    put(out, at, (size_t)(digits + sizeof digits - at));
+
+    size_t length = (size_t)(digits + sizeof digits - at);
+    memcpy(text, at, length);
+    text[length] = 0;
+    return length;
+}
+
+/* ":12\r\n", "*2\r\n", "$5\r\n" */
+static void put_number(struct model_reply *out, char mark, long long number)
+{
+    put(out, &mark, 1);
+    size_t length = integer_text(number, reply_room(out, DIGITS_MAX));
+    out->length += length;
+    put(out, "\r\n", 2);
 }
 
 static void put_bulk(struct model_reply *out, const void *bytes, size_t count)
@@ -91,6 +101,10 @@ static void put_error(struct call *call, const char *format, ...)
 /* A number as a script hands it to a command, and a score as it is answered. */
 static size_t double_text(double number, char *text)
 {
+    bool is_whole = fabs(number) < 1e17 && number == (double)(long long)number;
+    if (is_whole && number != 0) { /* zero can have a sign */
+        return integer_text((long long)number, text);
+    }
     if (isinf(number)) {
         return (size_t)snprintf(text, DIGITS_MAX, "%s", number > 0 ? "inf" : "-inf");
     }
