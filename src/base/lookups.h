@@ -89,6 +89,17 @@ static void *dlocki_lookup_run(void *argument)
     return NULL;
 }
 
+/* Gives a lookup that has only just begun a moment to end. */
+static void dlocki_lookup_linger(void *context, const dlocki_lookup *lookup)
+{
+    while (dlocki_load(&lookup->state) == DLOCKI_LOOKUP_RUNS &&
+           dlocki_now(context) < dlocki_plus(lookup->began_at, DLOCKI_LOOKUP_END_MS)) {
+        dlocki_nap();
+    }
+}
+
+/* A lookup plugs the closed ones of the descriptors 0 to 2, and may outlast the call that begins it.
+ * A daemon expects them to be free after that call, so it gives the lookup a moment. */
 static void *dlocki_lookup_begin(void *context, const char *host, int port)
 {
     dlocki_lookup *lookup =
@@ -103,6 +114,12 @@ static void *dlocki_lookup_begin(void *context, const char *host, int port)
         free(lookup);
         return NULL;
     }
+
+    const unsigned plugs = dlocki_plug();
+    if (plugs != 0) {
+        dlocki_lookup_linger(context, lookup);
+    }
+    dlocki_unplug(plugs);
     return lookup;
 }
 
@@ -117,16 +134,13 @@ static bool dlocki_lookup_collect(void *context, void *begun, dlocki_found *foun
     return true;
 }
 
-/* A lookup that has only just begun gets a moment to end, so that usually no thread is left. */
+/* The lookup gets a moment, so that usually no thread is left. */
 static void dlocki_lookup_drop(void *context, void *begun, bool forked)
 {
     dlocki_lookup *lookup = (dlocki_lookup *)begun;
     const dlocki_thread thread = lookup->thread;
     if (!forked) {
-        while (dlocki_load(&lookup->state) == DLOCKI_LOOKUP_RUNS &&
-               dlocki_now(context) < dlocki_plus(lookup->began_at, DLOCKI_LOOKUP_END_MS)) {
-            dlocki_nap();
-        }
+        dlocki_lookup_linger(context, lookup);
         if (dlocki_swap(&lookup->state, DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DROPPED)) {
             dlocki_code_keep();
             dlocki_thread_detach(thread);

@@ -173,6 +173,15 @@ static inline bool dlocki_is_paused(const dlocki_node *node)
     return node->factory->now < node->paused_until;
 }
 
+/* Is this an extend that does not wait for a sentinel's vote? Its lease might end in that wait, and
+ * would not outlast a failover anyway. */
+static inline bool dlocki_is_hasty(const dlocki_node *node, const dlocki_record *lock)
+{
+    bool extends = lock->_phase == DLOCKI_PHASE_RENEW || lock->_phase == DLOCKI_PHASE_EXTEND;
+    bool is_short = lock->_lease_ms - lock->_options.margin_ms < DLOCKI_HASTY_MS;
+    return extends && is_short && !node->was_warned;
+}
+
 /* Links are read in the order of `active`. Sentinels come first, because their news decides whether
  * a reply counts. */
 static void dlocki_node_activate(dlocki_node *node)

@@ -325,9 +325,6 @@ static unsigned dlocki_machine(dlocki_record *lock, const dlocki_event *in)
     case DLOCKI_PHASE_REST:
         return dlocki_in_rest(lock, in);
     case DLOCKI_PHASE_CONFIRM:
-        if (in->kind == DLOCKI_EVENT_GIVEN) {
-            return dlocki_given_again(lock, in);
-        }
         return in->kind == DLOCKI_EVENT_REPLIED ? dlocki_confirm_replied(lock, in)
                                                 : dlocki_in_acquire(lock, in);
     case DLOCKI_PHASE_HELD:

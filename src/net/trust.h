@@ -105,7 +105,9 @@ static DLOCKI_ATTRIBUTE((cold,
 static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_reply_mistrust(dlocki_link *link,
                                                                      dlocki_verdict *verdict)
 {
-    if (verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->flags != 0) {
+    bool has_our_owner = verdict->kind == DLOCKI_VERDICT_GRANTED ||   /* no ask is sent here */
+                         (verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->flags != 0);
+    if (has_our_owner) {
         dlocki_link_confirm(link);
     } else if (verdict->kind != DLOCKI_VERDICT_NOSCRIPT && !verdict->elsewhere) {
         link->is_suspect = true;

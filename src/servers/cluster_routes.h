@@ -250,6 +250,7 @@ static void dlocki_lock_move(dlocki_record *lock, dlocki_node *home)
         lock->_home->listeners -= lock->_listens;
         home->listeners += lock->_listens;
         lock->_home = home;
+        lock->_refused_on = 0;   /* each node counts its own connections */
         lock->_detour.named = lock->_detour.asking = false;
         home->factory->stirred = true;
     }

@@ -44,14 +44,12 @@ static bool dlocki_ids_would_help(const dlocki_node *node)
     int voters = 0;
     DLOCKI_EACH_SENTINEL (each, node) {
         const dlocki_host *name = dlocki_name_find(node->factory, dlocki_link_target(&each->link));
-        dlocki_part field = dlocki_info_value(each->fields, "\nnum-other-sentinels\n");
-        int64_t others = 0;
         if (name != NULL && name->os_errno != 0 && name->last.count > 0) {
             return true;
         }
 
-        if (each->state == DLOCKI_SENTINEL_VOTED && dlocki_number(field, INT16_MAX, &others)) {
-            known = dlocki_most(known, others + 1);
+        if (each->state == DLOCKI_SENTINEL_VOTED && dlocki_sentinels_known_to(each) > 0) {
+            known = dlocki_most(known, dlocki_sentinels_known_to(each));
             voters++;
         }
     }
@@ -226,6 +224,6 @@ static void dlocki_dissents_follow(dlocki_node *node)
         if (each->state == DLOCKI_SENTINEL_VOTED && !dlocki_is_hearsay(each)) {
             each->dissents_until = 0;
         }
-        dlocki_sentinel_warns(each, each->warns_until);
+        dlocki_pause_update(node);
     }
 }

@@ -136,6 +136,67 @@ static void a_sentinel_that_has_moved_has_one_vote_without_ids(void **state)
     pods_end();
 }
 
+/* Only one of the two connections to S3 brings the announcement. The others are outdated. */
+static void an_announcement_counts_whichever_connection_has_brought_it(void **state)
+{
+    (void)state;
+    for (int deaf = 0; deaf < 2; deaf++) {
+        sentinels_build(3, "all");
+        forbid_epochs();
+        dns.second_family[S3] = AF_INET;
+        dns_join(ONE_NAME);
+        warm_up();
+
+        world_fault(&the_world, FAULT_DROP_REPLY, A_MESSAGE)->skip = deaf;
+        sentinel_announces(S3);
+        locks_within(BOUND, ONCE);
+        crowd_run(&the_crowd, PAUSE);
+        assert_string_equal(the_crowd.factories[0]->node.place.host, server_at(PROMOTED)->name);
+        pods_end();
+    }
+}
+
+/* S3 votes alone, and leaves the name before the master's address accepts the connection. The
+ * server there is one that no sentinel watches. */
+static void a_master_is_checked_although_its_only_voter_has_gone(void **state)
+{
+    (void)state;
+    sentinels_build(2, "all");
+    forbid_epochs();
+    world_switches(on(MASTER))->watched = false;
+    server_at(MASTER)->delay_ms = 700;
+    server_at(S4)->delay_ms = 900;
+    dns_join(ONE_NAME);
+    struct call *call = ask_for(0, ONCE);
+    crowd_run(&the_crowd, 300);
+
+    server_at(S3)->name = NO_NAME;
+    several_cut(S3, ANY_SIDE);
+    crowd_finish(&the_crowd, call);
+    assert_int_equal(acquires_at(MASTER), 0);
+    pods_end();
+}
+
+/* Lookups fail and the master is dead, so nothing confirms the new process at the old address. */
+static void a_new_sentinel_that_announces_the_end_of_our_master_is_believed(void **state)
+{
+    (void)state;
+    sentinels_build(1, "all");
+    dns_join(ONE_NAME);
+    struct call *holder = holder_in(0, RENEWED);
+
+    dns.fails = true;
+    server_at(MASTER)->now_errno = ECONNREFUSED;
+    world_switches(on(S3))->run_id = "ffffffffffffffffffffffffffffffffffffffff";
+    world_cut(&the_world, ANY_SIDE, NULL);
+    crowd_run(&the_crowd, PAUSE);
+
+    sentinel_announces(S3);
+    crowd_run(&the_crowd, LEASE);
+    assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
 /* It might lack the right, so it asks only when more addresses have voted than sentinels exist. */
 static void a_user_with_a_name_asks_for_ids_only_with_a_reason(void **state)
 {
@@ -215,6 +276,36 @@ static void a_sentinel_that_joins_the_name_is_heard(void **state)
 }
 
 /* More pods come and go than the factory has room for. Their old addresses are not dialled. */
+/* Its pod was being replaced when the program made its last call. */
+static void an_idle_program_hears_a_sentinel_that_has_joined_the_name(void **state)
+{
+    (void)state;
+    sentinels_build(3, "all");
+    server_at(S5)->name = NO_NAME;
+    dns.takes_ms = 50;
+    dns_join(ONE_NAME);
+    warm_up();
+
+    server_at(S5)->name = "all";
+    world_sleep(&the_world, FOLLOWS);
+    sentinel_announces(S5);
+    locks_at(PROMOTED);
+    pods_end();
+}
+
+static void no_call_waits_for_the_name_of_sentinels_that_are_all_heard(void **state)
+{
+    (void)state;
+    sentinels_build(3, "all");
+    dns_join(ONE_NAME);
+    warm_up();
+
+    dns.takes_ms = HANGS;
+    world_sleep(&the_world, FOLLOWS);
+    locks_within(4 * LATENCY, ONCE);
+    pods_end();
+}
+
 static void sentinels_are_replaced_one_by_one(void **state)
 {
     (void)state;
@@ -604,10 +695,15 @@ int main(void)
         cmocka_unit_test(a_sentinel_with_two_names_has_one_vote),
         cmocka_unit_test(a_sentinel_without_an_id_does_not_hide_those_of_others),
         cmocka_unit_test(a_sentinel_that_has_moved_has_one_vote_without_ids),
+        cmocka_unit_test(an_announcement_counts_whichever_connection_has_brought_it),
+        cmocka_unit_test(a_master_is_checked_although_its_only_voter_has_gone),
+        cmocka_unit_test(a_new_sentinel_that_announces_the_end_of_our_master_is_believed),
         cmocka_unit_test(a_user_with_a_name_asks_for_ids_only_with_a_reason),
         cmocka_unit_test(only_one_family_of_a_name_is_used),
         cmocka_unit_test(the_other_family_is_tried_when_the_first_fails),
         cmocka_unit_test(a_sentinel_that_joins_the_name_is_heard),
+        cmocka_unit_test(an_idle_program_hears_a_sentinel_that_has_joined_the_name),
+        cmocka_unit_test(no_call_waits_for_the_name_of_sentinels_that_are_all_heard),
         cmocka_unit_test(sentinels_are_replaced_one_by_one),
         cmocka_unit_test(one_attempt_suffices_after_all_sentinels_were_replaced),
         cmocka_unit_test(names_may_have_more_sentinels_than_there_is_room_for),

@@ -232,7 +232,7 @@ static void a_name_never_gets_the_address_of_another(void **state)
     end(crowd);
 }
 
-static void a_slow_sentinel_delays_only_itself(void **state)
+static void a_sentinel_with_a_slow_name_delays_only_one_call(void **state)
 {
     struct crowd *crowd = begin("redis+sentinel://s0,s1/led");
     int64_t began = the_world.now;
@@ -240,7 +240,11 @@ static void a_slow_sentinel_delays_only_itself(void **state)
     dns.name = "s0";
     dns.takes_ms = HANGS;
     crowd_take(crowd, 0, "k", &once);
-    assert_in_range(the_world.now - began, 0, 200);
+    assert_in_range(the_world.now - began, 200, 210);
+
+    began = the_world.now;
+    crowd_take(crowd, 0, "j", &once);
+    assert_in_range(the_world.now - began, 0, 10);
     end(crowd);
 }
 
@@ -313,7 +317,7 @@ int main(void)
         cmocka_unit_test(one_attempt_follows_a_slow_name_that_has_moved),
         cmocka_unit_test(a_late_answer_ends_only_a_connection_that_it_contradicts),
         cmocka_unit_test(a_name_never_gets_the_address_of_another),
-        cmocka_unit_test(a_slow_sentinel_delays_only_itself),
+        cmocka_unit_test(a_sentinel_with_a_slow_name_delays_only_one_call),
         cmocka_unit_test(a_dead_master_with_a_slow_name_is_left),
         cmocka_unit_test(a_tie_ends_when_a_slow_alias_is_found),
         cmocka_unit_test(one_attempt_suffices_if_all_names_of_a_cluster_are_slow),

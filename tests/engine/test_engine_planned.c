@@ -1,57 +1,5 @@
-/* The pause during a planned failover. The first sentinel leads it, from host0 to host1. */
-#include "tests/engine/sentinels.h"
-
-#define PLANNED "master,failover_in_progress"
-#define SAYS_PLANNED "planned failover"
-
-enum { SETTLE = 10 * LATENCY, ANNOUNCED_AFTER = 1200 };
-
-static void leader_reports(const char *flags, const char *state)
-{
-    model_switches(sentinel(0)->model)->failover_flags = flags;
-    model_switches(sentinel(0)->model)->failover_state = state;
-}
-
-static void warn_with(const char *flags)
-{
-    leader_reports(flags, "wait_promotion");
-    model_publish(sentinel(0)->model, "+try-failover", "master led host0 6379");
-}
-
-static void promote(void)
-{
-    names(0, 1, 1);
-    leader_reports(PLANNED, "reconf_slaves");
-    model_publish(sentinel(0)->model, "+promoted-slave",
-                  "slave host1:6379 host1 6379 @ led host0 6379");
-}
-
-static int writes(struct world *world)
-{
-    return world_seen(world, DLOCKI_COMMAND_ASK) + world_seen(world, DLOCKI_COMMAND_SET) +
-           world_seen(world, DLOCKI_COMMAND_EXTEND) + world_seen(world, DLOCKI_COMMAND_RELEASE);
-}
-
-/* A program that has used the old master, and listens to all sentinels. */
-static struct crowd *begin_in_use(void)
-{
-    struct crowd *crowd = begin();
-    world_load_scripts(crowd->world);
-    works_again(crowd->factories[0], "j");
-    crowd_run(crowd, SETTLE);
-    return crowd;
-}
-
-/* How long does it take to get a free lock? */
-static int64_t acquire_ms(struct crowd *crowd)
-{
-    int64_t began = crowd->world->now;
-    struct call *call = crowd_take(crowd, 0, "free", &waits);
-    int64_t took = call->told_at - began;
-    crowd_release(call);
-    crowd_finish(crowd, call);
-    return took;
-}
+/* The pause during a planned failover. */
+#include "tests/engine/planned.h"
 
 static void extend_start(struct call *call, int64_t lease_ms)
 {
@@ -134,6 +82,31 @@ static void a_grant_in_the_pause_is_confirmed_by_the_new_master(void **state)
         assert_string_equal(world_holder(world, "k"), dlock_owner(&call->lock));
         crowd_close(crowd);
     }
+}
+
+/* The new master has served the same ticket, after another holder, and its message is lost. */
+static void a_hand_off_by_both_masters_has_the_fence_of_the_new_one(void **state)
+{
+    struct crowd *crowd = begin_in_use();
+    struct world *world = crowd->world;
+    dlock_info info;
+    (void)state;
+    ghost_hold(world, "k", 60000);
+    struct call *call = crowd_acquire(crowd, 0, "k", &waits);
+    crowd_run(crowd, 3 * SETTLE);
+
+    warn_with(PLANNED);
+    crowd_run(crowd, SETTLE);
+    ghost_release(world);
+    crowd_run(crowd, ANNOUNCED_AFTER);
+    ghost_run(world, "return redis.call('ZINCRBY', KEYS[3], 2, 'f')", "k", "", "");
+    promote();
+    crowd_finish(crowd, call);
+
+    assert_yes(call->answer, &call->lock);
+    assert_true(dlock_inspect(call->factory, "k", 0, &info, NULL));
+    assert_int_equal(dlock_fence(&call->lock), info.fence);
+    crowd_close(crowd);
 }
 
 static void an_extend_in_the_pause_is_repeated_on_the_new_master(void **state)
@@ -421,7 +394,7 @@ static void a_connection_that_an_announcement_has_closed_is_not_read(void **stat
     crowd_close(crowd);
 }
 
-/* A program that is in use has missed nothing, so it does not wait for that sentinel. */
+/* This lease would end in the wait for that sentinel. */
 static void a_sentinel_that_dies_holds_up_no_renewal(void **state)
 {
     static const dlock_options renewed = {.expiry_ms = 100, .auto_renew = true};
@@ -481,7 +454,7 @@ static void an_idle_program_asks_the_sentinels_that_it_has_not_heard(void **stat
         if (way != AFTER_PAUSE) {
             crowd_run(crowd, ANNOUNCED_AFTER);
             assert_int_equal(call->told, 0);
-            assert_true(way == LEADER_WAS_DOWN || writes(world) == before);
+            assert_int_equal(writes(world), before);
             promote();
         }
         crowd_finish(crowd, call);
@@ -501,7 +474,7 @@ static void a_sentinel_that_stays_away_delays_only_one_call(void **state)
         world_cut(crowd->world, ON_SENTINEL, NULL);
         for (int i = 0; i < 3; i++) {
             world_sleep(crowd->world, 10000);
-            assert_true(acquire_ms(crowd) < (silent && i == 0 ? DLOCKI_MINORITY_MS : 0) + SETTLE);
+            assert_true(acquire_ms(crowd) < (silent && i == 0 ? DLOCKI_AWAIT_MS : 0) + SETTLE);
             crowd_run(crowd, 2000);
         }
         crowd_close(crowd);
@@ -538,6 +511,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_is_written_until_the_new_master_is_announced),
         cmocka_unit_test(a_grant_in_the_pause_is_confirmed_by_the_new_master),
+        cmocka_unit_test(a_hand_off_by_both_masters_has_the_fence_of_the_new_one),
         cmocka_unit_test(an_extend_in_the_pause_is_repeated_on_the_new_master),
         cmocka_unit_test(an_adoption_in_the_pause_is_repeated),
         cmocka_unit_test(only_a_planned_failover_of_our_master_is_waited_for),

@@ -8,6 +8,7 @@
 #include <string.h>
 
 static atomic_int hangs;       /* lookups wait while this is set */
+static atomic_int takes_ms;    /* or for this long */
 static atomic_int lookups;
 static atomic_int unmasked;    /* lookups that a signal could have interrupted */
 static atomic_int started;     /* threads */
@@ -21,6 +22,7 @@ static int fake_getaddrinfo(const char *host, const char *service, const struct 
         (void)pthread_sigmask(SIG_BLOCK, NULL, &mask);
         unmasked += !sigismember(&mask, SIGTERM);
         lookups++;
+        (void)poll(NULL, 0, takes_ms);
         while (hangs) {
             (void)poll(NULL, 0, 1);
         }
@@ -47,7 +49,7 @@ static struct live *begin(void **state, const char *host)
 {
     struct live *live = live_of(state);
     char url[64];
-    hangs = lookups = unmasked = started = threadless = 0;
+    hangs = takes_ms = lookups = unmasked = started = threadless = 0;
     server_stop(&live->server);
     server_start(&live->server, true, NULL);
     (void)snprintf(url, sizeof url, "redis://%s:%d", host, live->server.port);
@@ -61,6 +63,32 @@ static void await_threads(int count)
     while (threads() > count) {
         pause_ms(1);
     }
+}
+
+/* A daemon may close its standard input, call dlock, and expect open() to return 0. */
+static void a_routine_lookup_leaves_a_closed_descriptor_free(void **state)
+{
+    struct live *live = begin(state, "db.test");
+    assert_true(dlock_acquire(live->factory, &lock, "k", NULL));
+    pause_ms(DLOCKI_LOOKUP_AGAIN_MS);
+
+    int input = dup(STDIN_FILENO);
+    int before = lookups;
+    takes_ms = DLOCKI_LOOKUP_END_MS / 5;
+    (void)close(STDIN_FILENO);
+    int64_t began = dlocki_now(NULL);
+    bool released = dlock_release(&lock);
+    bool has_waited_in_full = dlocki_now(NULL) - began >= DLOCKI_LOOKUP_END_MS;
+    while (lookups == before) {   /* the watchdog ends this wait */
+        pause_ms(1);
+    }
+    bool is_free = fcntl(STDIN_FILENO, F_GETFD) < 0;
+
+    live_reopen(live, live->server.url, patient_config());
+    (void)dup2(input, STDIN_FILENO);
+    (void)close(input);
+    assert_true(released);
+    assert_true(is_free || has_waited_in_full);
 }
 
 static void numeric_addresses_and_sockets_start_no_thread(void **state)
@@ -142,6 +170,7 @@ static void neither_parent_nor_child_waits_for_a_lookup_to_close(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        LIVE_CLOSED(a_routine_lookup_leaves_a_closed_descriptor_free),
         LIVE_CLOSED(numeric_addresses_and_sockets_start_no_thread),
         LIVE_CLOSED(without_a_thread_the_lookup_blocks),
         LIVE_CLOSED(a_loop_runs_during_a_lookup_which_leaves_no_thread),
