@@ -6,7 +6,10 @@
 #include <errno.h>
 #include <string.h>
 
-enum { PORT = 6379 };
+enum {
+    PORT = 6379,
+    FAR_US = 8000   /* what a sentinel in another zone may add to the latency */
+};
 
 static const char *const hosts[HOSTS] = {"host0", "host1", "host2"};
 
@@ -32,12 +35,29 @@ static void copy_join(struct copy *copy, int64_t at)
     copy->lacks_since = 0;
 }
 
-/* Until then it is no wonder if too few replicas know of a lock. */
+/* From when do that many replicas confirm writes? */
+static int64_t confirms_from(const struct fleet *fleet, int replicas)
+{
+    int64_t first = NEVER;
+    int64_t last = 0;
+    for (int i = 0; i < HOSTS; i++) {
+        int64_t ready_at = most(fleet->copies[i].joins_at, fleet->copies[i].lags_until);
+        if (i != fleet->master) {
+            first = least(first, ready_at);
+            last = most(last, ready_at);
+        }
+    }
+    return replicas == 1 ? first : last;
+}
+
+/* A replica is away until then. That hinders only the clients that cannot do without it. */
 static void hinder_vouched(struct world *world, int64_t until)
 {
     for (int i = 0; i < world->client_count; i++) {
-        if (world->clients[i].replicas > 0) {
-            hinder(world, i, 0, until);
+        struct client *client = &world->clients[i];
+        int64_t lacks_until = least(until, confirms_from(&world->fleet, client->replicas));
+        if (client->replicas > 0 && lacks_until > world->now) {
+            promise_lack(client, lacks_until);
         }
     }
 }
@@ -132,6 +152,9 @@ void fleet_replied(struct world *world, struct socket *socket, const struct requ
     }
     if (word_is(request, 1, "MASTER")) {
         socket->epoch = sentinel->master.epoch;
+        socket->warnings.is_half_asked = true;
+    } else if (word_is(request, 1, "+try-failover")) {
+        socket->warnings.is_half_asked = false;
     } else if (word_is(request, 1, "GET-MASTER-ADDR-BY-NAME")) {
         /* After an error or nil the client hangs up, and parses nothing that follows. */
         socket->discredited = socket->discredited || strncmp(reply, "*2", 2) != 0;
@@ -272,6 +295,7 @@ static void change_master(struct world *world)
         fleet->outvotes = false;
     }
     promise_hinder(world, known_at + SECOND);
+    hinder_vouched(world, fleet->old_until);
 }
 
 /* The old master hears that it is none. */
@@ -445,6 +469,9 @@ void fleet_begin(struct world *world)
     for (int i = 0; i < SENTINELS; i++) {
         struct sentinel *sentinel = &fleet->sentinels[i];
         server_begin(world, SENTINEL + i);
+        if (one_in(world, 3)) {
+            world->servers[SENTINEL + i].latency_us += pick(world, FAR_US);
+        }
         sentinel_name(&world->fleet, sentinel, 0);
         sentinel->learns_at = NEVER;
         sentinel->tells_at = NEVER;

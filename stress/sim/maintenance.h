@@ -60,6 +60,7 @@ struct warnings {
     size_t first_ends;   /* at this byte of the connection; 0 = there is none */
     size_t last_ends;
     int attempt;
+    bool is_half_asked;   /* the sentinel has given its flags, and awaits the subscription */
 };
 
 /* A CLUSTER FAILOVER. */
@@ -159,6 +160,9 @@ void judge_paused_loss(struct world *world, const struct hand *hand);
 /* The leader has begun a planned failover. */
 void promise_begin(struct world *world, int leader);
 
+/* The client opens a factory. */
+void promise_open(struct client *client);
+
 /* A replica is promoted that lacks what was written since then; NEVER: it lacks nothing. */
 void promise_promote(struct world *world, int64_t lacks_since);
 
@@ -172,6 +176,9 @@ void promise_withdraw(struct world *world);
 
 /* A failover keeps clients from asking until then. Within the conditions that is only a pause. */
 void promise_hinder(struct world *world, int64_t until);
+
+/* The client has too few replicas until then. Within the 2 s of a pause, that costs no lock. */
+void promise_lack(struct client *client, int64_t until);
 
 /* After each step of the world: do the conditions still hold? */
 void promise_watch(struct world *world);

@@ -1,11 +1,11 @@
 /* Decides for which clients a planned failover of a fleet must lose no lock. The conditions are:
  * - the client's user may run SENTINEL MASTER, and subscribe to "+try-failover";
- * - it was connected to the leader at the start, or has had the time and a reason to reconnect;
+ * - it listens to the leader, or could reach the leader for the last 5 s, or since its own start;
  * - no fault strikes the leader, or the client's connection to it;
  * - the promoted replica has all that was written until the warning reached the client;
  * - the leader announces the promotion within 2 s.
  * They do not depend on the channels that the client has subscribed to, or on the other clients.
- * They also hold for a client that stands still. */
+ * They also hold for a client that stands still, is idle, or starts during the failover. */
 #include "stress/sim/world.h"
 
 enum { ANNOUNCES_US = 1950000 };   /* clocks drift, and the announcement has to travel */
@@ -18,43 +18,50 @@ static bool leads_to_leader(const struct client *client, const struct socket *so
            socket->server == SENTINEL + client->world->maintenance.promise.leader;
 }
 
-/* A client reconnects to a sentinel only while it needs the master. */
-static bool had_to_reconnect(const struct client *client)
+/* Until when has a fault kept all clients from the leader? */
+static int64_t leader_absent_until(const struct world *world)
 {
-    const struct world *world = client->world;
-    int64_t since = world->now - RECONNECTS_US;
-    bool renews = false;
-    for (int i = 0; i < client->hand_count; i++) {
-        const struct hand *hand = &client->hands[i];
-        renews = renews || (hand->doing == HOLDING && hand->renews && hand->known_at < since &&
-                            lock_valid_until(hand) > world->now);
-    }
-    return renews && client->busy == 0 &&
-           client->hindered_until[SENTINEL + world->maintenance.promise.leader] < since;
+    int leader = world->maintenance.promise.leader;
+    const struct server *server = &world->servers[SENTINEL + leader];
+    return most(world->fleet.sentinels[leader].lies_until,
+                most(server->down_until, server->stopped_until));
 }
 
-/* A client is not subscribed while the sentinel has only a part of its question. */
+/* The network may split a question, and the warning is lost if it falls between the parts. */
 static bool reaches_leader(const struct client *client)
 {
     const struct world *world = client->world;
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
-        if (leads_to_leader(client, socket)) {
-            return socket->is_inbox && !socket->discredited &&
-                   socket->up.stream.to == socket->up.stream.from;
+        if (!leads_to_leader(client, socket)) {
+            continue;
+        }
+        if (socket->warnings.is_half_asked) {
+            return false;
+        }
+        if (socket->is_inbox && !socket->discredited && net_is_sound(socket)) {
+            return true;
         }
     }
-    return had_to_reconnect(client);
+
+    int64_t cut_off_until = client->hindered_until[SENTINEL + world->maintenance.promise.leader];
+    return most(cut_off_until, leader_absent_until(world)) <=
+           most(client->opened_at, world->now - RECONNECTS_US);
 }
 
+/* A connection that had visibly ended before the failover is no excuse. */
 static bool is_undisturbed(const struct client *client)
 {
     const struct world *world = client->world;
+    int64_t began_at = world->maintenance.promise.began_at;
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
-        if (leads_to_leader(client, socket) &&
-            (!net_is_sound(socket) || most(socket->up.held_until, socket->down.held_until) >
-                                          world->maintenance.promise.began_at)) {
+        if (!leads_to_leader(client, socket)) {
+            continue;
+        }
+
+        bool fails = !net_is_sound(socket) && socket->ends_at > began_at;
+        if (fails || most(socket->up.held_until, socket->down.held_until) > began_at) {
             return false;
         }
     }
@@ -64,9 +71,7 @@ static bool is_undisturbed(const struct client *client)
 static bool leader_has_failed(const struct world *world)
 {
     const struct promise *promise = &world->maintenance.promise;
-    const struct server *server = &world->servers[SENTINEL + promise->leader];
-    int64_t lies_until = world->fleet.sentinels[promise->leader].lies_until;
-    return most(lies_until, most(server->down_until, server->stopped_until)) > promise->began_at ||
+    return leader_absent_until(world) > promise->began_at ||
            (promise->announced_at == 0 && world->now > promise->began_at + ANNOUNCES_US);
 }
 
@@ -91,6 +96,7 @@ static void client_withdraw(struct client *client)
 
 void promise_withdraw(struct world *world)
 {
+    world->maintenance.promise.stands = false;
     for (int i = 0; i < world->client_count; i++) {
         client_withdraw(&world->clients[i]);
     }
@@ -106,17 +112,33 @@ void promise_watch(struct world *world)
     }
 }
 
+static void client_admit(struct client *client)
+{
+    struct world *world = client->world;
+    const struct promise *promise = &world->maintenance.promise;
+    int64_t travels_us = 4 * world->servers[SENTINEL + promise->leader].latency_us;
+    if (client->alive && !client->no_epoch && !client->no_warnings && reaches_leader(client)) {
+        tell(world, "client %d is within the conditions", client->number);
+        client->warned_at = promise->began_at + travels_us + UNREAD_US;
+    }
+}
+
+void promise_open(struct client *client)
+{
+    client->opened_at = client->world->now;
+    client->warned_at = 0;
+    if (client->world->maintenance.promise.stands) {
+        client_admit(client);
+    }
+}
+
 /* Renewed locks stay held for a while, so that the failover can cost them. */
 void promise_begin(struct world *world, int leader)
 {
-    int64_t travels_us = 4 * world->servers[SENTINEL + leader].latency_us;
     world->maintenance.promise = (struct promise){true, leader, world->now, 0};
     for (int i = 0; i < world->client_count; i++) {
         struct client *client = &world->clients[i];
-        if (client->alive && !client->no_epoch && !client->no_warnings && reaches_leader(client)) {
-            tell(world, "client %d is within the conditions", i);
-            client->warned_at = world->now + travels_us + UNREAD_US;
-        }
+        client_admit(client);
         for (int j = 0; j < client->hand_count; j++) {
             struct hand *hand = &client->hands[j];
             if (must_survive(hand)) {
@@ -166,16 +188,25 @@ void promise_end(struct world *world)
     }
 }
 
-/* A client that waits for replicas may find too few of them after any failover. */
 void promise_hinder(struct world *world, int64_t until)
 {
     for (int i = 0; i < world->client_count; i++) {
         struct client *client = &world->clients[i];
-        if (client->warned_at > 0 && client->replicas == 0) {
+        if (client->warned_at > 0) {
             pause_until(client, until);
         } else {
             hinder(world, i, 0, until);
         }
+    }
+}
+
+void promise_lack(struct client *client, int64_t until)
+{
+    struct world *world = client->world;
+    if (client->warned_at > 0 && until <= world->maintenance.promise.began_at + ANNOUNCES_US) {
+        pause_until(client, until);
+    } else {
+        hinder(world, client->number, 0, until);
     }
 }
 
