@@ -92,6 +92,7 @@ static void leader_warn(struct world *world)
     if (attempt->is_planned) {
         promise_begin(world, attempt->leader);
         straddle_warn(world, attempt->straddles);
+        straddle_start(world);
     }
 }
 

@@ -131,6 +131,9 @@ bool leader_warns(const struct world *world, int sentinel);
 struct client *straddle_begin(struct world *world);
 void straddle_warn(struct world *world, struct client *client);
 
+/* At the warning: lets a program start during the failover. */
+void straddle_start(struct world *world);
+
 /* --- swap.c */
 
 /* CLUSTER FAILOVER. False: this shard cannot begin one now. */

@@ -36,3 +36,20 @@ void straddle_warn(struct world *world, struct client *client)
         hinder(world, client->number, ALL, client->stopped_until);
     }
 }
+
+/* A program that uses no lock exits, and a new one starts, as cron jobs do. */
+void straddle_start(struct world *world)
+{
+    struct client *client = &world->clients[pick(world, world->client_count)];
+    for (int i = 0; i < client->hand_count; i++) {
+        if (client->hands[i].doing != IDLE) {
+            return;
+        }
+    }
+
+    if (client->alive && world->is_allowed[FAULT_KILL]) {
+        tell(world, "fault: client %d is replaced by a new program", client->number);
+        client_kill(client);
+        client->born_at = world->now + pick(world, SECOND / 2);
+    }
+}

@@ -202,18 +202,26 @@ static bool misses_a_loss_after_a_repair(struct world *world, bool excuse)
     return hand->forgotten;
 }
 
-/* Client 0 has asked all sentinels, and holds a lock. */
-static void plan_a_failover(struct world *world)
+/* Client 0 holds a lock. */
+static void begin_a_failover(struct world *world)
 {
-    for (int i = 0; i < SENTINELS; i++) {
-        converse(world, dial(world, HOSTS + i), question);
-    }
     world->clients[0].hands[0].doing = HOLDING;
     (void)leader_plan(world);
     world->now = world->maintenance.attempt.steps_at;
     leader_step(world);
     world->maintenance.attempt.stuck_until = 0;
     world->maintenance.attempt.aborts = false;
+}
+
+/* Client 0 has asked all sentinels, too. */
+static void plan_a_failover(struct world *world)
+{
+    for (int i = 0; i < SENTINELS; i++) {
+        struct socket *socket = dial(world, HOSTS + i);
+        converse(world, socket, question);
+        converse(world, socket, "*2\r\n$9\r\nSUBSCRIBE\r\n$13\r\n+try-failover\r\n");
+    }
+    begin_a_failover(world);
 }
 
 /* Takes the leader's steps up to the promotion, and lets this time pass. */
@@ -233,6 +241,37 @@ static bool lacks_the_channel(struct world *world, bool excuse)
     world->clients[0].no_warnings = excuse;
     plan_a_failover(world);
     return must_keep_its_lock(world, 0);
+}
+
+static void sentinels_were_down(struct world *world, int64_t ago_us)
+{
+    for (int i = 0; i < SENTINELS; i++) {
+        world->servers[SENTINEL + i].down_until = world->now - ago_us;
+    }
+}
+
+static bool has_not_reconnected(struct world *world, bool excuse)
+{
+    sentinels_were_down(world, excuse ? 4 * SECOND : 6 * SECOND);
+    begin_a_failover(world);
+    return must_keep_its_lock(world, 0);
+}
+
+static bool starts_in_a_failover(struct world *world, bool excuse)
+{
+    sentinels_were_down(world, SECOND);
+    begin_a_failover(world);
+    if (!excuse) {
+        promise_open(&world->clients[0]);
+    }
+    return must_keep_its_lock(world, 0);
+}
+
+static bool lacks_a_replica(struct world *world, bool excuse)
+{
+    world->clients[0].replicas = excuse ? 2 : 1;
+    fleet_lag(world, 1, world->now + SECOND);
+    return could_renew(world, world->now);
 }
 
 static bool is_cut_off_from_a_sentinel(struct world *world, bool excuse)
@@ -344,6 +383,9 @@ static const struct trial fleet_trials[] = {
     {misses_a_loss, "another fault than the failover may have ended its lock"},
     {misses_a_loss_after_a_repair, "a fault hit its lock before, and the replica may show that"},
     {lacks_the_channel, "it may not subscribe to the warning of a planned failover"},
+    {has_not_reconnected, "the leader that it is not connected to was down within the last 5 s"},
+    {starts_in_a_failover, "it was already running when the leader was down"},
+    {lacks_a_replica, "it needs the replica that lags"},
     {is_cut_off_from_a_sentinel, "the sentinel that it cannot reach leads the planned failover"},
     {has_a_lagging_replica, "the promoted replica lacks a write from before the warning"},
     {waits_for_the_announcement, "a planned failover is not announced within 2 s"},
