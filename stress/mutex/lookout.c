@@ -47,8 +47,7 @@ static const char beat_script[] = "local old = redis.call('GET', KEYS[1]) "
 struct sighting {
     struct change change;
     struct fault_note note;
-    int64_t promoted_at;   /* of a planned Sentinel failover; else 0   */
-    bool agreed;           /* all sentinels have named the new master  */
+    bool is_spreading;   /* a planned failover whose new master not all sentinels have named */
 };
 
 /* In memory that the parent shares. It reads the sightings after the process has ended. */
@@ -192,9 +191,10 @@ static struct sighting judge_failover(struct post *post, int64_t kept)
     }
     if (warned) {
         enum plan plan = news.warning.may_be_missed ? PLAN_UNWARNED : PLAN_KEPT;
+        plan = plan_reached(plan, news.warning.reached_us);
         seen.note.plan = kept < news.warning.at ? PLAN_LAGGED : plan;   /* prolong() times it */
         seen.note.from = news.warning.at;
-        seen.promoted_at = news.named_at;
+        seen.is_spreading = true;
         return seen;
     }
     if (post->handed_over && (post->orders >= 0 || kept >= post->beat_at)) {
@@ -263,9 +263,9 @@ static void prolong(struct post *post)
         post->open = NULL;
     }
     (void)pthread_mutex_lock(&sightings_mutex);
-    if (open->promoted_at != 0 && !open->agreed) {
+    if (open->is_spreading) {
         open->note.plan = plan_timed(open->note.plan, took_us);
-        open->agreed = news.agreed;
+        open->is_spreading = !news.agreed;
     }
     int64_t to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
     open->note.to = to > open->note.to ? to : open->note.to;
@@ -511,7 +511,7 @@ static bool observe(struct lookout *lookout)
     for (int i = 0; i < KEYS_MAX; i++) {
         posts[i] = (struct post){.lookout = lookout, .nth = i};
     }
-    bool good = sentinels_listen(&sentinels, lookout->url, &work->witness->no_kills_until) &&
+    bool good = sentinels_listen(&sentinels, lookout->url) &&
                 bystanders_watch(lookout->url, record_bystander);
     while (good && sentinels_news(&sentinels).tried < sentinels.setup.sentinels) {
         rest_ms(TICK_MS);
@@ -579,22 +579,6 @@ struct lookout *lookout_open(const struct work *work, bool flushes, bool (*is_in
     return lookout;
 }
 
-/* The test's own failovers wait until every process is connected. The user's cannot. */
-static void excuse_keys_at_risk(const struct work *work, struct sighting *seen)
-{
-    uint64_t keys = 0;
-    if (seen->note.plan != PLAN_KEPT || seen->promoted_at == 0) {
-        return;
-    }
-    for (int i = 0; i < work->processes; i++) {
-        keys |= plan_keys_at_risk(&work->witness->tapes[i], seen->note.from, seen->promoted_at);
-    }
-    if (keys != 0) {
-        seen->note.plan = PLAN_UNWARNED;
-        seen->note.spared = ~keys;
-    }
-}
-
 static int compare_sightings(const void *left, const void *right)
 {
     const struct sighting *a = left;
@@ -626,7 +610,6 @@ void lookout_close(struct lookout *lookout, struct fault_tape *tape, struct sigh
     for (int i = 0; i < lookout->count; i++) {
         struct sighting *seen = &lookout->sightings[i];
         seen->note.change = i + 1;
-        excuse_keys_at_risk(lookout->work, seen);
         sightings->changes[i] = seen->change;
         sightings->several_masters =
             sightings->several_masters || seen->change.kind == CHANGE_FAILOVER;

@@ -1,7 +1,6 @@
 #include "stress/mutex/maintenance.h"
 
 #include "stress/mutex/plan.h"
-#include "stress/shared/servers/proxy.h"
 #include "tests/servers/servers.h"
 
 enum {
@@ -85,6 +84,7 @@ static void plan_for_cluster(struct maintenance *maintenance, bool rolling)
 static void time_failover(struct maintenance *maintenance)
 {
     struct fault_note *note = &maintenance->failover;
+    note->plan = plan_reached(note->plan, proxy_far_wait_us(maintenance->proxy));
     note->plan = plan_timed(note->plan, now_us() - note->from);
 }
 
@@ -100,6 +100,7 @@ static void note_failover(struct maintenance *maintenance)
         maintenance->failover.to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
         fault_tape_append(maintenance->options->tape, &maintenance->failover);
         maintenance->failover.from = 0;
+        proxy_set_far(maintenance->proxy, 0);
     }
 }
 
@@ -211,6 +212,7 @@ static bool order_sentinel(struct maintenance *maintenance)
     bool warned = member_ask(fleet, leader, text, sizeof text, "PING");
     maintenance->warned_offset =
         warned ? replication_number(fleet, maintenance->master, "\nmaster_repl_offset:") : -1;
+    proxy_set_far(maintenance->proxy, leader->port);
     return true;
 }
 
@@ -401,9 +403,7 @@ int64_t maintenance_rest_us(const struct maintenance *maintenance)
     return (is_timed ? WATCH_MS : STEP_MS) * INT64_C(1000);
 }
 
-bool maintenance_forbids_kills(const struct maintenance *maintenance)
+bool maintenance_wants_starts(const struct maintenance *maintenance)
 {
-    const struct work *work = maintenance->options->work;
-    return (maintenance->options->fleet != NULL && maintenance->stage >= STAGE_PREPARING) ||
-           (work != NULL && now_us() < atomic_load(&work->witness->no_kills_until));
+    return maintenance->options->fleet != NULL && maintenance->stage == STAGE_PROMOTING;
 }

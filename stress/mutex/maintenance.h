@@ -7,6 +7,7 @@
 #define MAINTENANCE_H
 
 #include "stress/mutex/nemesis.h"
+#include "stress/shared/servers/proxy.h"
 
 enum { MAINTENANCE_TASKS_MAX = 16 };
 
@@ -22,6 +23,7 @@ enum maintenance_stage {
 struct maintenance {
     /* set by the caller */
     const struct nemesis_options *options;
+    struct proxy *proxy;         /* it need not be open                                       */
     uint64_t dice;
     int master;                  /* with Sentinel; a planned failover updates it              */
 
@@ -51,8 +53,8 @@ bool maintenance_step(struct maintenance *maintenance, bool hurry);
 /* The microseconds until the next step is due. */
 int64_t maintenance_rest_us(const struct maintenance *maintenance);
 
-/* A process that starts during a Sentinel failover is only likely to be warned. So no process may
- * be killed and replaced while this is true. */
-bool maintenance_forbids_kills(const struct maintenance *maintenance);
+/* A sentinel has announced a failover, but not yet the new master. A process that starts now has
+ * missed the warning, and only that sentinel knows of the failover. */
+bool maintenance_wants_starts(const struct maintenance *maintenance);
 
 #endif /* MAINTENANCE_H */

@@ -10,7 +10,6 @@
 enum {
     LOOK_MS = 50,
     RECONNECT_MS = 6000,   /* dlock needs up to this long to reconnect to a restarted sentinel */
-    NO_KILLS_MS = 5000,    /* by then the sentinels agree on the new master                    */
     WHY_MAX = 256
 };
 
@@ -78,6 +77,21 @@ static void subscribe(struct ear *ear, bool first)
     }
 }
 
+/* How long a process that starts now waits for this sentinel. */
+static int64_t time_first_reply(const struct listener *listener)
+{
+    const struct sentinels *all = listener->all;
+    int64_t began = now_us();
+    redisContext *link =
+        link_open_sentinel(all->url, (int)(listener - all->listeners), MASTERS_ASK_MS);
+    redisReply *reply = guest_ask(&link, "SENTINEL MASTER %s", all->setup.master);
+    int64_t took_us = reply != NULL ? now_us() - began : INT64_MAX;
+
+    freeReplyObject(reply);
+    guest_drop(&link);
+    return took_us;
+}
+
 /* The message is "master NAME HOST PORT". A sentinel has sent all its warnings before it replies to
  * a further command, so the time is read after that reply. */
 static void hear(struct ear *ear, const redisReply *message)
@@ -90,9 +104,13 @@ static void hear(struct ear *ear, const redisReply *message)
     }
     int64_t now = now_us();
     bool just_back = ear->back_at != 0 && now - ear->back_at < RECONNECT_MS * INT64_C(1000);
-    atomic_store(all->no_kills_until, now + NO_KILLS_MS * INT64_C(1000));
     (void)pthread_mutex_lock(&all->mutex);
-    all->news.warning = (struct warning){now, just_back};
+    all->news.warning = (struct warning){now, just_back, INT64_MAX};
+    (void)pthread_mutex_unlock(&all->mutex);
+
+    int64_t reached_us = time_first_reply(ear->listener);   /* the failover may end meanwhile */
+    (void)pthread_mutex_lock(&all->mutex);
+    all->news.warning.reached_us = reached_us;
     (void)pthread_mutex_unlock(&all->mutex);
 }
 
@@ -125,7 +143,6 @@ void sentinels_note_master(struct sentinels *sentinels, int nth, const char *mas
         bool switched = listener->master[0] != '\0' && strcmp(master, listener->master) != 0;
         if (news->master[0] == '\0' || (switched && strcmp(master, news->master) != 0)) {
             (void)snprintf(news->master, sizeof news->master, "%s", master);
-            news->named_at = now;
         }
         news->spread_at = switched ? now : news->spread_at;
         (void)snprintf(listener->master, sizeof listener->master, "%s", master);
@@ -160,11 +177,10 @@ static void *listen_to_sentinel(void *listener)
     return NULL;
 }
 
-bool sentinels_listen(struct sentinels *sentinels, const char *url, _Atomic int64_t *no_kills_until)
+bool sentinels_listen(struct sentinels *sentinels, const char *url)
 {
     sentinels->url = url;
     sentinels->setup = link_setup_of(url, 0);
-    sentinels->no_kills_until = no_kills_until;
     bool good = pthread_mutex_init(&sentinels->mutex, NULL) == 0;
     for (int i = 0; good && i < sentinels->setup.sentinels && i < MASTERS_KNOWN_MAX; i++) {
         pthread_t thread;

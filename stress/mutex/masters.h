@@ -5,7 +5,6 @@
 #include "stress/shared/servers/link.h"
 
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdint.h>
 
 enum { MASTERS_ASK_MS = 2000, MASTERS_KNOWN_MAX = 64 };
@@ -14,12 +13,12 @@ enum { MASTERS_ASK_MS = 2000, MASTERS_KNOWN_MAX = 64 };
 struct warning {
     int64_t at;          /* when a sentinel announced a planned failover; 0 = none did */
     bool may_be_missed;  /* that sentinel had just come back                           */
+    int64_t reached_us;  /* how long it then took to reply on a new connection         */
 };
 
 struct news {
     char master[LINK_ADDRESS_MAX];   /* the latest that a sentinel has switched to; "" = none */
-    int64_t named_at;                /* when the first sentinel switched to it                */
-    int64_t spread_at;               /* when the latest sentinel did                          */
+    int64_t spread_at;               /* when the latest sentinel switched to it               */
     struct warning warning;          /* the latest                                            */
     bool agreed;                     /* each sentinel that replies names this master          */
     bool refused;                    /* a sentinel does not let us hear its warnings          */
@@ -29,7 +28,6 @@ struct news {
 struct sentinels {
     const char *url;
     struct link_setup setup;
-    _Atomic int64_t *no_kills_until;
     pthread_mutex_t mutex;
     struct news news;
     struct listener {
@@ -39,10 +37,9 @@ struct sentinels {
     } listeners[MASTERS_KNOWN_MAX];
 };
 
-/* Starts a thread for each sentinel of the URL, which runs until the process ends. After a warning,
- * it sets *no_kills_until. False: a thread could not be started. */
-bool sentinels_listen(struct sentinels *sentinels, const char *url,
-                      _Atomic int64_t *no_kills_until);
+/* Starts a thread for each sentinel of the URL, which runs until the process ends. False: a thread
+ * could not be started. */
+bool sentinels_listen(struct sentinels *sentinels, const char *url);
 
 /* The nth sentinel names this master; NULL: it does not reply. */
 void sentinels_note_master(struct sentinels *sentinels, int nth, const char *master, int64_t now);

@@ -59,6 +59,7 @@ enum {
     FLEET_LEAST_MS = 5000,    /* so soon nobody says that there will be a new one         */
     FLEET_MOST_MS = 20000,    /* mostly all is well again by then                         */
     FLEET_GIVEN_UP_MS = 90000,
+    START_ONE_IN = 3,         /* of the steps of a planned Sentinel failover              */
     NODES_STEP_MS = 50,
     LOSS_WEIGHT = 3,          /* a lost reply blocks no key, but a delayed grant does     */
     MOVE_WEIGHT = 6,          /* the other faults of a cluster take much longer           */
@@ -440,8 +441,7 @@ static void stop_ends(struct nemesis *nemesis, struct lane *lane)
 static bool kill_begins(struct nemesis *nemesis, struct lane *lane)
 {
     bool holder = lane->wanted == FAULT_KILL_HOLDER;
-    if (maintenance_forbids_kills(&nemesis->maintenance) ||
-        !seize_one(nemesis, lane, holder ? HOLDING : WAITING)) {
+    if (!seize_one(nemesis, lane, holder ? HOLDING : WAITING)) {
         return false;
     }
     bool later = !holder && nemesis->turns[lane->wanted] % 2 == 1;
@@ -907,10 +907,25 @@ static bool maintenance_begins(struct nemesis *nemesis, struct lane *lane)
     return true;
 }
 
+/* Kills a waiter out of turn, so that a new process starts in the middle of the failover. */
+static void provoke_start(struct nemesis *nemesis)
+{
+    struct lane *lane = &nemesis->lanes[LANE_KILLS];
+    bool may_kill = nemesis->options.faults[FAULT_KILL_WAITER] && !nemesis->calm && !lane->active;
+    if (may_kill && draw(&lane->dice, START_ONE_IN) == 0) {
+        lane->wanted = FAULT_KILL_WAITER;
+        lane->aim_until = 0;
+        (void)kill_begins(nemesis, lane);
+    }
+}
+
 static void maintenance_ends(struct nemesis *nemesis, struct lane *lane)
 {
     if (!maintenance_step(&nemesis->maintenance, nemesis->calm)) {
         give_up(nemesis, "%s: the servers do not recover", kinds[lane->wanted].name);
+    }
+    if (maintenance_wants_starts(&nemesis->maintenance)) {
+        provoke_start(nemesis);
     }
     lane->until = now_us() + maintenance_rest_us(&nemesis->maintenance);
     if (nemesis->maintenance.stage == STAGE_NONE) {
@@ -1145,6 +1160,17 @@ void nemesis_calm(struct nemesis *nemesis)
 
 /* --------------------------------------------------------------------------------------- life */
 
+/* Besides its own faults, the proxy delays the leading sentinel for processes that start. */
+static bool needs_proxy(const struct nemesis *nemesis)
+{
+    const bool *faults = nemesis->options.faults;
+    bool has_leader =
+        nemesis->options.fleet != NULL && (faults[FAULT_FAILOVER] || faults[FAULT_ROLLING_RESTART]);
+    bool has_starts = total_weight(nemesis, LANE_KILLS) > 0;
+    return (has_leader && has_starts) ||
+           total_weight(nemesis, LANE_PROXY) + total_weight(nemesis, LANE_REPLIES) > 0;
+}
+
 struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, size_t room)
 {
     struct nemesis *nemesis = calloc(1, sizeof *nemesis);
@@ -1161,10 +1187,9 @@ struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, s
     nemesis->link_dice = options->seed;
     nemesis->strike =
         (struct strike){.nodes = options->nodes, .work = options->work, .dice = ~options->seed};
-    nemesis->maintenance =
-        (struct maintenance){.options = &nemesis->options, .dice = options->seed + LANES};
-    bool proxied = total_weight(nemesis, LANE_PROXY) + total_weight(nemesis, LANE_REPLIES) > 0;
-    if (proxied && !proxy_open(&nemesis->proxy, options->url)) {
+    nemesis->maintenance = (struct maintenance){
+        .options = &nemesis->options, .proxy = &nemesis->proxy, .dice = options->seed + LANES};
+    if (needs_proxy(nemesis) && !proxy_open(&nemesis->proxy, options->url)) {
         snprintf(why, room, "%s", nemesis->proxy.why);
         nemesis_close(nemesis);
         return NULL;

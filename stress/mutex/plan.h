@@ -7,6 +7,7 @@
 
 enum {
     PLAN_PAUSE_MS = 2000,   /* dlock waits at most this long for the promotion               */
+    PLAN_AWAITED_MS = 200,  /* and this long for the first reply of a sentinel               */
     PLAN_TOLD_MS = 500      /* after the sentinels agree, every process knows the new master */
 };
 
@@ -18,11 +19,12 @@ static inline enum plan plan_timed(enum plan plan, int64_t took_us)
     return took_us >= PLAN_PAUSE_MS * INT64_C(1000) ? PLAN_SLOW : plan;
 }
 
-/* A process that is connecting between the warning and the promotion may miss the warning, and
- * write to the old master. Returns the keys that it used meanwhile: bit k for key k.
- *
- * The process itself need not be the one that suffers. For example, its release on the old master
- * hands the lock to a waiter there. */
-uint64_t plan_keys_at_risk(const struct tape *tape, int64_t warned_at, int64_t promoted_at);
+/* `took_us` is the longest time from connecting to the leading sentinel until its first reply.
+ * dlock starts its clock before it connects, so half of its wait is kept as a margin. */
+static inline enum plan plan_reached(enum plan plan, int64_t took_us)
+{
+    bool is_late = took_us >= PLAN_AWAITED_MS * INT64_C(1000) / 2;
+    return is_late && plan == PLAN_KEPT ? PLAN_UNWARNED : plan;
+}
 
 #endif /* PLAN_H */

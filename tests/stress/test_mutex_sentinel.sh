@@ -41,6 +41,16 @@ check 'a rolling restart: with a failover' json failover '[1-9][0-9]*'
 check 'a rolling restart: the report names it' says ' rolling-restart'
 leaves_nothing 'a rolling restart'
 
+# Each killed waiter is replaced by a process that has missed the warning of the leading sentinel.
+for seconds in 8 40; do
+    run 200 "$mutex" --sentinel --seconds $seconds --hold-us 10000 --faults failover,kill-waiter \
+        --json "$work/json"
+    is "$status" 0 && json failover 0 || break
+done
+check 'starts in a failover: status 0' is "$status" 0
+check 'starts in a failover: there was one' json failover '[1-9][0-9]*'
+leaves_nothing 'starts in a failover'
+
 run 120 "$mutex" --sentinel --replicas 2 --seconds 20 --faults kill-master --json "$work/json"
 check 'all replicas know: status 0' is "$status" 0
 check 'all replicas know: masters died' json kill-master '[1-9][0-9]*'

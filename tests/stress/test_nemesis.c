@@ -1657,6 +1657,47 @@ static void a_stall_is_explained_by_the_state_of_the_fleet(void **state)
     assert_non_null(strstr(stall.worst, "named a replica as the master"));
 }
 
+static redisContext *join_port_by_proxy(int port)
+{
+    redisContext *link = redisConnect("127.0.0.1", port);
+    assert_true(detour_give(proxy.door, link->fd));
+    return link;
+}
+
+/* The proxy has timed a reply before it reads the next request. */
+static void ping_twice(redisContext *link)
+{
+    char text[64];
+    ask(link, text, "PING");
+    ask(link, text, "PING");
+    assert_string_equal(text, "PONG");
+    redisFree(link);
+}
+
+static void only_the_far_sentinel_is_delayed_and_timed(void **state)
+{
+    enum { FROZEN_US = 200000 };
+    const struct member *far = &world.fleet.members[FLEET_SERVERS];
+    const struct member *near = far + 1;
+    (void)state;
+    open_fleet(&world.fleet);
+    proxy_set_far(&proxy, far->port);
+
+    ping_twice(join_port_by_proxy(near->port));
+    assert_int_equal(proxy_far_wait_us(&proxy), 0);
+
+    ping_twice(join_port_by_proxy(far->port));
+    assert_true(proxy_far_wait_us(&proxy) >= PROXY_FAR_MS * INT64_C(1000));
+
+    /* A stall of the proxy itself counts too. */
+    kill(proxy.pid, SIGSTOP);
+    redisContext *link = join_port_by_proxy(far->port);
+    usleep(FROZEN_US);
+    kill(proxy.pid, SIGCONT);
+    ping_twice(link);
+    assert_true(proxy_far_wait_us(&proxy) >= FROZEN_US);
+}
+
 static void a_fleet_is_struck_and_recovers(void **state)
 {
     struct fleet *fleet = &world.fleet;
@@ -1714,6 +1755,7 @@ int main(void)
         WITH_PROXY(a_quorum_loses_a_grant_only_with_a_majority),
         WITH_PROXY(the_proxy_reads_tls_and_checks_the_server),
         WITH_PROXY(what_a_sentinel_sends_is_spared),
+        WITH_PROXY(only_the_far_sentinel_is_delayed_and_timed),
         WITH_PROXY(a_dead_server_still_refuses_connections),
         WITH_PROXY(a_held_grant_outlasts_other_orders),
         WITH_PROXY(what_nobody_reads_is_not_kept_in_the_proxy),

@@ -57,69 +57,12 @@ static void test_a_sentinel_that_is_down_does_not_make_a_failover_slow(void **st
     assert_int_equal(plan_at(MS(3000)), PLAN_KEPT);
 }
 
-static void use_key(int key, int64_t asked, int64_t left)
-{
-    enter(0, key, asked, left - 20, left + EXPIRY, 1);
-    leave(0, key, left - 10, left, DLOCK_OK);
-}
-
-/* The failover is announced at 1 s, and the promotion is reported at 2 s. */
-static uint64_t keys_at_risk(void)
-{
-    return plan_keys_at_risk(&paper.tapes[0], MS(1000), MS(2000));
-}
-
-static void test_a_connected_process_puts_no_key_at_risk(void **state)
+static void test_a_far_leader_is_an_excuse_only_if_it_replies_late(void **state)
 {
     (void)state;
-    clear(1, KEYS);
-    use_key(0, MS(1), MS(2));
-    use_key(1, MS(1500), MS(2100));
-    write_note(0, NOTE_DIED, -1, MS(2200));
-    use_key(2, MS(2300), MS(2400));
-    assert_int_equal(keys_at_risk(), 0);
-}
-
-static void test_a_connecting_process_risks_only_the_keys_that_it_used_meanwhile(void **state)
-{
-    (void)state;
-    clear(1, KEYS);
-    use_key(0, MS(1), MS(2));
-    write_note(0, NOTE_DIED, -1, MS(900));
-    use_key(0, MS(910), MS(950));
-    use_key(1, MS(960), MS(1500));
-    use_key(2, MS(1600), MS(2050));
-    use_key(3, MS(2060), MS(2070));
-    assert_int_equal(keys_at_risk(), 1 << 1 | 1 << 2);
-}
-
-static void test_a_process_that_connects_late_can_miss_the_promotion_too(void **state)
-{
-    (void)state;
-    clear(1, KEYS);
-    write_note(0, NOTE_DIED, -1, MS(1900));
-    use_key(0, MS(1910), MS(2200));
-    use_key(1, MS(2210), MS(2220));
-    use_key(2, MS(2400), MS(2410));
-    assert_int_equal(keys_at_risk(), 1 << 0 | 1 << 1);
-}
-
-static void test_a_renewed_lock_must_not_expire_if_its_key_was_not_at_risk(void **state)
-{
-    (void)state;
-    for (uint64_t spared = 0; spared < 2; spared++) {
-        clear(1, 2);
-        paper.history.expiry_ms = 4000;
-        paper.history.ended = MS(9000);
-        enter(0, 0, 10, 20, MS(4000), 1);
-        paper.notes[0][0].code = MANNER_RENEW;
-        write_note(0, NOTE_STALE, 0, MS(4001));
-        leave(0, 0, MS(4002), MS(4003), DLOCK_LOST);
-        struct fault_note *note = write_fault(FAULT_FAILOVER, -1, MS(1000), MS(3000));
-        note->plan = PLAN_UNWARNED;
-        note->spared = spared;
-        assert_bad(FINDING_EXPIRED, spared);
-    }
+    assert_int_equal(plan_reached(PLAN_KEPT, MS(99)), PLAN_KEPT);
+    assert_int_equal(plan_reached(PLAN_KEPT, MS(100)), PLAN_UNWARNED);
+    assert_int_equal(plan_reached(PLAN_LAGGED, MS(100)), PLAN_LAGGED);
 }
 
 int main(void)
@@ -128,10 +71,7 @@ int main(void)
         cmocka_unit_test(test_a_failover_that_all_sentinels_learn_in_time_keeps_its_promise),
         cmocka_unit_test(test_a_failover_is_slow_if_the_leader_does_not_tell_the_others),
         cmocka_unit_test(test_a_sentinel_that_is_down_does_not_make_a_failover_slow),
-        cmocka_unit_test(test_a_connected_process_puts_no_key_at_risk),
-        cmocka_unit_test(test_a_connecting_process_risks_only_the_keys_that_it_used_meanwhile),
-        cmocka_unit_test(test_a_process_that_connects_late_can_miss_the_promotion_too),
-        cmocka_unit_test(test_a_renewed_lock_must_not_expire_if_its_key_was_not_at_risk),
+        cmocka_unit_test(test_a_far_leader_is_an_excuse_only_if_it_replies_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

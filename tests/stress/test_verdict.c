@@ -161,18 +161,6 @@ static void test_a_change_excuses_nothing_on_another_master(void **state)
     assert_bad(FINDING_OVERLAP, 1);
 }
 
-static void test_a_connecting_process_excuses_only_its_keys(void **state)
-{
-    (void)state;
-    struct fault_note *note = overlap_after(CHANGE_PLANNED, FAULT_FAILOVER);
-    note->plan = PLAN_UNWARNED;
-    note->spared = ~UINT64_C(2);
-    assert_bad(FINDING_OVERLAP, 1);
-    assert_written(verdict_print,
-                   "may have missed the sentinel's announcement\n"
-                   "    only the keys that this process used can be excused: 1 of 2\n");
-}
-
 static void assert_not_written(void (*writes)(FILE *out, const struct verdict *verdict),
                                const char *words)
 {
@@ -479,7 +467,6 @@ int main(void)
         cmocka_unit_test(test_a_change_is_named_with_the_findings_that_it_explains),
         cmocka_unit_test(test_a_change_that_dlock_must_survive_excuses_nothing),
         cmocka_unit_test(test_a_change_excuses_nothing_on_another_master),
-        cmocka_unit_test(test_a_connecting_process_excuses_only_its_keys),
         cmocka_unit_test(test_a_planned_failover_warns_of_leases_that_are_shorter_than_its_pause),
         cmocka_unit_test(test_a_long_time_without_acquisitions_is_reported),
         cmocka_unit_test(test_a_stall_at_either_end_of_the_run_is_reported),

@@ -114,8 +114,7 @@ enum fault {
     X(LAGGED, "lagged", "planned, but replication may have lagged behind the warning") \
     X(SLOW, "slow", "planned, but the sentinels took 2 s or more to agree on the new master") \
     X(UNWARNED, "unwarned", \
-      "planned, but a process was still connecting and may have missed the sentinel's " \
-      "announcement")
+      "planned, but the leading sentinel had just restarted, or took 100 ms or more to reply")
 
 #define PLAN(name, text, means) PLAN_##name,
 enum plan { PLANS(PLAN) PLAN_COUNT };

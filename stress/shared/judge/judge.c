@@ -381,8 +381,7 @@ static bool expired_in_maintenance(const struct history *history, const struct h
         const struct fault_note *note = &history->faults->notes[i];
         if (note->from <= hold->until && note->to >= hold->until - history->expiry_ms * 1000 &&
             (note->process == -1 || note->process == hold->process)) {
-            bool spared = note->plan == PLAN_UNWARNED && (note->spared >> hold->key & 1) != 0;
-            if (note->fault != FAULT_ROLLING_RESTART && note->plan != PLAN_KEPT && !spared) {
+            if (note->fault != FAULT_ROLLING_RESTART && note->plan != PLAN_KEPT) {
                 return false;
             }
             maintained = true;

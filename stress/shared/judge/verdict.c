@@ -372,22 +372,6 @@ static const char *why_it_excuses_nothing(const struct judged_change *judged)
     }
 }
 
-/* Appends a remark if a process that was connecting has used only some of the keys. */
-static void name_keys_at_risk(const struct verdict *verdict, const struct fault_note *note,
-                              char text[VERDICT_LINE_MAX])
-{
-    size_t length = strlen(text);
-    int count = 0;
-    for (int key = 0; note->plan == PLAN_UNWARNED && key < verdict->keys; key++) {
-        count += (note->spared >> key & 1) == 0;
-    }
-    if (count > 0 && count < verdict->keys) {
-        snprintf(text + length, VERDICT_LINE_MAX - length,
-                 "; only the keys that this process used can be excused: %d of %d", count,
-                 verdict->keys);
-    }
-}
-
 /* Appends a remark that explains releases that return LOST in a healthy planned failover. */
 static void name_short_leases(const struct verdict *verdict, char text[VERDICT_LINE_MAX])
 {
@@ -411,7 +395,6 @@ void verdict_weigh_change(const struct verdict *verdict, int index, char text[VE
     if (judged->excuses) {
         snprintf(text, VERDICT_LINE_MAX, "excuses %" PRIu64 " finding%s: %s%s", count,
                  count == 1 ? "" : "s", planned ? "the failover was " : "", why_it_excuses(judged));
-        name_keys_at_risk(verdict, &judged->note, text);
     } else {
         snprintf(text, VERDICT_LINE_MAX, "excuses nothing: %s", why_it_excuses_nothing(judged));
         if (planned) {

@@ -1,5 +1,6 @@
 #define _GNU_SOURCE   /* dup3 */
 #include "stress/shared/servers/detour.h"
+#include "tests/servers/relay.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,18 +15,18 @@ enum { CLIENT, SERVER, SOCKETS };
 
 static int used_door = -1;
 
-/* A message of one byte that carries the two sockets. */
+/* A message that carries the two sockets. */
 struct parcel {
     struct msghdr message;
     struct iovec text;
-    char byte;
+    int64_t sent_at;
     _Alignas(struct cmsghdr) char control[CMSG_SPACE(SOCKETS * sizeof(int))];
 };
 
 static struct cmsghdr *parcel_prepare(struct parcel *parcel)
 {
     memset(parcel, 0, sizeof *parcel);
-    parcel->text = (struct iovec){&parcel->byte, 1};
+    parcel->text = (struct iovec){&parcel->sent_at, sizeof parcel->sent_at};
     parcel->message = (struct msghdr){.msg_iov = &parcel->text,
                                       .msg_iovlen = 1,
                                       .msg_control = parcel->control,
@@ -41,7 +42,8 @@ static bool parcel_send(int door, const int sockets[SOCKETS])
     header->cmsg_type = SCM_RIGHTS;
     header->cmsg_len = CMSG_LEN(SOCKETS * sizeof(int));
     memcpy(CMSG_DATA(header), sockets, SOCKETS * sizeof(int));
-    return TEMP_FAILURE_RETRY(sendmsg(door, &parcel.message, MSG_NOSIGNAL)) == 1;
+    parcel.sent_at = relay_clock_us();
+    return TEMP_FAILURE_RETRY(sendmsg(door, &parcel.message, MSG_NOSIGNAL)) > 0;
 }
 
 bool detour_give(int door, int fd)
@@ -60,12 +62,12 @@ bool detour_give(int door, int fd)
     return given;
 }
 
-bool detour_take(int door, int *client, int *server)
+bool detour_take(int door, int *client, int *server, int64_t *given_at)
 {
     struct parcel parcel;
     int sockets[SOCKETS] = {-1, -1};
     const struct cmsghdr *header = parcel_prepare(&parcel);
-    if (recvmsg(door, &parcel.message, MSG_DONTWAIT) != 1) {
+    if (recvmsg(door, &parcel.message, MSG_DONTWAIT) <= 0) {
         return false;
     }
     if (header->cmsg_len > CMSG_LEN(0)) {   /* a process with too many files gets fewer sockets */
@@ -73,6 +75,7 @@ bool detour_take(int door, int *client, int *server)
     }
     *client = sockets[CLIENT];
     *server = sockets[SERVER];
+    *given_at = parcel.sent_at;
     return true;
 }
 

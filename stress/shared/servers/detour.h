@@ -8,6 +8,7 @@
 #define DETOUR_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/socket.h>
 
 /* From now on, detour_connect uses this `door` of a proxy. -1 ends that. */
@@ -19,7 +20,8 @@ int detour_connect(int fd, const struct sockaddr *address, socklen_t length);
 /* Gives the connection `fd` to the proxy. The same number then leads to the proxy. False: errno. */
 bool detour_give(int door, int fd);
 
-/* The proxy's side, which never waits. False: no connection is at the door. */
-bool detour_take(int door, int *client, int *server);
+/* The proxy's side, which never waits. False: no connection is at the door. `given_at` is on
+ * relay_clock_us. */
+bool detour_take(int door, int *client, int *server, int64_t *given_at);
 
 #endif /* DETOUR_H */

@@ -6,6 +6,7 @@
 #include "tests/support/random.h"
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -31,6 +32,8 @@ struct proxy_counts {
     _Atomic uint64_t struck[PROXY_FAULTS];
     _Atomic uint64_t hits;
     _Atomic uint64_t lost[PROXY_AIMS];
+    _Atomic int64_t far_wait_us;
+    _Atomic int far_port;          /* the parent writes this one */
 };
 
 uint64_t draw(uint64_t *state, uint64_t below)
@@ -47,6 +50,10 @@ struct line {
     struct bridge bridge;
     bool has_asked;
     bool held;   /* the last reply was delayed by an aimed order */
+    int port;    /* of the server; -1 = it has none in IPv4      */
+    bool opened_far;
+    bool has_reply;
+    int64_t waits_since;   /* for the first reply; 0 = that was delivered */
 };
 
 static struct {
@@ -55,6 +62,7 @@ static struct {
     int majority;                 /* of a quorum's servers; else 1 */
     int orders;
     int door;
+    int64_t given_at;             /* of the latest connection at the door */
     struct proxy_counts *counts;
     struct proxy_order order;
     struct proxy_order aimed;
@@ -96,13 +104,48 @@ static void choose(struct pair *pair)
     pair->chosen = (int)draw(&self.dice, 1000) < self.order.share;
 }
 
+static int port_of(const struct pair *pair)
+{
+    struct sockaddr_in address = {0};
+    socklen_t length = sizeof address;
+    bool known = getpeername(pair->up.to, (struct sockaddr *)&address, &length) == 0;
+    return known && address.sin_family == AF_INET ? ntohs(address.sin_port) : -1;
+}
+
+static bool leads_far(const struct line *line)
+{
+    return line->port == atomic_load(&self.counts->far_port);
+}
+
+/* A reply that has not come yet counts too, because its client may stop waiting for it. */
+static void time_first_replies(void)
+{
+    int64_t now = relay_clock_us();
+    for (int i = 0; i < self.relay.reached; i++) {
+        const struct pair *pair = &self.relay.pairs[i];
+        struct line *line = &self.lines[i];
+        if (line->waits_since == 0) {
+            continue;
+        }
+
+        int64_t waited_us = now - line->waits_since;
+        if (leads_far(line) && waited_us > atomic_load(&self.counts->far_wait_us)) {
+            atomic_store(&self.counts->far_wait_us, waited_us);
+        }
+        if (!pair->used || (line->has_reply && pair->down.length == 0)) {
+            line->waits_since = 0;
+        }
+    }
+}
+
 static void on_open(void *owner, struct pair *pair)
 {
     struct line *line = line_of(pair);
     (void)owner;
     exchange_close(&line->exchange);
     bridge_close(&line->bridge);
-    *line = (struct line){0};
+    *line = (struct line){.port = port_of(pair), .waits_since = self.given_at};
+    line->opened_far = leads_far(line);
     exchange_open(&line->exchange);
     choose(pair);
 }
@@ -220,6 +263,10 @@ static void on_reply(void *owner, struct pair *pair)
     if (pair->down.length == 0) {
         return;   /* only the bridge had a use for it */
     }
+    line->has_reply = true;
+    if (line->opened_far && leads_far(line)) {
+        pair->down.due = self.relay.now + PROXY_FAR_MS * INT64_C(1000);
+    }
     if (is_aimed_at(pair, &exchange->news)) {
         strike_aimed(pair);
     } else {
@@ -289,10 +336,11 @@ static void serve(pid_t parent)
     while (getppid() == parent && (fds[0].revents == 0 || read_orders())) {
         int client;
         int server;
-        if (fds[1].revents != 0 && detour_take(self.door, &client, &server)) {
+        if (fds[1].revents != 0 && detour_take(self.door, &client, &server, &self.given_at)) {
             relay_adopt(&self.relay, client, server);
         }
         int wait_ms = relay_run(&self.relay, LOOK_MS);
+        time_first_replies();
         atomic_store(&self.counts->connections, self.relay.connections);
         poll(fds, sizeof fds / sizeof *fds, wait_ms);
     }
@@ -391,6 +439,19 @@ void proxy_give(struct proxy *proxy, const struct proxy_order *order)
         (ssize_t)sizeof *order) {
         proxy->given++;
     }
+}
+
+void proxy_set_far(struct proxy *proxy, int port)
+{
+    if (proxy->counts != NULL) {
+        atomic_store(&proxy->counts->far_wait_us, 0);
+        atomic_store(&proxy->counts->far_port, port);
+    }
+}
+
+int64_t proxy_far_wait_us(const struct proxy *proxy)
+{
+    return proxy->counts != NULL ? atomic_load(&proxy->counts->far_wait_us) : 0;
 }
 
 bool proxy_obeys(const struct proxy *proxy)

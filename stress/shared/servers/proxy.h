@@ -1,5 +1,5 @@
 /* A process that stands between clients and their servers, and does to what the servers send
- * whatever it is told. What clients send is passed on as it is, and so is what sentinels send.
+ * whatever it is told. What clients send is passed on as it is, and no order hits a sentinel.
  * detour.h leads a client's connections to it. */
 #ifndef PROXY_H
 #define PROXY_H
@@ -57,6 +57,15 @@ void proxy_close(struct proxy *proxy);
 
 /* Whatever was in its hands comes at once; then this. Does not wait. */
 void proxy_give(struct proxy *proxy, const struct proxy_order *order);
+
+enum { PROXY_FAR_MS = 15 };
+
+/* Makes the server on this IPv4 port seem far away: on connections that are opened from now on, its
+ * replies come PROXY_FAR_MS late. Port 0 ends that. Does nothing if the proxy is not open. */
+void proxy_set_far(struct proxy *proxy, int port);
+
+/* The longest time that a connection has waited for the first reply of that server. */
+int64_t proxy_far_wait_us(const struct proxy *proxy);
 
 /* Has it read all orders? */
 bool proxy_obeys(const struct proxy *proxy);

@@ -23,7 +23,6 @@ struct witness {
     _Atomic int full;     /* a tape is full: the run ends here       */
     _Atomic int64_t long_hold_at;   /* when the next long hold is due; 0 = not set yet */
     _Atomic bool faulty;            /* faults are being injected                    */
-    _Atomic int64_t no_kills_until; /* the user's sentinels are failing over        */
     _Atomic int64_t lure_us;        /* a writer waits so long to be stopped before its write */
     struct place places[PROCESSES_MAX];
     _Atomic int64_t inside[KEYS_MAX][PROCESSES_MAX];   /* a packed presence; 0 = not inside */
