@@ -237,6 +237,22 @@ static void fail_open_applies_in_the_wait_only_if_the_master_is_silent_too(void 
     }
 }
 
+/* The call has less time than a PING to that sentinel takes. */
+static void a_hurried_call_does_not_cost_the_connection_to_a_distant_sentinel(void **state)
+{
+    struct crowd *crowd = begin();
+    (void)state;
+    sentinel_is_at(0, 80);
+    (void)acquire_ms(crowd);
+
+    world_sleep(crowd->world, IDLE);
+    crowd_take(crowd, 0, "k", &hurried);
+    crowd_run(crowd, BOUND);
+    assert_int_equal(acquire_ms(crowd), TRIP);
+    assert_int_equal(sentinel(0)->connects, 1);
+    end(crowd);
+}
+
 static void a_short_lease_is_not_extended_after_a_warning(void **state)
 {
     static const dlock_options renewed = {.expiry_ms = 600, .auto_renew = true};
@@ -266,6 +282,7 @@ int main(void)
         cmocka_unit_test(a_sentinel_that_refuses_costs_nothing),
         cmocka_unit_test(a_silent_sentinel_costs_the_bound_once),
         cmocka_unit_test(fail_open_applies_in_the_wait_only_if_the_master_is_silent_too),
+        cmocka_unit_test(a_hurried_call_does_not_cost_the_connection_to_a_distant_sentinel),
         cmocka_unit_test(a_short_lease_is_not_extended_after_a_warning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
