@@ -25,6 +25,9 @@ WAITING
     fail_open return at once, except in a quorum or if a proxy replies. In a cluster each master has
     its own outage.
 
+    If a server has rejected a release, that lock may block the factory's next acquire of the key.
+    The acquire then fails with UNREACHABLE instead of BUSY, and fail_open does not apply.
+
 RENEWAL
     With auto_renew, the lease is renewed whenever a third of it has passed, until the release or
     max_hold_ms. A renewal that gets no reply is retried. The lock is lost when its validity ends,

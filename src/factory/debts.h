@@ -46,6 +46,12 @@ static dlocki_debt *dlocki_debt_add(dlocki_node *node, const dlocki_record *lock
     return debt;
 }
 
+static bool dlocki_debt_has_key(const dlocki_debt *debt, const dlocki_record *lock)
+{
+    return debt->key_length == lock->_key_length &&
+           memcmp(debt->key, lock->_key, debt->key_length) == 0;
+}
+
 static void dlocki_debt_mark(dlocki_debts *debts, dlocki_debt *debt, bool sent)
 {
     debts->sent += (int)sent - (int)debt->sent;
@@ -88,6 +94,9 @@ static dlocki_debt *dlocki_owe(const dlocki_record *lock, unsigned bound_to)
         debt->lease_ms = DLOCKI_ACQUIRES(lock->_phase)
                              ? lock->_lease_ms
                              : dlocki_most(1, dlocki_plus(lock->_expired_by, -node->factory->now));
+        if (DLOCKI_ACQUIRES(lock->_phase) && !lock->_unsure && lock->_given_us == 0) {
+            debt->refused_at = lock->_refused_at;
+        }
         memcpy(debt->owner, lock->_owner, sizeof debt->owner);
     }
     return debt;

@@ -40,7 +40,7 @@ static void dlocki_inbox_hint(dlocki_node *node, const dlocki_message *message)
     }
 }
 
-/* A message for a retired owner is ignored: that owner's undo passes the lock on. */
+/* A message for a retired owner is only noted: that owner's undo passes the lock on. */
 static void dlocki_inbox_message(dlocki_node *node, const dlocki_message *message)
 {
     dlock_factory *factory = node->factory;
@@ -50,6 +50,8 @@ static void dlocki_inbox_message(dlocki_node *node, const dlocki_message *messag
     in.message = message;
     if (lock != NULL) {
         dlocki_feed(factory, lock, &in);
+    } else {
+        node->debts.served_at = factory->now;
     }
 }
 

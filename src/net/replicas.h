@@ -1,11 +1,14 @@
 /* With config.replicas, a grant or an extend counts only when a later WAIT has confirmed it.
- * Without that setting, a node's `acks` is NULL. */
+ * Without that setting, a node's `acks` is NULL. After a planned failover, calls wait for the
+ * replicas to join the new master. */
 #pragma once
 #include "base/config.h"
+#include "base/numbers.h"
 #include "protocol/commands.h"
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
 #include "factory/state.h"
+#include "factory/resources.h"
 #include "factory/calls.h"
 
 /* The server would keep an acquire until the WAIT ahead of it ends. If the connection broke
@@ -74,7 +77,33 @@ static bool dlocki_acks_await(dlocki_node *node, const dlocki_flight *flight,
     return true;
 }
 
-/* Handles the reply to WAIT: delivers the held-back replies, or errors if too few confirmed. */
+/* A command has failed for want of replicas. In a planned failover they are about to join the new
+ * master, so the pause goes on for a moment. False: there is no such failover. */
+static DLOCKI_ATTRIBUTE((cold, noinline)) bool dlocki_pause_resume(dlocki_node *node,
+                                                                   dlocki_record *lock,
+                                                                   const dlocki_verdict *failure)
+{
+    int64_t now = node->factory->now;
+    if (now >= node->planned_until) {
+        return false;
+    }
+
+    int64_t retry_at = dlocki_least(node->planned_until, now + DLOCKI_JOIN_MS);
+    node->paused_at = dlocki_most(node->paused_at, node->planned_until - DLOCKI_PLANNED_MS);
+    node->paused_until = dlocki_most(node->paused_until, retry_at);
+
+    /* The server stores a lock, so fail_open must not apply if the call's time ends now. */
+    if (DLOCKI_ACQUIRES(lock->_phase) && failure->kind != DLOCKI_VERDICT_LATER) {
+        const dlocki_origin origin = {failure->cause, false};
+        dlocki_say_cause(node, &lock->_why, failure->cause);
+        lock->_origin = origin;
+        lock->_heard = true;
+    }
+    return true;
+}
+
+/* Handles the reply to WAIT: delivers the held-back replies, or errors if too few confirmed. In a
+ * pause no reply counts anyway: a grant is kept and then confirmed, and an extend is repeated. */
 static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
                                 void (*deliver)(dlocki_node *, const dlocki_flight *,
                                                 const dlocki_verdict *))
@@ -87,10 +116,15 @@ static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
     doubt.kind = DLOCKI_VERDICT_DOUBT;
     doubt.replicas = waited->replicas;
     doubt.cause = waited->cause != DLOCKI_CAUSE_NONE ? waited->cause : DLOCKI_CAUSE_UNACKED;
+    if (!enough && waited->kind != DLOCKI_VERDICT_REFUSED) {
+        node->factory->saw_delay = true;
+    }
+
     for (i = 0; i < acks->count; i++) {   /* replies come in order: the WAIT covers them all */
         const dlocki_unacked *kept = &acks->kept[i];
         if (kept->flight.lock != NULL) {
-            deliver(node, &kept->flight, enough ? &kept->verdict : &doubt);
+            bool is_kept = enough || dlocki_pause_resume(node, kept->flight.lock, &doubt);
+            deliver(node, &kept->flight, is_kept ? &kept->verdict : &doubt);
         }
     }
     acks->count = 0;

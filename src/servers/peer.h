@@ -99,6 +99,7 @@ static bool dlocki_peer_check(dlocki_node *node, const dlocki_peer *peer,
                                                     : DLOCKI_CAUSE_SENTINEL;
     } else if (peer->is_replica) {
         cause = DLOCKI_CAUSE_REPLICA;
+        node->factory->saw_delay = true;
     }
     node->stranger.is_there = false;
     if (cause != DLOCKI_CAUSE_NONE) {

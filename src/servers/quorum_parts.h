@@ -204,6 +204,7 @@ typedef struct dlocki_tally {
     int failed;
     int refused;               /* of the failed ones                                      */
     int unusable;              /* of the failed ones, those whose server did reply        */
+    int leftovers;             /* of these, the lock may be held by our earlier owner     */
     const dlocki_record *example;   /* one that failed                                    */
 } dlocki_tally;
 
@@ -222,6 +223,7 @@ static void dlocki_tally_add(dlocki_tally *tally, const dlocki_record *part, boo
         tally->failed++;
         tally->refused += code == DLOCK_REFUSED;
         tally->unusable += code != DLOCK_UNREACHABLE || part->_heard;
+        tally->leftovers += dlocki_origin_of(part).cause == DLOCKI_CAUSE_LEFTOVER;
         tally->example = tally->example == NULL || code == DLOCK_REFUSED ? part : tally->example;
     }
 }
@@ -319,10 +321,11 @@ static bool dlocki_is_refused(const dlock_factory *factory, const dlocki_tally *
 }
 
 /* fail_open does not apply if a majority has replied, or if any server says that the lock is
- * busy. */
+ * held. */
 static bool dlocki_is_heard(const dlock_factory *factory, const dlocki_tally *tally)
 {
-    return tally->no > 0 || tally->yes + tally->unusable >= factory->quorums->need;
+    return tally->no > 0 || tally->leftovers > 0 ||
+           tally->yes + tally->unusable >= factory->quorums->need;
 }
 
 /* Too many servers have failed. Only LATER lets fail_open apply. */
