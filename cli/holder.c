@@ -62,7 +62,7 @@ void holder_tell_unrenewed(struct holder *holder)
 static void on_lost(dlock_lock *lock, void *user)
 {
     struct holder *holder = user;
-    holder->lost = holder->lost || !holder->retries_keep;
+    holder->lost = holder->lost || !holder->is_retrying;
     holder_tell_lost(holder, dlock_why(lock)->text);
 }
 
@@ -77,9 +77,7 @@ enum {
     RETRY_MS = 200,
     LOGIN_RETRY_MS = 500,     /* a waiter may retry for days                   */
     FIRST_ATTEMPT_MS = 500,   /* even a shorter -w gets a lock that is free      */
-    CLOSE_MS = 250,           /* to leave the queue, once -w has passed          */
-    LATE_SERVER_MS = 10000,   /* for all attempts, if neither -w nor -n is given */
-    FAILOVER_MS = 10000,      /* for all attempts during a planned failover      */
+    CLOSE_MS = 250,           /* for dlock_close(), once the time is up          */
     LATE_REPLY_MS = 4000      /* for each reply, once the server has been late   */
 };
 
@@ -104,7 +102,6 @@ static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struc
         !waiting_for_acquire(&holder->waiting, &holder->lock, until, signal)) {
         return false;
     }
-    holder->was_late = library_take_delay(holder->factory);
     waiting_note_failure(&holder->waiting, dlock_why(&holder->lock), holder->cause);
     return true;
 }
@@ -125,7 +122,6 @@ static const dlock_error *attempt(struct holder *holder, int64_t until, struct s
     if (!may_reenter(holder)) {
         return acquire(holder, 0, until, signal) ? dlock_why(&holder->lock) : NULL;
     }
-    holder->was_late = library_take_delay(holder->factory);
     return look_why(&holder->waiting.look);
 }
 
@@ -161,10 +157,12 @@ static bool tell_waiting(struct holder *holder, const dlock_error *error, int64_
     return true;
 }
 
-/* A single attempt gives TIMEOUT only if the lease was over before its reply came. */
+/* A single attempt gives TIMEOUT only if the lease was over before its reply came. A server that
+ * was slow or not ready may restart next, so from then on a failed connection counts as late. */
 static bool is_late(const struct holder *holder, const dlock_error *error)
 {
-    return error->code == DLOCK_TIMEOUT || (error->code == DLOCK_UNREACHABLE && holder->was_late);
+    return error->code == DLOCK_TIMEOUT ||
+           (error->code == DLOCK_UNREACHABLE && library_saw_delay(holder->factory));
 }
 
 /* A first login that is refused is more likely a mistake than a token that is late. */
@@ -178,16 +176,18 @@ static bool awaits_login(const struct holder *holder, const dlock_error *error)
 static int64_t patience_ms(const struct holder *holder, const dlock_error *error)
 {
     const struct settings *settings = holder->settings;
-    bool is_failing_over = library_is_failing_over(holder->factory, error->code, holder->cause);
-    if (settings->wait_ms <= 0 && is_failing_over) {
-        return FAILOVER_MS;
+    bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error);
+    if (!is_away && !awaits_login(holder, error)) {
+        return 0;
     }
-    if (settings->wait_ms == DLOCK_FOREVER) {
-        return is_late(holder, error) ? LATE_SERVER_MS : 0;
+    if (settings->wait_ms > 0) {
+        return settings->keep_ms > 0 || may_reenter(holder) ? settings->wait_ms : 0;
     }
-    bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error) || is_failing_over ||
-                   awaits_login(holder, error);
-    return (settings->keep_ms > 0 || may_reenter(holder)) && is_away ? settings->wait_ms : 0;
+
+    bool may_wait = settings->wait_ms == DLOCK_FOREVER;
+    bool may_pass = is_late(holder, error) || awaits_login(holder, error);
+    bool is_failing_over = library_is_failing_over(holder->factory, holder->cause);
+    return is_failing_over || (may_wait && may_pass) ? MAINTENANCE_MS : 0;
 }
 
 /* Makes single attempts until the server replies, so it never waits for the lock. With one long
@@ -208,7 +208,7 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
         }
         if (why->code == DLOCK_CANCELLED) {   /* the time is up, and the last error stays */
             if (holder->waiting.is_paused) {
-                strcpy(error->text, "The server is in a planned failover: -w has passed.");
+                strcpy(error->text, "The server is in a planned failover, and the time is up.");
             }
             return true;
         }
@@ -218,6 +218,9 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
                                        earlier(LATE_REPLY_MS, settings->lease_ms / 4));
         }
         int64_t limit_ms = patience_ms(holder, error);
+        if (settings->keep_ms > 0) {   /* after that, another host's run has left no trace */
+            limit_ms = earlier(limit_ms, settings->keep_ms);
+        }
         if (limit_ms > 0 && until == NEVER && settings->verbose) {
             complain("waiting up to %s for the server: %s", text_duration(limit_ms).text,
                      error->text);
@@ -426,6 +429,20 @@ int64_t holder_valid_until(const struct holder *holder)
     return remaining_ms > 0 ? now + remaining_ms : 0;
 }
 
+/* After a failed call at the end of the job. False: `signal` has ended the retries. */
+static bool pause_to_retry(struct holder *holder, const char *verb, struct signal *signal)
+{
+    if (holder->settings->verbose && !holder->is_retrying) {
+        complain("trying again to %s %s: %s", verb, holder->settings->key,
+                 dlock_why(&holder->lock)->text);
+    }
+    holder->is_retrying = true;
+
+    signals_wait(-1, -1, clock_ms() + RETRY_MS);
+    login_update_sentinels(holder->factory);
+    return !signals_end(signal);
+}
+
 /* Makes the lock expire at `until`. A late host would run the job again if that failed, so dlock
  * retries during the present lease. Renewals do not prolong that time. */
 static bool keep(struct holder *holder, int64_t until)
@@ -448,53 +465,42 @@ static bool keep(struct holder *holder, int64_t until)
         if (why->code == DLOCK_LOST || is_denied || clock_ms() + RETRY_MS >= gives_up_at) {
             return false;
         }
-        if (holder->settings->verbose && !holder->retries_keep) {
-            complain("trying again to keep %s: %s", holder->settings->key, why->text);
-        }
-        holder->retries_keep = true;
-        signals_wait(-1, -1, clock_ms() + RETRY_MS);
-        if (signals_end(&signal)) {
+        if (!pause_to_retry(holder, "keep", &signal)) {
             holder->ended_by = signal;
             return false;
         }
-        login_update_sentinels(holder->factory);
     }
 }
 
-/* A planned failover can last longer than one call. dlock_close() would send the release again, but
- * would not tell whether it has worked. */
+/* Until when a release is repeated after this error, if the lease lasts that long. */
+static int64_t release_limit(const struct holder *holder, int64_t began)
+{
+    const dlock_error *why = dlock_why(&holder->lock);
+    if (holder->is_hurried) {
+        return 0;
+    }
+    if (login_may_be_late(holder->factory, why)) {
+        return NEVER;
+    }
+    return why->code == DLOCK_UNREACHABLE ? began + MAINTENANCE_MS - CLOSE_MS : 0;
+}
+
+/* Without retries, a finished job would keep its lock for the whole lease. A signal ends them, but
+ * does not replace the exit status of the job. */
 static bool release(struct holder *holder)
 {
-    const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
-    int64_t gives_up_at = clock_ms() + FAILOVER_MS;
-    while (!dlock_release(&holder->lock)) {
-        struct progress progress = library_progress(&holder->lock);
-        if (!library_is_failing_over(holder->factory, progress.why.code, progress.cause) ||
-            clock_ms() >= gives_up_at) {
-            return false;
-        }
-        system_wait(no_fds, clock_ms() + RETRY_MS);
-    }
-    return true;
-}
-
-/* Repeats a release whose login is refused, until the lease ends or a signal comes. That signal
- * does not replace the exit status of the job, which has ended. */
-static bool release_with_late_login(struct holder *holder)
-{
     int64_t lease_ends = holder_valid_until(holder);
-    while (!release(holder)) {
+    int64_t began = clock_ms();
+    for (int64_t tried_at = began; !dlock_release(&holder->lock); tried_at = clock_ms()) {
         struct signal signal;
-        if (!login_may_be_late(holder->factory, dlock_why(&holder->lock)) ||
-            clock_ms() + RETRY_MS >= lease_ends) {
+        int64_t next_ends = clock_ms() + RETRY_MS + (clock_ms() - tried_at);
+        if (next_ends >= earlier(lease_ends, release_limit(holder, began))) {
             return false;
         }
 
-        signals_wait(-1, -1, clock_ms() + RETRY_MS);
-        if (signals_end(&signal)) {
+        if (!pause_to_retry(holder, "release", &signal)) {
             return false;
         }
-        login_update_sentinels(holder->factory);
     }
     return true;
 }
@@ -515,7 +521,7 @@ bool holder_close(struct holder *holder, bool is_success)
     waiting_note_pause(&holder->waiting);
     int64_t until = holder->asked_at + settings->keep_ms;
     bool keeps = is_success && clock_ms() < until;
-    bool released = keeps ? keep(holder, until) : release_with_late_login(holder);
+    bool released = keeps ? keep(holder, until) : release(holder);
     int64_t left_ms = keeps ? until - clock_ms() : 0;
     dlock_error why = *dlock_why(&holder->lock);
     if (!released && why.code == DLOCK_LOST) {
@@ -532,7 +538,9 @@ bool holder_close(struct holder *holder, bool is_success)
         /* If the server did not set the new expiry, let the lease run out. dlock_close() would
          * release the lock, and a late host would run the job again. */
         dlock_forget(&holder->lock);
+    } else if (!released && holder->is_retrying) {
+        library_limit_close(holder->factory, CLOSE_MS);
     }
     dlock_close(holder->factory);
-    return released || why.code != DLOCK_LOST || holder->retries_keep;
+    return released || why.code != DLOCK_LOST || holder->is_retrying;
 }

@@ -7,18 +7,21 @@
 #include "signals.h"
 #include "waiting.h"
 
+/* For this long, dlock repeats an acquire or a release while a server is in maintenance. */
+enum { MAINTENANCE_MS = 10000 };
+
 struct holder {
     const struct settings *settings;
     dlock_factory *factory;
     dlock_lock lock;
     int64_t asked_at;    /* on clock_ms(): when the acquire was started */
     struct cause cause;  /* of its failure */
-    bool was_late;       /* a server has accepted a connection, but has not replied in time */
     struct waiting waiting;
     bool lost;
     bool told;           /* the loss has been printed */
     char trouble[256];   /* why the last connection ended; "": none did */
-    bool retries_keep;   /* the command ended within the lease, so a loss no longer affects it */
+    bool is_retrying;    /* the command ended within the lease, so a loss no longer affects it */
+    bool is_hurried;     /* a signal has ended retries, so the release is not repeated */
     struct signal ended_by;   /* has ended those retries, or a job of --once; number 0 = none */
 };
 

@@ -31,6 +31,7 @@ static bool tries_again(struct holder *holder, int64_t until, dlock_error *why)
     holder->waiting.draws_at = NEVER;   /* that line is about the wait for the lock */
     if (!waiting_pause(&holder->waiting, clock_ms() + RETRY_MS, &signal)) {
         holder->ended_by = signal;
+        holder->is_hurried = true;
     }
     return holder->ended_by.number == 0;
 }
@@ -55,18 +56,26 @@ static int count_attempt(const struct settings *settings, dlock_lock *lock)
                                                       : -1;
 }
 
+/* The start of a job is part of the wait, so -n and -w limit it as they limit the acquire. */
+static int64_t wait_ends(const struct holder *holder)
+{
+    int64_t wait_ms = holder->settings->wait_ms;
+    struct cause cause = library_progress(&holder->lock).cause;
+    if (wait_ms == 0 && library_is_failing_over(holder->factory, cause)) {
+        wait_ms = MAINTENANCE_MS;
+    }
+    return wait_ms == DLOCK_FOREVER ? NEVER : holder->waiting.began + wait_ms;
+}
+
 int once_begin(struct holder *holder, int *status)
 {
     const struct settings *settings = holder->settings;
     int64_t until = holder_valid_until(holder);
     dlock_error why = {.code = DLOCK_OK};
     int attempt;
-    if (settings->wait_ms != DLOCK_FOREVER) {
-        until = earlier(until, holder->waiting.began + settings->wait_ms);
-    }
     do {
         attempt = count_attempt(settings, &holder->lock);
-    } while (attempt < 0 && tries_again(holder, until, &why));
+    } while (attempt < 0 && tries_again(holder, earlier(until, wait_ends(holder)), &why));
     if (attempt > 0) {
         if (settings->verbose) {
             complain("starting attempt %d of job %s", attempt, settings->once);

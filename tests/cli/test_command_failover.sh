@@ -18,7 +18,7 @@ master=$url
 serve "replicaof 127.0.0.1 ${master##*:}
 user default on nopass ~* &* +@all -slaveof -replicaof -failover"
 until_true 60 replies "$url" master_link_status:up info replication
-serve "$(for name in calm stuck granted release keep; do
+serve "$(for name in calm stuck granted silent release keep; do
     echo "sentinel monitor $name 127.0.0.1 ${master##*:} 1"
     echo "sentinel failover-timeout $name 900000"
 done)" --sentinel
@@ -72,7 +72,7 @@ check 'the documented user: is denied nothing' is "$(ask "$sentinel" acl log)" '
 is_ready() {
     ask "$sentinel" sentinel replicas "$1" | xargs | grep -q 'flags slave .*master-link-status ok'
 }
-for name in stuck granted release keep; do until_true 60 is_ready $name; done
+for name in stuck granted silent release keep; do until_true 60 is_ready $name; done
 check 'a failover begins' until_true 60 replies "$sentinel" OK sentinel failover stuck
 # With this limit, one call ends before the pause does.
 brief=connect_timeout_ms=600
@@ -137,6 +137,16 @@ check '-n does not take its own earlier grant for another holder' \
 run 60 "$dlock" --keep 300 held true
 run 60 "$dlock" -n held true
 check '-n still skips a lock that another client holds' is "$status" 1
+
+# CLIENT PAUSE comes ahead of the failover, so the acquire is sent, and gets no reply.
+key=silent
+ask "$master" client pause 600000 write >/dev/null
+client "$key" -n -v -u "$(url_of silent)&command_timeout_ms=$((2000 + $(stretched 300)))"
+until_true 30 replies "$master" 'flags=b.*cmd=eval' client list
+until_true 60 replies "$sentinel" OK sentinel failover silent
+until_true 30 grep -q 'did not reply' "$work/client.$key.out"
+ask "$master" client unpause >/dev/null
+check '-n outlasts CLIENT PAUSE in a planned failover' leaves "$key"
 
 # ends_in_pause NAME OPTION...: the job starts a failover, and ends when that has been announced.
 ends_in_pause() {
