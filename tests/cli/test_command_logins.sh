@@ -102,6 +102,7 @@ check '--url-file: the job ends well' eval 'leaves url && free'
 
 accept own one && rm "$token" && mkfifo "$token"
 echo one >"$token" &
+children="$children $!"   # it blocks for ever if dlock does not open the FIFO
 client fifo -u "$app" --password-file "$token" --lease "$lease"
 holds fifo && put "$token" wrong
 check 'a pipe is read once' eval 'reconnects own && leaves fifo'

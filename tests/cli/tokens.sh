@@ -28,8 +28,13 @@ put() { printf '%s\n' "$2" >"$1.new" && mv "$1.new" "$1"; }
 # accept SERVER TOKEN: from now on it accepts no other.
 accept() { on "$1" acl setuser app on resetpass ">$2" '~*' '&*' +@all >/dev/null; }
 disconnect() { on "$1" acl log reset >/dev/null && on "$1" client kill user app >/dev/null; }
-is_connected() { on "$1" client list | grep -q 'cmd=eval.* user=app '; }
-reconnects() { disconnect "$1" && until_true 15 is_connected "$1"; }
+# A connection gets its name when a lock command has worked on it, and that hides the command.
+is_connected() { on "$1" client list | grep -qE '( name=[^ ].* sub=0| cmd=eval).* user=app '; }
+is_subscribed() { on "$1" client list | grep -q ' sub=1 .* user=app '; }
+# A holder renews at once if it loses its subscription too.
+reconnects() {
+    until_true 15 is_subscribed "$1" && disconnect "$1" && until_true 15 is_connected "$1"
+}
 # refuses SERVER: it has refused several logins since `disconnect`.
 refuses() { until_true 15 has_refused "$1"; }
 has_refused() { [ "$(on "$1" acl log | sed -n 2p)" -ge 4 ] 2>/dev/null; }
