@@ -35,6 +35,7 @@ static void succeeds_when_the_replica_joins(struct crowd *crowd, struct call *ca
 {
     crowd_run(crowd, JOINS_AFTER);
     assert_int_equal(call->told, 0);
+    assert_true(world_seen(crowd->world, DLOCKI_COMMAND_WAIT) < 2 * JOINS_AFTER / DLOCKI_JOIN_MS);
 
     world_switches(crowd->world)->replicas = 1;
     crowd->world->fault_count = 0;
@@ -74,6 +75,22 @@ static void a_program_that_starts_after_the_promotion_waits_too(void **state)
     (void)state;
     fail_over(crowd);
     succeeds_when_the_replica_joins(crowd, crowd_acquire(crowd, CAREFUL, "k", &try_once));
+}
+
+/* Such an extend does not wait for sentinels, but it must wait for the replica. */
+static void a_short_extend_does_not_count_without_the_replica(void **state)
+{
+    static const dlock_options brief = {.expiry_ms = DLOCKI_HASTY_MS - 1};
+    struct crowd *crowd = begin_careful();
+    (void)state;
+    fail_over(crowd);
+    world_switches(crowd->world)->replicas = 1;
+    struct call *call = crowd_take(crowd, CAREFUL, "k", &brief);
+
+    world_switches(crowd->world)->replicas = 0;
+    call->told = 0;
+    assert_true(dlock_extend_start(&call->lock, 0, crowd_done, call));
+    succeeds_when_the_replica_joins(crowd, call);
 }
 
 static void an_acquire_waits_for_the_release_of_its_leftover(void **state)
@@ -116,6 +133,7 @@ int main(void)
         cmocka_unit_test(a_grant_is_kept_until_the_replica_confirms_it),
         cmocka_unit_test(an_extend_waits_for_the_replica),
         cmocka_unit_test(a_program_that_starts_after_the_promotion_waits_too),
+        cmocka_unit_test(a_short_extend_does_not_count_without_the_replica),
         cmocka_unit_test(an_acquire_waits_for_the_release_of_its_leftover),
         cmocka_unit_test(without_a_replica_the_grant_is_released_and_does_not_fail_open),
     };
