@@ -20,7 +20,7 @@ static const char help[] =
     "      --lease TIME    the lock expires this soon if the host dies (default: 30s)\n"
     "      --keep TIME     for cron on many hosts: skip COMMAND if the lock is held.\n"
     "                      If COMMAND succeeds, the lock stays held until TIME after\n"
-    "                      it was acquired. -w waits only for the server, up to TIME\n"
+    "                      it was acquired. -w then waits only for the server\n"
     "      --once ID       skip COMMAND if job ID is done; else run it, and record a\n"
     "                      success for --remember TIME (default: 1d)\n"
     "      --max-hold TIME end COMMAND after this time, as if the lock were lost\n"

@@ -187,7 +187,12 @@ static int64_t patience_ms(const struct holder *holder, const dlock_error *error
     bool may_wait = settings->wait_ms == DLOCK_FOREVER;
     bool may_pass = is_late(holder, error) || awaits_login(holder, error);
     bool is_failing_over = library_is_failing_over(holder->factory, holder->cause);
-    return is_failing_over || (may_wait && may_pass) ? MAINTENANCE_MS : 0;
+    if (!is_failing_over && !(may_wait && may_pass)) {
+        return 0;
+    }
+
+    /* After the time of --keep, another host's run has left no trace. */
+    return settings->keep_ms > 0 ? earlier(MAINTENANCE_MS, settings->keep_ms) : MAINTENANCE_MS;
 }
 
 /* Makes single attempts until the server replies, so it never waits for the lock. With one long
@@ -218,9 +223,6 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
                                        earlier(LATE_REPLY_MS, settings->lease_ms / 4));
         }
         int64_t limit_ms = patience_ms(holder, error);
-        if (settings->keep_ms > 0) {   /* after that, another host's run has left no trace */
-            limit_ms = earlier(limit_ms, settings->keep_ms);
-        }
         if (limit_ms > 0 && until == NEVER && settings->verbose) {
             complain("waiting up to %s for the server: %s", text_duration(limit_ms).text,
                      error->text);

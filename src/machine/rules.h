@@ -83,16 +83,6 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
     return command;
 }
 
-/* Another connection may lead to a new master that has served the same ticket again, with another
- * fence. CONFIRM then sends the extend of an adoption, whose reply has the fence. A quorum has no
- * replicas, and a slot that is being moved has no fence key to read. */
-static bool dlocki_may_be_given_twice(const dlocki_record *lock, unsigned connection)
-{
-    bool has_queued = lock->_phase == DLOCKI_PHASE_CONFIRM && lock->_score > 0;
-    bool can_read_fence = !lock->_options.no_fence && !lock->_is_part && !lock->_detour.split;
-    return has_queued && can_read_fence && lock->_refused_on != connection;
-}
-
 /* Call before sending that command. It may run within `bound_ms` even if its reply is lost. */
 static void dlocki_note_sent(dlocki_record *lock, const dlocki_command *command, int64_t now,
                              int64_t bound_ms)

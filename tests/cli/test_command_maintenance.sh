@@ -18,7 +18,7 @@ repl-diskless-sync no'
 set_up() { SERVER=$1 sh -c "$(documented 'Server settings')" >"$work/set-up.${1##*:}" 2>&1; }
 has_written() { until_true 60 replies "$1" aof_rewrite_in_progress:0 info persistence; }
 is_synced() { until_true 60 replies "$1" master_link_status:up info replication; }
-is_busy() { "$dlock" -u "$1" --keep 30 -w 30 -E 3 --lease 5 "$key" true; is $? 3; }
+is_busy() { "$dlock" -u "$1" --keep 1 -w 30 -E 3 --lease 5 "$key" true; is $? 3; }
 
 # ------------------------------------------------------------------------------ the four set-ups
 
