@@ -135,6 +135,9 @@ static void hand_hold(struct hand *hand)
     hand->copy = *hand->lock;
     hand->leave_at = world->now + pick(world, span + 1);
     hand->acts_at = one_in(world, 4) ? world->now + pick(world, span + 1) : hand->leave_at;
+    if (span == LONG_WORK) {
+        world->long_work_us += most(hand->leave_at, hand->acts_at) - world->now;
+    }
     job_draw(hand);
 }
 

@@ -8,6 +8,7 @@
 
 enum {
     STEPS_MAX = 400000,
+    WORK_STEP_US = 500,   /* a waiter that polls five servers every 20 ms takes a step in 2 ms */
     HOLDS_MAX = 8   /* leases, for which a lock is held at most */
 };
 
@@ -121,6 +122,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->digest = UINT64_C(0xcbf29ce484222325);
     world->broken = false;
     world->calm = false;
+    world->long_work_us = 0;
     world->home_count = 0;
     world->left_count = 0;
     memset(world->undone, 0, sizeof world->undone);
@@ -258,6 +260,11 @@ static void take_turn(struct world *world, const struct turn *turn)
     }
 }
 
+bool life_is_endless(const struct world *world, int steps)
+{
+    return steps > STEPS_MAX + world->long_work_us / WORK_STEP_US;
+}
+
 bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
 {
     int steps = 0;
@@ -265,7 +272,7 @@ bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
     life_begin(world, seed, kind);
     while (!world->broken && !all_are_home(world)) {
         struct turn turn = next_turn(world);
-        if (turn.at == NEVER || ++steps > STEPS_MAX) {
+        if (turn.at == NEVER || life_is_endless(world, ++steps)) {
             find(world, turn.at == NEVER ? "nothing will ever happen, and not all are home"
                                          : "this life does not end");
             break;
