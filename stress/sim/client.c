@@ -252,6 +252,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->struck = false;
     hand->was_hit = false;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
+    memset(hand->learned_at, 0, sizeof hand->learned_at);
     hand->forgotten = false;
     hand->ousted = false;
     hand->broken_at = 0;

@@ -88,6 +88,36 @@ void quorum_broken(struct world *world, int lock, int64_t began_at)
     }
 }
 
+/* A fault is over once the library and the server agree again. */
+void quorum_note_part(struct hand *hand, int server, struct part part, int64_t ends_at)
+{
+    const int64_t now = hand->client->world->now;
+    if (part.is_settled && ends_at >= most(now, part.valid_until)) {
+        hand->struck_on[server] = false;
+    }
+
+    if (ends_at < now || hand->struck_on[server]) {
+        hand->learned_at[server] = 0;
+    } else if (part.is_held && hand->learned_at[server] == 0) {
+        hand->learned_at[server] = now;
+    }
+}
+
+/* A grant is of no use while its reply is under way. If it came after the acquire, a failed renewal
+ * must also have had the time for its pause and another round trip. */
+bool quorum_can_renew(const struct hand *hand, int server)
+{
+    const struct world *world = hand->client->world;
+    const int64_t learned_at = hand->learned_at[server];
+    if (!hand->kept_on[server] || hand->struck_on[server] || learned_at == 0) {
+        return false;
+    }
+
+    int64_t pause_ms = least(DLOCK_DEFAULT_RETRY_MAX_MS, hand->options.expiry_ms / 10 + 1);
+    int64_t retry_us = pause_ms * MS + 2 * longest_trip_us(world);   /* one more for NOSCRIPT */
+    return learned_at <= most(hand->known_at, world->now - retry_us);
+}
+
 /* A fault outside the promise excuses only the server that it has hit. A server that abstains is as
  * good as one that keeps the lock. */
 void judge_majority(struct world *world, struct hand *hand, int64_t until)
@@ -95,8 +125,9 @@ void judge_majority(struct world *world, struct hand *hand, int64_t until)
     int keep = 0;
     int excused = 0;
     for (int i = 0; i < world->server_count; i++) {
-        bool keeps =
-            kept_until(world, &world->servers[i], hand->key, lock_owner_on(hand, i)) >= until;
+        int64_t ends_at = kept_until(world, &world->servers[i], hand->key, lock_owner_on(hand, i));
+        bool keeps = ends_at >= until;
+        quorum_note_part(hand, i, lock_part(hand, i), ends_at);
         hand->kept_on[i] = keeps;
         keeps = keeps || world->servers[i].abstains_until >= until;
         keep += keeps;
