@@ -250,7 +250,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->misled = false;
     hand->excused = false;
     hand->struck = false;
-    hand->was_hit = false;
+    hand->hit_until = 0;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
     memset(hand->learned_at, 0, sizeof hand->learned_at);
     hand->forgotten = false;

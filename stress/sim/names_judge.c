@@ -37,7 +37,7 @@ void judge_squatted_command(struct world *world, const struct socket *socket,
 /* A stranger's "not held" must count as no reply. */
 void judge_named_loss(struct world *world, const struct hand *hand)
 {
-    bool may_be_gone = hand->was_hit || hand->struck || hand->ousted;
+    bool may_be_gone = hand->struck || hand->ousted;
     if (world->now < hand->denied_until && !may_be_gone) {
         find(world, "client %d.%d believes a stranger that its lock is lost", hand->client->number,
              hand->number);

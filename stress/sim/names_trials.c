@@ -36,6 +36,16 @@ static bool believes_a_stranger(struct world *world, bool excuse)
     return world->broken;
 }
 
+static bool believes_a_stranger_after_a_fault(struct world *world, bool excuse)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    judge_strike_hand(hand);
+    if (!excuse) {
+        judge_repair_hand(hand);
+    }
+    return believes_a_stranger(world, false);
+}
+
 static bool fails_open(struct world *world, bool excuse)
 {
     struct hand *hand = &world->clients[0].hands[0];
@@ -100,6 +110,7 @@ const struct trial names_trials[] = {
     {writes_to_a_stranger, "what it sends to a stranger begins nothing"},
     {dials_an_old_address, "an answer has just given it the old address that it asks"},
     {believes_a_stranger, "the lock that a stranger has denied is lost when its lease ends"},
+    {believes_a_stranger_after_a_fault, "the fault before a stranger's denial was not repaired"},
     {fails_open, "no server answers when it goes on without the lock"},
     {looks_up, "it is in use when it looks up the name of an open connection"},
     {stays, "its lookups fail while it stays at an address that the name has left"},

@@ -194,12 +194,41 @@ static bool misses_a_loss_after_a_repair(struct world *world, bool excuse)
 {
     struct hand *hand = &world->clients[0].hands[0];
     hand->doing = HOLDING;
-    if (excuse) {
-        judge_strike(world, &world->servers[0]);
-        hand->struck = false;   /* a renewal has succeeded since */
+    fleet_run(world);
+    judge_strike(world, &world->servers[0]);
+    for (int i = 0; i < HOSTS && excuse; i++) {
+        fleet_lag(world, i, world->now + 2 * SECOND);
     }
+    fleet_written(world);
+    judge_repair_hand(hand);
+
+    world->now += SECOND;
+    fleet_run(world);
     fail_over(world);
     return hand->forgotten;
+}
+
+/* It waits for all replicas, so the failover alone is no excuse. */
+static bool is_denied_by_the_old_master(struct world *world, bool excuse)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    struct order order = {.command = COMMAND_EXTEND,
+                          .owner = "dl1-0123456789abcdef0123456789abcdef"};
+    hand->client->alive = true;
+    hand->client->replicas = HOSTS - 1;
+    hand->doing = HOLDING;
+    lock_pretend(hand, order.owner);
+
+    judge_strike_hand(hand);
+    if (!excuse) {
+        judge_repair_hand(hand);
+    }
+    world->now += SECOND;
+    fail_over(world);
+    judge_repair_hand(hand);
+
+    judge_astray(world, &world->servers[OLD_MASTER], &order);
+    return !hand->struck;
 }
 
 /* Client 0 has asked all sentinels, and holds a lock. */
@@ -342,7 +371,8 @@ static const struct trial fleet_trials[] = {
     {believes_an_outvoted_sentinel, "it can reach only the outvoted sentinel"},
     {opens_a_second_connection, "it has used the old master since before the failover"},
     {misses_a_loss, "another fault than the failover may have ended its lock"},
-    {misses_a_loss_after_a_repair, "a fault hit its lock before, and the replica may show that"},
+    {misses_a_loss_after_a_repair, "the promoted replica lacks the repair of an earlier fault"},
+    {is_denied_by_the_old_master, "a fault on the old master was not repaired there"},
     {lacks_the_channel, "it may not subscribe to the warning of a planned failover"},
     {is_cut_off_from_a_sentinel, "the sentinel that it cannot reach leads the planned failover"},
     {has_a_lagging_replica, "the promoted replica lacks a write from before the warning"},

@@ -254,12 +254,22 @@ static void judge_forgetting(struct hand *hand)
     }
 }
 
+/* Does a server that lacks the writes from then on still show a fault that has hit the lock? */
+static bool lacks_repair(const struct hand *hand, int64_t lacks_since)
+{
+    return hand->hit_until > 0 && hand->hit_until >= lacks_since;
+}
+
 void judge_switch(struct world *world, struct server *server)
 {
+    const struct copy *heir = &world->fleet.copies[world->fleet.master];
+    const int64_t lacks_since = heir->due_at < NEVER ? heir->lacks_since : NEVER;
     for (int i = 0; i < world->client_count * HANDS; i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
         if (hand->doing != IDLE && hand->server == server->number) {
-            hand->struck |= hand->was_hit;   /* the repair may not have reached the replica */
+            if (lacks_repair(hand, lacks_since)) {
+                judge_strike_hand(hand);
+            }
             judge_forgetting(hand);
         }
     }
@@ -282,7 +292,8 @@ void judge_astray(struct world *world, struct server *server, const struct order
     }
     judge_forgetting(hand);
     if (hand != NULL && holder_find(&holders, order->owner) == NULL) {
-        hand->struck |= hand->was_hit;   /* although the new master may still have the lock */
+        /* The new master may still have the lock, if the fault never reached it. */
+        hand->struck |= lacks_repair(hand, world->fleet.switched_at);
         hand->refusals++;
         hand->refused_at = world->now;
         hand->lined_up = true;
