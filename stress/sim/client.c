@@ -253,6 +253,8 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->hit_until = 0;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
     memset(hand->learned_at, 0, sizeof hand->learned_at);
+    memset(hand->issued_clock, 0, sizeof hand->issued_clock);
+    hand->issued_at = 0;
     hand->forgotten = false;
     hand->ousted = false;
     hand->broken_at = 0;

@@ -145,27 +145,67 @@ void judge_majority(struct world *world, struct hand *hand, int64_t until)
     }
 }
 
-/* The fence is above all that earlier holders got, and a majority will issue only larger ones. */
-void judge_quorum_fence(struct world *world, const struct hand *hand, uint64_t fence)
+/* --------------------------------------------------------------------------------------- fences */
+
+void quorum_note_grant(struct hand *hand, const struct server *server)
 {
-    uint64_t *last = &world->quorum.fences[hand->key];
-    bool may_repeat = false;
-    int know = 0;
-    if (hand->options.no_fence || hand->struck) {
-        return;
+    const int64_t now = hand->client->world->now;
+    hand->served_at = least(hand->served_at, now);
+    if (hand->issued_at == 0) {
+        hand->issued_at = now;
     }
+
+    int64_t *lowest = &hand->issued_clock[server->number];
+    if (*lowest == 0 || server_clock(server, now) < *lowest) {
+        *lowest = server_clock(server, now);
+    }
+}
+
+/* The manual's condition for a fence that falls: a server has lost the last fence, and has granted
+ * the lock before its own clock had passed that fence. */
+static bool may_fall(const struct world *world, const struct hand *hand)
+{
+    const struct last_fence *last = &world->quorum.fences[hand->key];
     for (int i = 0; i < world->server_count; i++) {
-        may_repeat = may_repeat || world->servers[i].places[hand->key].may_repeat;
+        bool has_lost = world->servers[i].places[hand->key].lost_at > last->issued_at;
+        int64_t clock = hand->issued_clock[i];
+        if (has_lost && clock != 0 && clock <= (int64_t)last->fence) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void judge_fence_storage(struct world *world, const struct hand *hand, uint64_t fence)
+{
+    int know = 0;
+    for (int i = 0; i < world->server_count; i++) {
         know += fence_stored(world, &world->servers[i], hand->key) >= fence;
     }
-    if (fence <= *last && !may_repeat) {
-        find(world, "client %d.%d got fence %llu for lock%d, after %llu", hand->client->number,
-             hand->number, (unsigned long long)fence, hand->key, (unsigned long long)*last);
-    } else if (know < world->quorum.need) {
+
+    if (know < world->quorum.need && !hand->struck) {
         find(world, "client %d.%d got a fence for lock%d that only %d of %d servers know",
              hand->client->number, hand->number, hand->key, know, world->server_count);
     }
-    *last = fence;
+}
+
+/* The fence is above the last holder's, and a majority will issue only larger ones. But a hand
+ * whose grant a fault has removed may be the earlier holder, and only learn of it later. */
+void judge_quorum_fence(struct world *world, const struct hand *hand, uint64_t fence)
+{
+    struct last_fence *last = &world->quorum.fences[hand->key];
+    bool falls = fence <= last->fence;
+    bool may_be_earlier = hand->struck && hand->issued_at <= last->told_at;
+    if (hand->options.no_fence || (falls && may_be_earlier)) {
+        return;
+    }
+
+    if (falls && !may_fall(world, hand)) {
+        find(world, "client %d.%d got fence %llu for lock%d, after %llu", hand->client->number,
+             hand->number, (unsigned long long)fence, hand->key, (unsigned long long)last->fence);
+    }
+    judge_fence_storage(world, hand, fence);
+    *last = (struct last_fence){fence, hand->issued_at, world->now};
 }
 
 /* -------------------------------------------------------------------------------------- waiters */

@@ -145,6 +145,7 @@ void judge_fences(struct world *world, struct server *server)
         if (fence_stored(world, home, i) < place->given &&
             server_clock(home, world->now) <= (int64_t)place->given) {
             place->may_repeat = true;
+            place->lost_at = world->now;
         }
     }
 }
@@ -235,7 +236,7 @@ static void note_grants(struct world *world, struct server *server, const struct
         world->counts->joined += scene->after.count > 1;
         world->counts->handed_over += strcmp(holder->owner, order->owner) != 0;
         if (hand != NULL && world->quorum.need > 0) {
-            hand->served_at = least(hand->served_at, world->now);
+            quorum_note_grant(hand, server);
         } else if (hand != NULL && !is_brief(server, holder, hand)) {
             note_turn(hand, holder->owner);
         }
