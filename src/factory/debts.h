@@ -76,7 +76,7 @@ static dlocki_debt *dlocki_owe(const dlocki_record *lock, unsigned bound_to)
     }
     dlocki_debt *debt = dlocki_debt_add(node, lock, bound_to);
     if (debt != NULL) {
-        debt->release.letter = dlocki_letter(lock, lock->_ticket != DLOCKI_TICKET_NONE);
+        debt->release.letter = dlocki_letter(lock, dlocki_may_have_ticket(lock));
         debt->release.holders = lock->_options.holders;
         debt->release.plain = lock->_plain;
         debt->release.keep_ms = dlocki_fence_trim(lock);

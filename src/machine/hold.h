@@ -35,7 +35,6 @@ static unsigned dlocki_lose(dlocki_record *lock, const dlocki_event *in)
     bool delayed = lock->_leaves && !denied && in->kind != DLOCKI_EVENT_BROKEN;
     unsigned undo = left || delayed ? 0u : DLOCKI_DO_UNDO;
     dlock_error cause = lock->_lost_why;   /* OK: the last renewal did not fail */
-    lock->_ticket = lock->_score > 0 ? DLOCKI_TICKET_PERHAPS : lock->_ticket;
     if (dlocki_phases[lock->_phase].listing == DLOCKI_IN_PENDING) {
         dlocki_say_gone(lock, lock->_options.expiry_ms, expired);
         return undo | DLOCKI_GO(RELEASED) | dlocki_finish(lock, false);
@@ -133,15 +132,22 @@ static unsigned dlocki_release_replied(dlocki_record *lock, const dlocki_event *
     bool expired = in->now >= lock->_valid_before_release;
     bool ended = lock->_options.holders != 0 &&
                  lock->_sent_at - lock->_options.margin_ms >= lock->_valid_before_release;
-    bool released =
-        ((in->verdict->flags & DLOCKI_LUA_WAS_HELD) != 0 && !ended) || (lock->_unsure && !expired);
+    bool was_held = (in->verdict->flags & DLOCKI_LUA_WAS_HELD) != 0;
+    if (was_held && !ended) {
+        return DLOCKI_GO(RELEASED) | dlocki_finish(lock, true);
+    }
+
+    bool released = lock->_unsure && !expired;
     if (!released && lock->_unsure) {
         dlocki_say(&lock->_why, DLOCK_UNREACHABLE, 0,
                    "A reply was lost: either this call released the lock, or its lease expired.");
     } else if (!released) {
         dlocki_say_gone(lock, lock->_lease_ms, expired);
     }
-    return DLOCKI_GO(RELEASED) | dlocki_finish(lock, released);
+
+    /* The release has not named a ticket that was used up. An undo does. */
+    bool undoes = lock->_ticket == DLOCKI_TICKET_NONE && dlocki_may_have_ticket(lock);
+    return (undoes ? DLOCKI_DO_UNDO : 0u) | DLOCKI_GO(RELEASED) | dlocki_finish(lock, released);
 }
 
 static unsigned dlocki_adopt_replied(dlocki_record *lock, const dlocki_event *in)

@@ -33,6 +33,12 @@ static char dlocki_letter(const dlocki_record *lock, bool has_ticket)
     return (char)(!has_ticket ? 0 : options->holders != 0 ? 's' : options->no_fence ? 'n' : 'g');
 }
 
+/* A grant uses up the ticket, but a replica that took over may still have it. */
+static bool dlocki_may_have_ticket(const dlocki_record *lock)
+{
+    return lock->_ticket != DLOCKI_TICKET_NONE || lock->_place > 0;
+}
+
 /* Does the server issue a fence? A sharer always gets one, because others may need it. */
 static bool dlocki_is_fenced(const dlocki_record *lock)
 {
