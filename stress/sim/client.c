@@ -135,6 +135,9 @@ static void hand_hold(struct hand *hand)
     hand->copy = *hand->lock;
     hand->leave_at = world->now + pick(world, span + 1);
     hand->acts_at = one_in(world, 4) ? world->now + pick(world, span + 1) : hand->leave_at;
+    if (span == LONG_WORK) {
+        world->long_work_us += most(hand->leave_at, hand->acts_at) - world->now;
+    }
     job_draw(hand);
 }
 
@@ -247,8 +250,11 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->misled = false;
     hand->excused = false;
     hand->struck = false;
-    hand->was_hit = false;
+    hand->hit_until = 0;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
+    memset(hand->learned_at, 0, sizeof hand->learned_at);
+    memset(hand->issued_clock, 0, sizeof hand->issued_clock);
+    hand->issued_at = 0;
     hand->forgotten = false;
     hand->ousted = false;
     hand->broken_at = 0;
