@@ -21,7 +21,7 @@ static void *dlocki_renewer(void *argument)
     dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
     while (!factory->renewer.ends) {
-        bool commands = dlocki_commands_lack_poller(factory);
+        bool commands = factory->now >= dlocki_renewer_polls_at(factory);
         (void)dlocki_wait(factory, &factory->waits.renewal, factory->crew.renewer_waker, commands,
                           true);
         dlocki_pump(factory);

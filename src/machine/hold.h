@@ -56,6 +56,34 @@ static unsigned dlocki_lose(dlocki_record *lock, const dlocki_event *in)
     return undo | DLOCKI_GO(LOST);
 }
 
+/* The server may have restarted without the lock, so the next renewal is brought forward. A command
+ * that is under way takes its place, unless it fails. */
+static DLOCKI_ATTRIBUTE((cold, noinline)) unsigned dlocki_disconnected(dlocki_record *lock,
+                                                                       const dlocki_event *in)
+{
+    int64_t at = dlocki_plus(in->now, in->delay_ms);
+    if (!lock->_options.auto_renew) {
+        return DLOCKI_STAY;
+    }
+
+    lock->_needs_recheck = true;
+    if (lock->_phase != DLOCKI_PHASE_HELD || lock->_wake_at <= at) {
+        return DLOCKI_STAY;
+    }
+    lock->_wake_at = at;
+    return DLOCKI_GO(HELD);
+}
+
+/* Plans the renewal again, although no server has confirmed the lock. */
+static void dlocki_renewal_resume(dlocki_record *lock, int64_t now)
+{
+    if (lock->_needs_recheck) {
+        lock->_wake_at = now;
+    } else {
+        dlocki_renewal_plan(lock);
+    }
+}
+
 /* No reply says what became of the command. A renewal is retried until the validity ends; it must
  * not touch _why, which the program may be reading. A release becomes a debt, unless refused. */
 static unsigned dlocki_command_fail(dlocki_record *lock, const dlocki_event *in, int code)
@@ -69,7 +97,7 @@ static unsigned dlocki_command_fail(dlocki_record *lock, const dlocki_event *in,
     case DLOCKI_PHASE_EXTEND:
     case DLOCKI_PHASE_LEAVE:
         lock->_lost_why = lock->_why;   /* if the lease ends now, this is the cause */
-        dlocki_renewal_plan(lock);
+        dlocki_renewal_resume(lock, in->now);
         return DLOCKI_GO(HELD) | dlocki_finish(lock, false);
     case DLOCKI_PHASE_RELEASE:
         if ((in->traits & DLOCKI_TRAIT_QUOTED) == 0) {
@@ -93,6 +121,7 @@ static void dlocki_lengthen(dlocki_record *lock, int64_t begins)
         dlocki_validity_ends(lock, begins, dlocki_capped(lock->_lease_ms, lock->_cap_ms));
     dlocki_store_instant(&lock->_valid_until, dlocki_most(lock->_valid_until, ends));
     lock->_lost_why.code = DLOCK_OK;
+    lock->_needs_recheck = false;
     dlocki_renewal_plan(lock);
 }
 
@@ -214,6 +243,8 @@ static unsigned dlocki_in_command(dlocki_record *lock, const dlocki_event *in)
         return dlocki_bounce(lock, in);
     case DLOCKI_EVENT_UNCONNECTED:
         return dlocki_command_fail(lock, in, DLOCK_UNREACHABLE);
+    case DLOCKI_EVENT_DISCONNECTED:
+        return dlocki_disconnected(lock, in);
     case DLOCKI_EVENT_GARBAGE:
         return dlocki_command_fail(lock, in, DLOCK_PROTOCOL);
     case DLOCKI_EVENT_BROKEN:   /* a release learns it from its reply */
@@ -258,6 +289,8 @@ static unsigned dlocki_in_held(dlocki_record *lock, const dlocki_event *in)
     case DLOCKI_EVENT_TIME:
     case DLOCKI_EVENT_FAILED_OVER:
         return dlocki_renew(lock, in);
+    case DLOCKI_EVENT_DISCONNECTED:
+        return dlocki_disconnected(lock, in);
     case DLOCKI_EVENT_BROKEN:
         return dlocki_lose(lock, in);
     default:

@@ -77,6 +77,7 @@ struct dlocki_record {
     uint64_t _arrival;                /* orders the asks                                          */
     bool _leaves;                     /* its last call was a delayed release                      */
     bool _listens;                    /* it is counted among the handles that need the inbox      */
+    bool _needs_recheck;              /* a connection has ended since its last renewal            */
     /* The call. */
     bool _answer;
     bool _unsure;                     /* a command may have had an effect that we cannot use      */

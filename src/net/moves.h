@@ -14,6 +14,7 @@
 #include "net/addresses.h"
 #include "net/replicas.h"
 #include "net/link.h"
+#include "net/holders.h"
 #include "net/failure.h"
 #include "net/trust.h"
 #include "net/locate.h"
@@ -31,15 +32,8 @@ static void dlocki_moved_replace(dlocki_link *link)
 /* The new address may lead to a server without our locks. Holders and waiters find that out now. */
 static void dlocki_handles_follow(dlocki_node *node)
 {
-    dlock_factory *factory = node->factory;
     dlocki_feed_pending(node, DLOCKI_EVENT_HINTED, true, NULL);
-
-    DLOCKI_EACH_LOCK (lock, _in_phase, factory->handles.held.first) {
-        bool has_timer = lock->_due_at < DLOCKI_NEVER;
-        if (lock->_home == node && lock->_phase == DLOCKI_PHASE_HELD && has_timer) {
-            dlocki_feed_kind(factory, lock, DLOCKI_EVENT_FAILED_OVER, NULL);
-        }
-    }
+    dlocki_feed_holders(node, DLOCKI_EVENT_FAILED_OVER, 0);
 }
 
 /* Or it may lead to the same server, as those of a load balancer do. So no command is cut off: a

@@ -8,6 +8,7 @@
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
 #include "machine/rules.h"
+#include "machine/hold.h"
 #include "factory/state.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
@@ -146,7 +147,7 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
         if (quorum->until - parent->_options.margin_ms < parent->_valid_until) {
             dlocki_store_instant(&parent->_valid_until, quorum->until - parent->_options.margin_ms);
             if (parent->_phase == DLOCKI_PHASE_HELD || parent->_phase == DLOCKI_PHASE_RENEW) {
-                dlocki_renewal_plan(parent);
+                dlocki_renewal_resume(parent, factory->now);
                 dlocki_phase_enter(factory, parent, DLOCKI_PHASE_HELD);
             }
         } else if (!extended) {   /* or new parts could outlast a server that has lost its mark */

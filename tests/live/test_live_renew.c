@@ -644,6 +644,30 @@ static void a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost(vo
     live_end(live);
 }
 
+/* No regular renewal falls into this test. Without an inbox, only the command connection shows the
+ * restart. */
+static void a_restart_is_noticed_long_before_the_next_renewal(void **state)
+{
+    struct live *live = live_of(state);
+    for (EITHER(mode)) {
+        for (int has_inbox = 0; has_inbox < 2; has_inbox++) {
+            FRESH(struct losses, losses);
+            dlock_options options = renewed(3600000, &losses);
+            FRESH(dlock_lock, lock);
+            live_reopen(live, live->server.url, patient_config());
+            server_do(&live->server, "ACL SETUSER default %ssubscribe", has_inbox ? "+" : "-");
+            assert_yes(take(live, mode, &lock, "k", &options), &lock);
+            go_on(live, mode, 50);
+
+            int64_t start = now_ms();
+            server_restart(&live->server, false, NULL);
+            wait_for_loss(live, mode, &losses, start, 0, 10000);
+            assert_no(give_back(live, mode, &lock), &lock, DLOCK_LOST);
+        }
+    }
+    live_end(live);
+}
+
 /* Scripts that were forgotten, a server that is full or cannot save, do not cost a lock. */
 static void renewal_survives_a_flushed_cache_and_a_full_server(void **state)
 {
@@ -1410,6 +1434,7 @@ int main(void)
         LIVE_CLOSED(renewals_are_tried_until_the_old_validity_ends),
         LIVE_CLOSED(a_lock_outlives_its_connections),
         LIVE_CLOSED(a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost),
+        LIVE_CLOSED(a_restart_is_noticed_long_before_the_next_renewal),
         LIVE_CLOSED(renewal_survives_a_flushed_cache_and_a_full_server),
         LIVE_CLOSED(on_lost_may_call_anything),
         LIVE_CLOSED(a_thousand_renewed_locks_survive_a_server_that_stalls_for_a_second),

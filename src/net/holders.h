@@ -1,0 +1,74 @@
+/* Makes holders ask a server that may have lost their locks: in a failover, a move or a restart.
+ *
+ * The only sign of a restart is that connections end. They also end for harmless reasons, perhaps
+ * all the time. So the renewals that this causes come in rounds, with a pause between them. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "machine/phases.h"
+#include "factory/state.h"
+#include "factory/lists.h"
+#include "factory/calls.h"
+
+/* Is this a lock that the node stores, and whose loss the program wants to hear of? A lock of a
+ * quorum is stored on all nodes. */
+static bool dlocki_is_held_at(const dlocki_record *lock, const dlocki_node *node)
+{
+    bool is_stored = DLOCKI_HOLDS(lock->_phase) && lock->_phase != DLOCKI_PHASE_DEGRADED;
+    bool is_here = lock->_home == node || lock->_quorum != NULL;
+    bool has_timer = lock->_due_at < DLOCKI_NEVER;
+    return is_stored && is_here && has_timer;
+}
+
+/* Feeds an event to each such lock. The delay grows from lock to lock, so that a round fills only
+ * half of the connection: calls, and renewals of short leases, must not wait for all of it. */
+static void dlocki_feed_holders(dlocki_node *node, int kind, int64_t delay_ms)
+{
+    dlock_factory *factory = node->factory;
+    const dlocki_list *lists[2] = {&factory->handles.held, &factory->handles.pending};
+    const int64_t per_trip = DLOCKI_FLIGHT_MAX / 2;
+    int64_t trip_ms = dlocki_least(node->link.trip_ms + 1, per_trip * DLOCKI_RECHECK_LOCK_MS);
+    int64_t ahead = 0;
+
+    for (int i = 0; i < 2; i++) {
+        DLOCKI_EACH_LOCK (lock, _in_phase, lists[i]->first) {
+            if (dlocki_is_held_at(lock, node)) {
+                dlocki_event in = DLOCK_INIT;
+                in.kind = kind;
+                in.delay_ms = (int)(delay_ms + ahead / per_trip * trip_ms);
+                dlocki_feed(factory, lock, &in);
+                ahead++;
+            }
+        }
+    }
+}
+
+/* The pause between two rounds of this link. A server that closes idle connections spares the
+ * inbox, and a restart does not. So while the inbox is subscribed, the command link can wait. */
+static int64_t dlocki_recheck_pause_ms(const dlocki_link *link)
+{
+    const dlocki_node *node = link->node;
+    bool inbox_watches = node->subscription != 0;
+    int64_t least_ms = inbox_watches ? DLOCKI_RECHECK_IDLE_MS : DLOCKI_RECHECK_MS;
+    return dlocki_most(least_ms, (int64_t)node->listeners * DLOCKI_RECHECK_LOCK_MS);
+}
+
+/* A connection that worked has ended: plans a round, or joins the one that is planned. */
+static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_recheck_plan(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    int64_t now = node->factory->now;
+    int64_t pause_ms = dlocki_recheck_pause_ms(link);
+    if (node->listeners == 0) {
+        return;   /* each renewed lock is a listener */
+    }
+
+    if (link->recheck_at == 0) {
+        link->recheck_at = now;
+    } else if (now >= link->recheck_at) {
+        link->recheck_at = dlocki_most(now, dlocki_plus(link->recheck_at, pause_ms));
+    } else {
+        link->recheck_at = dlocki_least(link->recheck_at, dlocki_plus(now, pause_ms));
+    }
+    dlocki_feed_holders(node, DLOCKI_EVENT_DISCONNECTED, link->recheck_at - now);
+}
