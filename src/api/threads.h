@@ -14,16 +14,15 @@
 #include "api/close.h"
 
 #ifndef DLOCK_NO_THREADS
-/* The renewal thread. It runs no callbacks, and leaves the command link to the leader, if any. */
+/* The renewal thread. It runs no callbacks, and leaves a command link in use to the callers. */
 static void *dlocki_renewer(void *argument)
 {
     dlock_factory *factory = (dlock_factory *)argument;
     dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
     while (!factory->renewer.ends) {
-        bool commands = factory->now >= dlocki_renewer_polls_at(factory);
-        (void)dlocki_wait(factory, &factory->waits.renewal, factory->crew.renewer_waker, commands,
-                          true);
+        factory->waits.renewal.skips_commands = factory->now < dlocki_renewer_polls_at(factory);
+        (void)dlocki_wait(factory, &factory->waits.renewal, factory->crew.renewer_waker, true);
         dlocki_pump(factory);
     }
     dlocki_factory_unlock(factory);

@@ -76,7 +76,7 @@ static void dlocki_look(dlock_factory *factory)
 {
     dlocki_plan plan;
     plan.active = false;
-    (void)dlocki_wait(factory, &plan, factory->waker, true, false);
+    (void)dlocki_wait(factory, &plan, factory->waker, false);
     dlocki_pump(factory);
 }
 

@@ -121,7 +121,7 @@ static bool dlocki_drive(dlock_factory *factory, dlocki_record *lock, uint64_t s
             dlocki_look(factory);   /* with its own plan: another thread may lead meanwhile */
         } else {
             factory->waits.lead.call = lock;
-            if (!dlocki_wait(factory, &factory->waits.lead, factory->waker, true, true)) {
+            if (!dlocki_wait(factory, &factory->waits.lead, factory->waker, true)) {
                 return false;
             }
         }

@@ -533,7 +533,7 @@ static void what_the_kernel_says_of_a_replaced_connection_is_not_believed(void *
     world->stepping = true;
     dlocki_factory_lock(factory);
     factory->waits.lead.call = NULL;
-    dlocki_wait(factory, &factory->waits.lead, factory->waker, true, true);
+    dlocki_wait(factory, &factory->waits.lead, factory->waker, true);
     dlocki_factory_unlock(factory);
     world->stepping = false;
     assert_int_equal(world->ready, 1);

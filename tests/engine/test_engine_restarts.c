@@ -192,6 +192,22 @@ static void a_second_restart_is_noticed_after_the_pause(void **state)
     servers_end();
 }
 
+/* The scripted world has no threads, so this test waits as the renewal thread does. */
+static void the_renewal_thread_polls_a_connection_that_calls_have_left(void **state)
+{
+    (void)state;
+    dlock_factory *factory = holder_on(&single, true)->factory;
+    works_again(factory, "b");
+    int64_t left_at = the_world.now;
+
+    dlocki_factory_lock(factory);
+    factory->waits.renewal.skips_commands = true;
+    dlocki_wait(factory, &factory->waits.renewal, factory->waker, true);
+    dlocki_factory_unlock(factory);
+    assert_int_equal(the_world.now - left_at, DLOCKI_UNPOLLED_MS);
+    servers_end();
+}
+
 /* ------------------------------------------------------------------------------------- no storm */
 
 static void only_the_renewed_locks_of_that_server_are_renewed(void **state)
@@ -314,6 +330,7 @@ int main(void)
         cmocka_unit_test(a_restart_that_keeps_the_data_costs_one_renewal),
         cmocka_unit_test(an_extend_that_fails_does_not_hide_a_restart),
         cmocka_unit_test(a_second_restart_is_noticed_after_the_pause),
+        cmocka_unit_test(the_renewal_thread_polls_a_connection_that_calls_have_left),
         cmocka_unit_test(only_the_renewed_locks_of_that_server_are_renewed),
         cmocka_unit_test(an_idle_timeout_costs_little_and_hides_no_restart),
         cmocka_unit_test(a_pause_never_postpones_a_regular_renewal),

@@ -55,7 +55,7 @@ static inline int64_t call_step(struct world *world, dlock_factory *factory)
         factory->now = world->now;
         factory->waits.lead.call = NULL;
         dlocki_pump(factory);
-        dlocki_wait(factory, &factory->waits.lead, factory->waker, true, true);
+        dlocki_wait(factory, &factory->waits.lead, factory->waker, true);
         dlocki_pump(factory);
         dlocki_callbacks_run(factory, &seen);
         dlocki_factory_unlock(factory);
