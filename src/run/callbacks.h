@@ -76,6 +76,7 @@ static void dlocki_look(dlock_factory *factory)
 {
     dlocki_plan plan;
     plan.active = false;
+    plan.skips_commands = false;
     (void)dlocki_wait(factory, &plan, factory->waker, false);
     dlocki_pump(factory);
 }
