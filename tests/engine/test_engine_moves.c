@@ -68,9 +68,11 @@ static void a_client_that_seldom_calls_leaves_it_too(void **state)
 static void a_holder_learns_whether_the_new_server_has_its_lock(void **state)
 {
     (void)state;
-    for (int has_data = 0; has_data < 2; has_data++) {
+    for (int i = 0; i < 4; i++) {
+        const bool has_data = i % 2 == 1;
+        const dlock_options options = {.expiry_ms = AGES, .auto_renew = i < 2};
         begin();
-        struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = AGES, .auto_renew = true});
+        struct call *holder = holder_in(0, &options);
         if (has_data) {
             carry_all(-1, OLD, NEW);
         }

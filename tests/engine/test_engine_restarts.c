@@ -310,8 +310,11 @@ static void many_locks_are_renewed_once_and_hold_up_no_call(void **state)
     run(5 * SECOND);
     assert_int_equal(renewals(), MANY);
 
-    keep_cutting(ANY_SIDE, SECOND, 40 * SECOND);
-    assert_int_equal(renewals(), MANY);
+    for (int i = 0; i < 40; i++) {
+        several_cut(0, ANY_SIDE);
+        run(SECOND);
+        assert_int_equal(renewals(), MANY);
+    }
 
     for (int i = 1; i < MANY; i++) {
         dlock_forget(&locks[i]);
