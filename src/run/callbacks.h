@@ -76,7 +76,8 @@ static void dlocki_look(dlock_factory *factory)
 {
     dlocki_plan plan;
     plan.active = false;
-    (void)dlocki_wait(factory, &plan, factory->waker, true, false);
+    plan.skips_commands = false;
+    (void)dlocki_wait(factory, &plan, factory->waker, false);
     dlocki_pump(factory);
 }
 

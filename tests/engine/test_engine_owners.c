@@ -195,7 +195,7 @@ static void a_refusal_without_a_place_dates_no_grant(void **state)
     run(SETTLE);
     ghost_release(&the_world);
     crowd_finish(&the_crowd, call);
-    assert_int_equal(seen_count(EXTEND), 1);
+    assert_int_equal(seen_count(DLOCKI_COMMAND_ADOPT), 1);
     scene_end();
 }
 
@@ -291,7 +291,8 @@ static void a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed(void **sta
         }
         ghost_release(&the_world);
         crowd_finish(&the_crowd, call);
-        assert_int_equal(seen_count(EXTEND), way != DATED);
+        assert_int_equal(seen_count(EXTEND), way == CLOCK_SET);
+        assert_int_equal(seen_count(DLOCKI_COMMAND_ADOPT), way == RECONNECTED);
         assert_int_equal(dlock_remaining_ms(&call->lock),
                          VALID - TRIP - (way == DATED ? 2000 / 100 + 1 : 0));
         scene_end();
