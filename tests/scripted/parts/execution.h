@@ -43,6 +43,9 @@ static inline void seen_look(struct world *world, struct seen *seen,
     case DLOCKI_COMMAND_INSPECT:
         seen->result = count > 0 && numbers[0] != -2;
         break;
+    case DLOCKI_COMMAND_ADOPT:
+        seen->result = numbers[0] == 1;
+        break;
     case DLOCKI_COMMAND_EXTEND:
         seen->result = count == 1 && numbers[0] == 1;
         break;
