@@ -85,7 +85,8 @@ static inline bool seen_is_about_lock(const struct seen *seen)
 {
     return seen->kind == DLOCKI_COMMAND_SET || seen->kind == DLOCKI_COMMAND_ASK ||
            seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_RELEASE ||
-           seen->kind == DLOCKI_COMMAND_INSPECT || seen->kind == DLOCKI_COMMAND_BREAK;
+           seen->kind == DLOCKI_COMMAND_INSPECT || seen->kind == DLOCKI_COMMAND_BREAK ||
+           seen->kind == DLOCKI_COMMAND_ADOPT;
 }
 
 #endif /* SCRIPTED_REQUESTS_H */
