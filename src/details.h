@@ -36,6 +36,8 @@ RENEWAL
     detects the loss, or begins before on_lost has started, that call fails with LOST and on_lost
     does not run.
 
+    The lease is also renewed when a connection closes, because the server may have restarted.
+
     After a blocking acquire, a thread renews the lease. After dlock_acquire_start(), that is left
     to dlock_process(), so a blocked event loop can lose its locks.
 
