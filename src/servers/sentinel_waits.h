@@ -48,28 +48,50 @@ static void dlocki_hearing_succeed(dlocki_sentinel *sentinel)
     dlocki_hearing_restart(hearing);
 }
 
+/* The sentinel is known to be silent now. It must be up for longer than this to lead a failover. */
+static void dlocki_check_postpone(dlocki_sentinel *sentinel)
+{
+    sentinel->hearing.check_at = dlocki_plus(sentinel->link.node->factory->now, DLOCKI_CHECKED_MS);
+}
+
+/* A connection has ended without a vote. A frozen sentinel that hangs up has been stopped, and may
+ * be back. But a refusal that comes slowly costs as much as silence. */
+static void dlocki_hearing_fail(dlocki_sentinel *sentinel, int os_errno)
+{
+    dlocki_hearing *hearing = &sentinel->hearing;
+    const dlocki_link *link = &sentinel->link;
+    bool is_up = link->state == DLOCKI_LINK_UP;
+    if (is_up && os_errno == ETIMEDOUT) {
+        dlocki_check_postpone(sentinel);
+        return;
+    }
+
+    bool has_hung_up = is_up || os_errno == EPROTO || os_errno == ECONNRESET;
+    bool is_slow = hearing->absence == DLOCKI_SILENT &&
+                   link->node->factory->now - link->opened_at >= DLOCKI_AWAIT_MS;
+    if (has_hung_up || (os_errno == ECONNREFUSED && !is_slow)) {
+        hearing->absence = DLOCKI_REFUSES;
+        hearing->waited_ms = DLOCKI_AWAIT_MS;
+        hearing->check_at = 0;   /* this may have lain unread */
+    }
+    if (os_errno == ECONNREFUSED) {
+        hearing->stage = DLOCKI_STAGE_DIALLED;
+    }
+}
+
 /* The connection is about to be closed. If it had worked, the wait begins at once, because the
  * same poll may bring a grant. */
 static void dlocki_hearing_end(dlocki_sentinel *sentinel, int os_errno)
 {
-    dlocki_hearing *hearing = &sentinel->hearing;
-    const dlocki_link *link = &sentinel->link;
-    if (hearing->has_voted) {
-        hearing->has_voted = false;
-        link->node->sentinels->are_awaited = true;
-        dlocki_pause_update(link->node);
+    dlocki_node *node = sentinel->link.node;
+    if (!sentinel->hearing.has_voted) {
+        dlocki_hearing_fail(sentinel, os_errno);
         return;
     }
 
-    bool is_refusal =
-        os_errno == ECONNREFUSED || (link->state == DLOCKI_LINK_UP && os_errno != ETIMEDOUT);
-    bool is_prompt = link->node->factory->now - link->opened_at < DLOCKI_AWAIT_MS;
-    if (is_refusal && (is_prompt || hearing->absence != DLOCKI_SILENT)) {
-        hearing->absence = DLOCKI_REFUSES;
-        hearing->stage = DLOCKI_STAGE_DIALLED;
-        hearing->waited_ms = DLOCKI_AWAIT_MS;
-        hearing->check_at = 0;   /* the refusal may have lain unread */
-    }
+    sentinel->hearing.has_voted = false;
+    node->sentinels->are_awaited = true;
+    dlocki_pause_update(node);
 }
 
 /* Writes have waited for as long as they may. */
@@ -78,33 +100,43 @@ static void dlocki_hearing_give_up(dlocki_sentinel *sentinel)
     dlocki_hearing *hearing = &sentinel->hearing;
     hearing->absence = DLOCKI_SILENT;
     hearing->stage = (int)dlocki_most(hearing->stage, dlocki_link_stage(&sentinel->link));
-    hearing->check_at = dlocki_plus(sentinel->link.node->factory->now, DLOCKI_IDLE_MS);
+    dlocki_check_postpone(sentinel);
 }
 
 /* --- who is waited for */
 
 /* How long does a check take at most? A refusal ends it early. Silence does not, so a silent
- * sentinel gets only the time that its distance needs. */
-static int64_t dlocki_check_ms(const dlocki_hearing *hearing)
+ * sentinel gets only the time that its distance needs, and no more than half of a call's. */
+static int64_t dlocki_check_ms(const dlocki_sentinel *sentinel)
 {
+    const dlocki_hearing *hearing = &sentinel->hearing;
+    const dlock_factory *factory = sentinel->link.node->factory;
     if (hearing->absence == DLOCKI_REFUSES) {
         return DLOCKI_AWAIT_MS;
     }
-    return hearing->check_ms > 0 ? hearing->check_ms : DLOCKI_CHECK_MS;
+
+    int64_t check_ms = hearing->check_ms > 0 ? hearing->check_ms : DLOCKI_CHECK_MS;
+    if (factory->handles.pending.last != NULL) {
+        const dlocki_record *call = DLOCKI_LOCK(factory->handles.pending.last, _in_phase);
+        check_ms = dlocki_least(check_ms, (call->_deadline - factory->now) / 2);
+    }
+    return check_ms;
 }
 
-/* Gives an absent sentinel more time if it shows life, or if a check is due. */
+/* Gives an absent sentinel more time if it shows life, or if a check is due. A question that is
+ * still without a reply makes the check needless. */
 static void dlocki_absence_review(dlocki_sentinel *sentinel)
 {
     dlocki_hearing *hearing = &sentinel->hearing;
     const dlocki_node *node = sentinel->link.node;
     int64_t now = node->factory->now;
     bool was_idle = now < node->sentinels->resumes_until;
+    bool is_frozen = hearing->absence == DLOCKI_SILENT && sentinel->link.state == DLOCKI_LINK_UP;
 
     if (dlocki_link_stage(&sentinel->link) > hearing->stage) {
         dlocki_hearing_restart(hearing);
-    } else if (was_idle && now >= hearing->check_at) {
-        hearing->waited_ms = DLOCKI_AWAIT_MS - dlocki_check_ms(hearing);
+    } else if (was_idle && now >= hearing->check_at && !is_frozen) {
+        hearing->waited_ms = DLOCKI_AWAIT_MS - dlocki_check_ms(sentinel);
         hearing->check_at = dlocki_plus(now, DLOCKI_IDLE_MS);
     }
 }

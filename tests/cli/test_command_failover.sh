@@ -141,7 +141,7 @@ check '-n still skips a lock that another client holds' is "$status" 1
 # CLIENT PAUSE comes ahead of the failover, so the acquire is sent, and gets no reply.
 key=silent
 ask "$master" client pause 600000 write >/dev/null
-client "$key" -n -v -u "$(url_of silent)&command_timeout_ms=$((2000 + $(stretched 300)))"
+client "$key" -n -v -u "$(url_of silent)&command_timeout_ms=4000"
 until_true 30 replies "$master" 'flags=b.*cmd=eval' client list
 until_true 60 replies "$sentinel" OK sentinel failover silent
 until_true 30 grep -q 'did not reply' "$work/client.$key.out"

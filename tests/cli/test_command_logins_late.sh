@@ -62,6 +62,13 @@ with_file once --lease 3000 --once job
 holds once && expire && finish_job once && deliver
 check '--once keeps trying to record the job' eval 'exits once 0 && says_nothing && free'
 
+begin interrupted
+redis config set min-replicas-to-write 1 >/dev/null
+with_file interrupted -v
+until_true 30 grep -qs 'waiting up to' "$work/client.interrupted.out" && expire && deliver
+redis config set min-replicas-to-write 0 >/dev/null
+check 'a client that waits for the server keeps trying' eval 'holds "$key" && leaves "$key"'
+
 begin guarded
 tick : -u "$url" --password-file "$token" --lease 3000 --grace 0.2
 expire && end KILL && refuses own && put "$token" two

@@ -116,6 +116,19 @@ static void an_idle_program_finds_that_the_leader_is_back(void **state)
     }
 }
 
+static void a_frozen_leader_that_was_restarted_gets_the_whole_wait(void **state)
+{
+    struct crowd *crowd = begin();
+    (void)state;
+    leader_leaves(FROZEN);
+    (void)acquire_ms(crowd);
+
+    world_cut(crowd->world, ON_SENTINEL, NULL);
+    sentinel_is_at(0, 80);
+    world_sleep(crowd->world, IDLE);
+    assert_next_call_is_warned(crowd);
+}
+
 static void a_silent_leader_gets_the_time_that_it_used_to_need(void **state)
 {
     struct crowd *crowd = begin();
@@ -213,9 +226,27 @@ static void a_silent_sentinel_costs_the_bound_once(void **state)
             assert_in_range(took_ms, TRIP, TRIP + 40);
             checks += took_ms > TRIP;
         }
-        assert_in_range(checks, 0, pause_ms < BOUND ? 0 : 60 * pause_ms / 1500);
+
+        bool leaves_question_open = way % 2 == 1 && pause_ms == IDLE;
+        bool needs_checks = pause_ms >= BOUND && !leaves_question_open;
+        assert_in_range(checks, 0, needs_checks ? 60 * pause_ms / 4000 : 0);
         crowd_close(crowd);
     }
+}
+
+static void a_check_on_a_silent_sentinel_fails_no_call(void **state)
+{
+    static const dlock_options brief = {.expiry_ms = 1000, .wait_ms = 30};
+    struct crowd *crowd = begin();
+    (void)state;
+    leader_leaves(VANISHED);
+    (void)acquire_ms(crowd);
+
+    for (int i = 0; i < 3; i++) {
+        world_sleep(crowd->world, IDLE);
+        crowd_take(crowd, 0, "k", &brief);
+    }
+    crowd_close(crowd);
 }
 
 /* The sentinel may be on the master's host, and have vanished with it. */
@@ -275,12 +306,14 @@ int main(void)
         cmocka_unit_test(a_new_program_follows_a_promotion_that_only_a_distant_leader_knows),
         cmocka_unit_test(the_time_in_which_a_program_is_stopped_does_not_count),
         cmocka_unit_test(an_idle_program_finds_that_the_leader_is_back),
+        cmocka_unit_test(a_frozen_leader_that_was_restarted_gets_the_whole_wait),
         cmocka_unit_test(a_silent_leader_gets_the_time_that_it_used_to_need),
         cmocka_unit_test(the_end_of_a_connection_is_seen_behind_its_last_message),
         cmocka_unit_test(a_grant_is_not_trusted_while_a_sentinel_is_reconnected),
         cmocka_unit_test(an_aborted_failover_does_not_hide_the_next_one),
         cmocka_unit_test(a_sentinel_that_refuses_costs_nothing),
         cmocka_unit_test(a_silent_sentinel_costs_the_bound_once),
+        cmocka_unit_test(a_check_on_a_silent_sentinel_fails_no_call),
         cmocka_unit_test(fail_open_applies_in_the_wait_only_if_the_master_is_silent_too),
         cmocka_unit_test(a_hurried_call_does_not_cost_the_connection_to_a_distant_sentinel),
         cmocka_unit_test(a_short_lease_is_not_extended_after_a_warning),
