@@ -98,8 +98,8 @@ static void dlocki_lookup_linger(void *context, const dlocki_lookup *lookup)
     }
 }
 
-/* A lookup plugs the closed ones of the descriptors 0 to 2, and may outlast the call that begins it.
- * A daemon expects them to be free after that call, so it gives the lookup a moment. */
+/* A lookup plugs the closed ones of the descriptors 0 to 2, and may outlast the call that begins
+ * it. A daemon expects them to be free after that call, so it gives the lookup a moment. */
 static void *dlocki_lookup_begin(void *context, const char *host, int port)
 {
     dlocki_lookup *lookup =
