@@ -152,9 +152,7 @@ void fleet_replied(struct world *world, struct socket *socket, const struct requ
     }
     if (word_is(request, 1, "MASTER")) {
         socket->epoch = sentinel->master.epoch;
-        socket->warnings.is_half_asked = true;
-    } else if (word_is(request, 1, "+try-failover")) {
-        socket->warnings.is_half_asked = false;
+        socket->warnings.has_given_flags = true;
     } else if (word_is(request, 1, "GET-MASTER-ADDR-BY-NAME")) {
         /* After an error or nil the client hangs up, and parses nothing that follows. */
         socket->discredited = socket->discredited || strncmp(reply, "*2", 2) != 0;

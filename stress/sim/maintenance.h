@@ -60,7 +60,7 @@ struct warnings {
     size_t first_ends;   /* at this byte of the connection; 0 = there is none */
     size_t last_ends;
     int attempt;
-    bool is_half_asked;   /* the sentinel has given its flags, and awaits the subscription */
+    bool has_given_flags;   /* the sentinel has, since the client last sent something */
 };
 
 /* A CLUSTER FAILOVER. */

@@ -116,6 +116,7 @@ long net_send(struct world *world, struct socket *socket, const void *bytes, siz
 {
     judge_sender(world, socket);
     socket->used = socket->used || count > 0;
+    socket->warnings.has_given_flags = false;
     if (socket->server >= SENTINEL && count > strlen(PING)) {
         socket->asked_again = true;
     }

@@ -36,7 +36,9 @@ static bool reaches_leader(const struct client *client)
         if (!leads_to_leader(client, socket)) {
             continue;
         }
-        if (socket->warnings.is_half_asked) {
+
+        bool awaits_rest = socket->up.stream.to > socket->up.stream.from;
+        if (socket->warnings.has_given_flags && awaits_rest) {
             return false;
         }
         if (socket->is_inbox && !socket->discredited && net_is_sound(socket)) {

@@ -246,9 +246,7 @@ static void begin_a_failover(struct world *world)
 static void plan_a_failover(struct world *world)
 {
     for (int i = 0; i < SENTINELS; i++) {
-        struct socket *socket = dial(world, HOSTS + i);
-        converse(world, socket, question);
-        converse(world, socket, "*2\r\n$9\r\nSUBSCRIBE\r\n$13\r\n+try-failover\r\n");
+        converse(world, dial(world, HOSTS + i), question);
     }
     begin_a_failover(world);
 }
