@@ -436,6 +436,9 @@ int fleet_connect(struct client *client, int host)
                              : host == fleet->old ? OLD_MASTER
                                                   : 0,
                              host < HOSTS);
+    if (number >= 0 && host >= HOSTS) {
+        pause_for_vote(client, &world->sockets[number]);
+    }
     if (number >= 0 && host < HOSTS) {
         struct socket *socket = &world->sockets[number];
         socket->host = host;

@@ -32,9 +32,6 @@ void news_read(struct world *world, struct socket *socket, size_t count)
     while (socket->news_count > 0 && socket->news[0].ends <= socket->heard) {
         struct news news = socket->news[0];
         news.read_at = world->now;
-        if (socket->vote.ends == 0) {
-            world->clients[socket->client].heard_at = world->now;
-        }
         socket->vote.read_at = 0;   /* after an announcement the sentinel is asked again */
         *(news.replaced >= 0 ? &socket->announcement : &socket->vote) = news;
         socket->asked_again = socket->asked_again && news.replaced >= 0;

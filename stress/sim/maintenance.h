@@ -155,6 +155,9 @@ void warning_read(struct world *world, struct socket *socket);
  * of a lock whose lease outlasts a pause. */
 void pause_until(struct client *client, int64_t until);
 
+/* The client has dialled a sentinel, and holds back its writes until the vote or the refusal. */
+void pause_for_vote(struct client *client, const struct socket *socket);
+
 /* The hand has just lost its lock. */
 void judge_paused_loss(struct world *world, const struct hand *hand);
 

@@ -3,11 +3,23 @@
  * lease is 4 s or more, even if the failover is stuck or aborted. */
 #include "stress/sim/world.h"
 
-enum { PAUSE_US = 2050000 };   /* clocks drift */
+enum {
+    PAUSE_US = 2050000,   /* clocks drift */
+    AWAITS_US = 200000
+};
 
 void pause_until(struct client *client, int64_t until)
 {
     client->paused_until = most(client->paused_until, until);
+}
+
+/* The network may split the question and its reply, and then each takes twice as long. */
+void pause_for_vote(struct client *client, const struct socket *socket)
+{
+    const struct world *world = client->world;
+    int64_t question_us = socket->served ? 8 * world->servers[socket->server].latency_us : 0;
+    int64_t heard_at = least(socket->connects_at + question_us, world->now + AWAITS_US);
+    client->awaits_until = most(client->awaits_until, heard_at + UNREAD_US);
 }
 
 void warning_send(struct world *world, struct socket *socket)
