@@ -82,7 +82,6 @@ static void *run_reading(void *user)
 /* The thread blocks all signals, because dlock handles them only where it waits. */
 static void start_reading(struct reread *reread)
 {
-    pthread_t thread;
     sigset_t all;
     sigset_t before;
     reread->reader = getpid();
@@ -90,12 +89,10 @@ static void start_reading(struct reread *reread)
 
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool has_thread = pthread_create(&thread, NULL, run_reading, reread) == 0;
+    reread->has_thread = pthread_create(&reread->thread, NULL, run_reading, reread) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
 
-    if (has_thread) {
-        pthread_detach(thread);
-    } else {
+    if (!reread->has_thread) {
         (void)run_reading(reread);   /* an expired token is more likely than a file that hangs */
     }
 }
@@ -124,6 +121,10 @@ const struct text_file *reread_file(struct reread *reread, int64_t wait_ms)
         return NULL;
     }
 
+    /* A thread that is just ending holds locks, which the fork of the guard would copy. */
+    if (reread->has_thread) {
+        pthread_join(reread->thread, NULL);
+    }
     reread->reader = 0;
     return reread->is_complete ? &reread->file : NULL;
 }

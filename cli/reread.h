@@ -5,6 +5,7 @@
 
 #include "text_file.h"
 
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -13,7 +14,9 @@
 struct reread {
     char *path;           /* NULL = the file is read only once                    */
     pid_t reader;         /* the process that has started a reading; 0 = none has */
-    _Atomic bool is_done; /* that reading has ended; until then it owns the rest  */
+    bool has_thread;
+    pthread_t thread;
+    _Atomic bool is_done; /* the reading has ended; until then it owns the rest   */
     bool is_complete;
     struct text_file file;
 };
