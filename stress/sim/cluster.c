@@ -216,7 +216,7 @@ static void take_over(struct world *world)
     struct node *dead = &cluster->nodes[cluster->masters[cluster->failing]];
     cluster->takes_over_at = NEVER;
     cluster_swap_roles(world, cluster->failing);
-    if (dead->address != 0 && one_in(world, 2)) {
+    if (dead->address != 0 && one_in(world, 2) && dead->address + NODES < PODS) {
         node_name(dead, dead->address + NODES);
     }
 }
