@@ -153,7 +153,7 @@ static void dlocki_commands_greet(dlocki_link *link)
     }
     dlocki_put_handshake(link);
     if (link->node->topology->greeted == NULL) {   /* only its replies can show a replica */
-        link->node->stranger.is_there = false;
+        link->node->stranger.is_there = dlocki_stranger_remains(link);
     }
     if (dlocki_is_unconfirmed(link) && link->node->id[0] != 0) {
         dlocki_put_id_question(link);

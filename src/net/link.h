@@ -39,6 +39,13 @@ static inline bool dlocki_is_unconfirmed(const dlocki_link *link)
     return (link->doubts & DLOCKI_UNCONFIRMED) != 0;
 }
 
+/* A stranger still answers at one remembered address, whatever happens at the next. */
+static bool dlocki_stranger_remains(const dlocki_link *link)
+{
+    const dlocki_node *node = link->node;
+    return dlocki_is_unconfirmed(link) && node->factory->now < node->stranger.left_until;
+}
+
 /* Removes the link's descriptor from the set of dlock_fd. */
 static void dlocki_link_unwatch(dlocki_link *link, int fd)
 {

@@ -17,6 +17,7 @@
 #include "net/holders.h"
 #include "net/failure.h"
 #include "net/trust.h"
+#include "net/connect.h"
 #include "net/locate.h"
 
 /* --- leaving an address */
@@ -36,11 +37,23 @@ static void dlocki_handles_follow(dlocki_node *node)
     dlocki_feed_holders(node, DLOCKI_EVENT_FAILED_OVER, 0);
 }
 
-/* Or it may lead to the same server, as those of a load balancer do. So no command is cut off: a
- * command connection that has moved gets no new ones, and ends when its replies are in. */
+/* While the limit on connections allows no new one, the old address keeps our locks alive. */
+static bool dlocki_moved_must_stay(const dlocki_link *link)
+{
+    return link->doubts == DLOCKI_MOVED && link->node->factory->now < dlocki_dial_at(link);
+}
+
+/* The new address may also lead to the same server, as those of a load balancer do. So no command
+ * is cut off: a command connection that has moved gets no new ones, and ends when its replies are
+ * in. */
 static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_moved_drain(dlocki_node *node)
 {
     dlocki_link *link = &node->link;
+    if (dlocki_moved_must_stay(link)) {
+        dlocki_names_remind(node->factory, dlocki_dial_at(link));
+        return;
+    }
+
     bool awaits_replies = link->flight_count > 0 || dlocki_acks_hold_replies(node->acks);
     if (!awaits_replies || (link->barrier && !link->proven)) {
         dlocki_moved_replace(link);
@@ -219,6 +232,10 @@ static void dlocki_suspect_leave(dlocki_node *node)
     (void)dlocki_answers_seek(node);
 
     if (dlocki_awaits_answer(link) && link->address_count > 1) {
+        const dlock_factory *factory = node->factory;
+        int64_t attempt_ms = factory->connect_timeout_ms + factory->reply_timeout_ms;
+        node->stranger.left_until = dlocki_plus(factory->now, link->address_count * attempt_ms);
+
         dlock_error why;
         dlocki_useless_note(node);
         dlocki_say_cause(node, &why, DLOCKI_CAUSE_UNCONFIRMED);

@@ -190,11 +190,31 @@ static void dlocki_sentinels_review(dlocki_node *node)
     node->sentinels->count_at = node->factory->now;
 }
 
+/* An announcement outweighs the votes for the replaced server only for a while. Those voters are
+ * asked again then: their own announcements may have come while we were not subscribed. */
+static void dlocki_announcement_expire(dlocki_sentinel *witness)
+{
+    const dlocki_node *node = witness->link.node;
+    if (witness->witness_until == 0 || node->factory->now < witness->witness_until) {
+        return;
+    }
+
+    witness->witness_until = 0;
+    DLOCKI_EACH_SENTINEL (voter, node) {
+        if (voter->epoch < 0 && dlocki_votes_for(voter, &witness->replaced)) {
+            dlocki_sentinel_doubt(voter);
+        }
+    }
+}
+
 /* Sets `is_void` of each sentinel, and their `count`. */
 static void dlocki_votes_sift(dlocki_node *node)
 {
     dlocki_confirmations_pass_on(node);
     dlocki_ids_ask(node);
+    DLOCKI_EACH_SENTINEL (each, node) {
+        dlocki_announcement_expire(each);
+    }
 
     node->sentinels->count = 0;
     DLOCKI_EACH_SENTINEL (each, node) {

@@ -169,6 +169,9 @@ void promise_begin(struct world *world, int leader);
 /* The client opens a factory. */
 void promise_open(struct client *client);
 
+/* A lookup has failed, and the client has no address for that name. */
+void promise_miss_name(struct client *client, int name);
+
 /* A replica is promoted that lacks what was written since then; NEVER: it lacks nothing. */
 void promise_promote(struct world *world, int64_t lacks_since);
 

@@ -1,7 +1,7 @@
 /* Decides for which clients a planned failover of a fleet must lose no lock. The conditions are:
  * - the client's user may run SENTINEL MASTER, and subscribe to "+try-failover";
  * - it listens to the leader, or could reach the leader for the last 5 s, or since its own start;
- * - no fault strikes the leader, or the client's connection to it;
+ * - no fault strikes the leader, the client's connection to it, or the lookup that this needs;
  * - the promoted replica has all that was written until the warning reached the client;
  * - the leader announces the promotion within 2 s.
  * They do not depend on the channels that the client has subscribed to, or on the other clients.
@@ -111,6 +111,16 @@ void promise_watch(struct world *world)
         if (client->warned_at > 0 && (leader_has_failed(world) || !is_undisturbed(client))) {
             client_withdraw(client);
         }
+    }
+}
+
+void promise_miss_name(struct client *client, int name)
+{
+    const struct world *world = client->world;
+    bool is_of_all = world->names.headless && name == HEADLESS;
+    bool is_of_leader = is_of_all || name == HOSTS + world->maintenance.promise.leader;
+    if (world->maintenance.promise.stands && is_of_leader && !reaches_leader(client)) {
+        client_withdraw(client);
     }
 }
 

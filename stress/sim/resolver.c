@@ -57,6 +57,9 @@ static void excuse_lookup(struct client *client, const struct lookups *lookups,
     if (is_slow || (fails && is_unknown)) {
         excuse(client, lookup->host, lookup->ends_at);
     }
+    if (fails && is_unknown) {
+        promise_miss_name(client, lookup->host);
+    }
     if (fails) {
         judge_failed_lookup(client, lookup->host, lookup->ends_at);
     }

@@ -294,6 +294,19 @@ static bool starts_in_a_failover(struct world *world, bool excuse)
     return must_keep_its_lock(world, 0);
 }
 
+static bool cannot_find_a_sentinel(struct world *world, bool excuse)
+{
+    struct lookups lookups = {0};
+    struct client *client = &world->clients[0];
+    begin_a_failover(world);
+    promise_open(client);
+
+    int name = HOSTS + (world->maintenance.attempt.leader + !excuse) % SENTINELS;
+    client->resolver = (struct resolver){.until = NEVER, .hosts = UINT32_MAX, .fails = true};
+    resolver_drop(&lookups, resolver_begin(client, &lookups, name));
+    return client->warned_at > 0;
+}
+
 static bool lacks_a_replica(struct world *world, bool excuse)
 {
     world->clients[0].replicas = excuse ? 2 : 1;
@@ -412,6 +425,7 @@ static const struct trial fleet_trials[] = {
     {is_denied_by_the_old_master, "a fault on the old master was not repaired there"},
     {lacks_the_channel, "it may not subscribe to the warning of a planned failover"},
     {has_not_reconnected, "the leader that it is not connected to was down within the last 5 s"},
+    {cannot_find_a_sentinel, "the sentinel whose name it cannot look up is the leader"},
     {starts_in_a_failover, "it was already running when the leader was down"},
     {lacks_a_replica, "it needs the replica that lags"},
     {is_cut_off_from_a_sentinel, "the sentinel that it cannot reach leads the planned failover"},

@@ -177,6 +177,70 @@ static void a_master_is_checked_although_its_only_voter_has_gone(void **state)
     pods_end();
 }
 
+/* The same, but a sentinel of another set gets the voter's address. */
+static void a_master_is_checked_although_its_only_voter_was_replaced(void **state)
+{
+    (void)state;
+    sentinels_build(1, "all");
+    forbid_epochs();
+    world_switches(on(MASTER))->watched = false;
+    server_at(MASTER)->delay_ms = 700;
+    dns_join(ONE_NAME);
+    struct call *call = ask_for(0, ONCE);
+    crowd_run(&the_crowd, 100);
+
+    dns.fails = true;
+    several_kill(S3);
+    several_start(S3);
+    world_switches(on(S3))->no_epoch = false;
+    sentinel_names(S3, FOREIGN, 7);
+
+    crowd_finish(&the_crowd, call);
+    assert_int_equal(acquires_at(MASTER), 0);
+    pods_end();
+}
+
+/* S4 learns of the failover after it has voted, and its announcement does not reach us. S5 is
+ * outdated. */
+static void old_votes_do_not_lead_back_to_a_replaced_master(void **state)
+{
+    (void)state;
+    sentinels_build(3, "all");
+    forbid_epochs();
+    dns_join(ONE_NAME);
+    locks_within(BOUND, RENEWED);
+
+    sentinel_announces(S3);
+    crowd_run(&the_crowd, PAUSE);
+    sentinel_names(S4, PROMOTED, 2);
+
+    crowd_run(&the_crowd, 2 * HELLO);
+    assert_int_equal(server_at(MASTER)->connects, 1);
+    pods_end();
+}
+
+/* The old address of S3 accepts connections, and never replies. S4 and S5 are the majority. */
+static void a_silent_address_that_has_left_the_name_is_not_counted(void **state)
+{
+    enum { NEW_ADDRESS = S5 + 1 };
+    (void)state;
+    sentinels_build(4, "all");
+    forbid_epochs();
+    server_at(NEW_ADDRESS)->name = NO_NAME;
+    several_stop(S3);
+    dns_join(ONE_NAME);
+    locks_within(BOUND, RENEWED);
+
+    name_moves(S3, NEW_ADDRESS);
+    for (int i = S4; i <= S5; i++) {
+        sentinel_names(i, PROMOTED, 2);
+        several_cut(i, ANY_SIDE);
+    }
+    crowd_run(&the_crowd, 400);
+    assert_string_equal(the_crowd.factories[0]->node.place.host, server_at(PROMOTED)->name);
+    pods_end();
+}
+
 /* Lookups fail and the master is dead, so nothing confirms the new process at the old address. */
 static void a_new_sentinel_that_announces_the_end_of_our_master_is_believed(void **state)
 {
@@ -697,6 +761,9 @@ int main(void)
         cmocka_unit_test(a_sentinel_that_has_moved_has_one_vote_without_ids),
         cmocka_unit_test(an_announcement_counts_whichever_connection_has_brought_it),
         cmocka_unit_test(a_master_is_checked_although_its_only_voter_has_gone),
+        cmocka_unit_test(a_master_is_checked_although_its_only_voter_was_replaced),
+        cmocka_unit_test(old_votes_do_not_lead_back_to_a_replaced_master),
+        cmocka_unit_test(a_silent_address_that_has_left_the_name_is_not_counted),
         cmocka_unit_test(a_new_sentinel_that_announces_the_end_of_our_master_is_believed),
         cmocka_unit_test(a_user_with_a_name_asks_for_ids_only_with_a_reason),
         cmocka_unit_test(only_one_family_of_a_name_is_used),

@@ -361,6 +361,30 @@ static void a_rotating_name_costs_no_lock(void **state)
     }
 }
 
+/* The answer comes when the limit on connections allows no new one for longer than the lease. */
+static void a_holder_stays_at_the_old_address_until_it_may_connect(void **state)
+{
+    const dlock_options brief = {.expiry_ms = 300, .auto_renew = true};
+    (void)state;
+    balancer_begin(1, 1);
+    struct call *holder = crowd_take(&the_crowd, 0, "k", &brief);
+    run(4800);
+
+    dlocki_node *node = &the_crowd.factories[0]->node;
+    for (int i = 0; i < DLOCKI_DIALS_MAX; i++) {
+        node->dials[i] = the_world.now + 1000;
+    }
+
+    int connects = the_world.connects;
+    run(999);
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_int_equal(the_world.connects, connects);
+
+    run(2);
+    assert_true(the_world.connects > connects);
+    pods_end();
+}
+
 /* Some command is under way whenever an answer comes. */
 static void a_rotating_name_fails_no_call(void **state)
 {
@@ -456,6 +480,7 @@ int main(void)
         cmocka_unit_test(an_address_and_localhost_are_not_looked_up_again),
         cmocka_unit_test(without_threads_a_name_is_not_looked_up_again),
         cmocka_unit_test(a_rotating_name_costs_no_lock),
+        cmocka_unit_test(a_holder_stays_at_the_old_address_until_it_may_connect),
         cmocka_unit_test(a_rotating_name_fails_no_call),
         cmocka_unit_test(a_rotating_name_costs_no_place_in_the_queue),
         cmocka_unit_test(a_rotating_name_of_sentinels_costs_no_lock),

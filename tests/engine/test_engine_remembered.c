@@ -334,6 +334,24 @@ static bool stop_listing(const dlock_listing *lock, void *user)
     return false;
 }
 
+/* The holder's renewals go back and forth between a stranger and a frozen address. */
+static void a_stranger_that_we_have_left_still_rules_out_fail_open(void **state)
+{
+    (void)state;
+    for (int64_t after_ms = 0; after_ms < 3000; after_ms += 300) {
+        pods_build(2, 2);
+        dns_join("redis://db");
+        (void)holder_in(0, RENEWED);
+        outage_begins(FAILS);
+
+        several_stop(OLD);
+        several_cut(OLD, ANY_SIDE);
+        run(LEASE / 2 + after_ms);
+        locks_nowhere();
+        pods_end();
+    }
+}
+
 static void no_tool_asks_a_stranger(void **state)
 {
     (void)state;
@@ -530,6 +548,7 @@ int main(void)
         cmocka_unit_test(a_release_that_a_stranger_got_stays_owed),
         cmocka_unit_test(a_replica_at_the_last_address_costs_no_lock),
         cmocka_unit_test(a_stranger_does_not_hide_another_remembered_address),
+        cmocka_unit_test(a_stranger_that_we_have_left_still_rules_out_fail_open),
         cmocka_unit_test(no_tool_asks_a_stranger),
         cmocka_unit_test(a_tool_waits_for_the_lookup),
         cmocka_unit_test(only_a_name_needs_the_run_id_and_once_for_each_connection),
