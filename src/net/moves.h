@@ -50,7 +50,7 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_moved_drain(dlocki_node *n
 {
     dlocki_link *link = &node->link;
     if (dlocki_moved_must_stay(link)) {
-        dlocki_names_remind(node->factory, dlocki_dial_at(link));
+        dlocki_names_wake(node->factory, dlocki_dial_at(link));
         return;
     }
 

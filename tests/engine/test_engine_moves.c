@@ -361,6 +361,14 @@ static void a_rotating_name_costs_no_lock(void **state)
     }
 }
 
+/* The factory may begin no connection for a second. */
+static void dials_are_used_up(void)
+{
+    for (int i = 0; i < DLOCKI_DIALS_MAX; i++) {
+        the_crowd.factories[0]->node.dials[i] = the_world.now + 1000;
+    }
+}
+
 /* The answer comes when the limit on connections allows no new one for longer than the lease. */
 static void a_holder_stays_at_the_old_address_until_it_may_connect(void **state)
 {
@@ -369,19 +377,32 @@ static void a_holder_stays_at_the_old_address_until_it_may_connect(void **state)
     balancer_begin(1, 1);
     struct call *holder = crowd_take(&the_crowd, 0, "k", &brief);
     run(4800);
-
-    dlocki_node *node = &the_crowd.factories[0]->node;
-    for (int i = 0; i < DLOCKI_DIALS_MAX; i++) {
-        node->dials[i] = the_world.now + 1000;
-    }
+    dials_are_used_up();
 
     int connects = the_world.connects;
     run(999);
     assert_true(dlock_is_acquired(&holder->lock));
     assert_int_equal(the_world.connects, connects);
+    pods_end();
+}
 
-    run(2);
-    assert_true(the_world.connects > connects);
+/* This call has no timer of its own that would wake the factory. */
+static void an_acquire_goes_to_the_new_address_as_soon_as_it_may_connect(void **state)
+{
+    const dlock_options endless = {.expiry_ms = LEASE, .wait_ms = DLOCK_FOREVER};
+    (void)state;
+    pods_build(2, 1);
+    dns_join("redis://db");
+    warm_up();
+
+    name_moves(OLD, NEW);
+    run(FOLLOWS);
+    dials_are_used_up();
+    run(500);
+    warm_up();
+
+    locks_within(500 + SETTLE, &endless);
+    assert_true(acquires_at(NEW) > 0);
     pods_end();
 }
 
@@ -481,6 +502,7 @@ int main(void)
         cmocka_unit_test(without_threads_a_name_is_not_looked_up_again),
         cmocka_unit_test(a_rotating_name_costs_no_lock),
         cmocka_unit_test(a_holder_stays_at_the_old_address_until_it_may_connect),
+        cmocka_unit_test(an_acquire_goes_to_the_new_address_as_soon_as_it_may_connect),
         cmocka_unit_test(a_rotating_name_fails_no_call),
         cmocka_unit_test(a_rotating_name_costs_no_place_in_the_queue),
         cmocka_unit_test(a_rotating_name_of_sentinels_costs_no_lock),
