@@ -101,6 +101,7 @@ static void usage(const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
+
     complain("%s; see dlock --help", text);
     exit(STATUS_USAGE);
 }
@@ -121,15 +122,24 @@ static void refuse_descriptor(void)
 static void refuse_option(int problem, char **argv)
 {
     const char *word = argv[optind - 1];
-    char letter[] = {'-', (char)optopt, '\0'};
     bool is_letter = optopt > 0 && optopt < OPTION_LEASE;
     if (!is_letter && strcmp(word, "--unlock") == 0) {
         refuse_descriptor();
     }
-    usage("%.*s %s", is_letter ? 2 : (int)strcspn(word, "="), is_letter ? letter : word,
-          problem == ':'             ? "needs a value"
-          : optopt == 0 || is_letter ? "is not an option"
-                                     : "takes no value");
+
+    const char *reason;
+    if (problem == ':') {
+        reason = "needs a value";
+    } else if (optopt == 0 || is_letter) {
+        reason = "is not an option";
+    } else {
+        reason = "takes no value";
+    }
+
+    if (is_letter) {
+        usage("-%c %s", optopt, reason);
+    }
+    usage("%.*s %s", (int)strcspn(word, "="), word, reason);
 }
 
 /* Returns 0 if the text is not a unit. */
@@ -137,8 +147,12 @@ static int64_t unit_ms(const char *text)
 {
     static const char units[] = "smhd";
     static const int64_t lengths[] = {1000, 60000, 3600000, 86400000};
+
     const char *unit = strchr(units, *text != '\0' ? *text : 's');
-    return unit != NULL && strlen(text) <= 1 ? lengths[unit - units] : 0;
+    if (unit == NULL || strlen(text) > 1) {
+        return 0;
+    }
+    return lengths[unit - units];
 }
 
 /* Returns milliseconds, rounded up. A double would make 2008 ms of "2.007". */
@@ -151,10 +165,12 @@ static int64_t read_time(const char *option, const char *text, int64_t least_ms)
     if (whole + decimals == 0 || unit == 0) {
         usage("%s needs a time, such as 10, 0.5, 90s, 5m, 2h or 1d", option);
     }
+
     int64_t ms = 0;
     for (size_t i = 0; i < whole && ms <= MS_MAX; i++) {
         ms = 10 * ms + (text[i] - '0') * unit;
     }
+
     int64_t fraction_ms = 0;
     bool has_rest = false;
     for (size_t i = decimals; i > 0; i--) {
@@ -163,6 +179,7 @@ static int64_t read_time(const char *option, const char *text, int64_t least_ms)
         fraction_ms /= 10;
     }
     ms += fraction_ms;
+
     if (ms + has_rest > MS_MAX) {
         usage("the time of %s is too long", option);
     }
@@ -204,92 +221,105 @@ static char *move_secret(char *argument)
     return copy;
 }
 
-static void read_once_option(struct settings *settings, int option, char **argv)
+/* Each of the next three functions returns false if the option is not in its group. */
+static bool read_server_option(struct settings *settings, int option)
 {
     switch (option) {
-    case OPTION_ONCE:
-        settings->once = optarg;
-        break;
-    case OPTION_REMEMBER:
-        settings->remember_ms = read_time("--remember", optarg, 0);
-        break;
-    default:
-        refuse_option(option, argv);
-    }
-}
-
-static void read_file_option(struct settings *settings, int option, char **argv)
-{
-    switch (option) {
+    case 'u':
+        free(settings->url);
+        settings->url = move_secret(optarg);
+        settings->url_file = NULL;
+        return true;
     case OPTION_URL_FILE:
         settings->url_file = optarg;
-        break;
+        return true;
     case OPTION_PASSWORD_FILE:
         settings->password_file = optarg;
-        break;
+        return true;
+    case OPTION_NO_SCRIPTS:
+        settings->no_scripts = true;
+        return true;
+    case OPTION_INSECURE:
+        settings->insecure = true;
+        return true;
     default:
-        read_once_option(settings, option, argv);
+        return false;
     }
 }
 
-static void read_long_option(struct settings *settings, int option, char **argv)
+static bool read_holder_option(struct settings *settings, int option)
 {
     switch (option) {
     case OPTION_HOLDERS:
         settings->seats = read_number("--holders needs a number", optarg, 1, DLOCK_HOLDERS_MAX);
-        break;
+        return true;
     case OPTION_LEASE:
         settings->lease_ms = read_time("--lease", optarg, LEASE_MIN_MS);
-        break;
+        return true;
     case OPTION_KEEP:
         settings->keep_ms = read_time("--keep", optarg, 1);
-        break;
+        return true;
     case OPTION_GRACE:
         settings->grace_ms = read_time("--grace", optarg, 0);
-        break;
+        return true;
     case OPTION_MAX_HOLD:
         settings->max_hold_ms = read_time("--max-hold", optarg, 1);
-        break;
+        return true;
     case OPTION_LABEL:
         settings->label = *optarg != '\0' ? optarg : NULL;
-        break;
+        return true;
     case OPTION_ON_LOST:
         settings->on_lost = read_on_lost(optarg);
-        break;
-    case OPTION_NO_SCRIPTS:
-        settings->no_scripts = true;
-        break;
-    case OPTION_INSECURE:
-        settings->insecure = true;
-        break;
-    case OPTION_JSON:
-        settings->json = true;
-        break;
-    case OPTION_MATCH:
-        settings->match = optarg;
-        break;
-    case OPTION_WATCH:
-        settings->watch = true;
-        break;
-    case OPTION_PROMETHEUS:
-        settings->prometheus = true;
-        break;
-    case OPTION_MAX_LOCKS:
-        settings->max_locks = read_number("--max-locks needs a number", optarg, 0, 1000000);
-        break;
+        return true;
     case OPTION_REENTER:
         settings->reenter = true;
-        break;
+        return true;
+    case OPTION_ONCE:
+        settings->once = optarg;
+        return true;
+    case OPTION_REMEMBER:
+        settings->remember_ms = read_time("--remember", optarg, 0);
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* For status, break and doctor. */
+static bool read_tool_option(struct settings *settings, int option)
+{
+    switch (option) {
+    case OPTION_JSON:
+        settings->json = true;
+        return true;
+    case OPTION_MATCH:
+        settings->match = optarg;
+        return true;
+    case OPTION_WATCH:
+        settings->watch = true;
+        return true;
+    case OPTION_PROMETHEUS:
+        settings->prometheus = true;
+        return true;
+    case OPTION_MAX_LOCKS:
+        settings->max_locks = read_number("--max-locks needs a number", optarg, 0, 1000000);
+        return true;
     case OPTION_FORCE:
         settings->force = true;
-        break;
+        return true;
     default:
-        read_file_option(settings, option, argv);
+        return false;
     }
 }
 
 static void read_option(struct settings *settings, int option, char **argv, char **line)
 {
+    if (read_server_option(settings, option) || read_holder_option(settings, option) ||
+        read_tool_option(settings, option)) {
+        return;
+    }
+
+    /* The remaining options are those of flock. */
     switch (option) {
     case 'n':
         settings->wait_ms = 0;
@@ -302,11 +332,6 @@ static void read_option(struct settings *settings, int option, char **argv, char
         break;
     case 'c':
         *line = optarg;
-        break;
-    case 'u':
-        free(settings->url);
-        settings->url = move_secret(optarg);
-        settings->url_file = NULL;
         break;
     case 'v':
         settings->verbose = true;
@@ -329,7 +354,7 @@ static void read_option(struct settings *settings, int option, char **argv, char
     case 'F':
         usage("--no-fork is not supported: dlock must keep running to renew the lock");
     default:
-        read_long_option(settings, option, argv);
+        refuse_option(option, argv);
     }
 }
 
@@ -341,8 +366,12 @@ static const char *next_word(struct settings *settings, int argc, char **argv, c
     while ((option = getopt_long(argc, argv, letters, names, NULL)) != -1) {
         read_option(settings, option, argv, line);
     }
+
     *is_plain = optind > 1 && strcmp(argv[optind - 1], "--") == 0;
-    return optind < argc ? argv[optind++] : NULL;
+    if (optind >= argc) {
+        return NULL;
+    }
+    return argv[optind++];
 }
 
 /* Do both words have the same letters, in any order and case? */
@@ -350,6 +379,7 @@ static bool has_same_letters(const char *word, const char *action)
 {
     char unused[16];
     snprintf(unused, sizeof unused, "%s", action);
+
     for (const char *c = word; *c != '\0'; c++) {
         char *letter = strchr(unused, tolower((unsigned char)*c));
         if (letter == NULL) {
@@ -370,6 +400,7 @@ static bool read_action(struct settings *settings, const char *word)
         [ACTION_BREAK] = "break",
         [ACTION_DOCTOR] = "doctor",
     };
+
     for (int i = ACTION_HOLD; i <= ACTION_DOCTOR; i++) {
         if (strcmp(word, words[i]) == 0) {
             settings->action = (enum action)i;
@@ -383,28 +414,39 @@ static bool read_action(struct settings *settings, const char *word)
     return false;
 }
 
+static bool is_command_option(const char *word)
+{
+    return strcmp(word, "-c") == 0 || strcmp(word, "--command") == 0;
+}
+
 /* Do these words after a key name a command? Options there have always been an error. */
 static bool has_command(char **rest, const char *line)
 {
-    return line != NULL ||
-           (*rest != NULL && (**rest != '-' || strcmp(*rest, "--") == 0 ||
-                              strcmp(*rest, "-c") == 0 || strcmp(*rest, "--command") == 0));
+    if (line != NULL) {
+        return true;
+    }
+    if (*rest == NULL) {
+        return false;
+    }
+    return **rest != '-' || strcmp(*rest, "--") == 0 || is_command_option(*rest);
 }
 
 /* "help" and "list" are keys, unless there is no command to run. False: the word is a key. */
 static bool read_alias(struct settings *settings, int argc, char **argv, char **line)
 {
-    const char *word = argv[optind - 1];
-    bool is_plain;
     if (has_command(argv + optind, *line)) {
         return false;
     }
+
+    const char *word = argv[optind - 1];
     if (strcmp(word, "help") == 0 && optind == argc) {
         show_help();
     }
     if (strcmp(word, "list") != 0) {
         return false;
     }
+
+    bool is_plain;
     if (next_word(settings, argc, argv, line, &is_plain) != NULL || *line != NULL) {
         usage("list takes only options; to use it as a key, put the options before it");
     }
@@ -412,18 +454,58 @@ static bool read_alias(struct settings *settings, int argc, char **argv, char **
     return true;
 }
 
+/* What follows an action: options, and at most a key. */
+static void read_key_of_action(struct settings *settings, int argc, char **argv, char **line)
+{
+    const char *action = argv[optind - 1];
+    bool is_plain;
+    settings->key = next_word(settings, argc, argv, line, &is_plain);
+
+    const char *surplus;
+    if (is_plain) {
+        surplus = argv[optind];   /* after "--", getopt would go back to the key */
+    } else {
+        surplus = next_word(settings, argc, argv, line, &is_plain);
+    }
+    if (surplus != NULL || *line != NULL) {
+        usage("%s takes no command; to use it as a key, put -- before it", action);
+    }
+}
+
+/* Reads everything before the command. */
+static void read_action_and_key(struct settings *settings, int argc, char **argv, char **line)
+{
+    bool is_plain;
+    const char *word = next_word(settings, argc, argv, line, &is_plain);
+    if (word == NULL && is_number(settings->url)) {
+        refuse_descriptor();
+    }
+
+    bool may_be_action = word != NULL && !is_plain;
+    if (may_be_action && read_action(settings, word)) {
+        read_key_of_action(settings, argc, argv, line);
+        return;
+    }
+    if (may_be_action && read_alias(settings, argc, argv, line)) {
+        return;
+    }
+
+    settings->key = word;
+    settings->is_two_words = !is_plain && *line == NULL && optind == argc - 1;
+}
+
 /* What follows the key: a command, or -c and a line for the shell. */
 static void read_command(struct settings *settings, char **rest, char *line)
 {
     static char *shell[] = {NULL, "-c", NULL, NULL};
-    if (line == NULL && *rest != NULL &&
-        (strcmp(*rest, "-c") == 0 || strcmp(*rest, "--command") == 0)) {
+    if (line == NULL && *rest != NULL && is_command_option(*rest)) {
         line = rest[1];
         if (line == NULL) {
             usage("-c needs a value");
         }
         rest += 2;
     }
+
     if (line != NULL) {
         if (*rest != NULL) {
             usage("-c takes one argument, the whole line in quotes");
@@ -436,6 +518,7 @@ static void read_command(struct settings *settings, char **rest, char *line)
         settings->command = shell;
         return;
     }
+
     if (*rest != NULL && strcmp(*rest, "--") == 0) {
         rest++;
     } else if (*rest != NULL && **rest == '-') {
@@ -466,19 +549,21 @@ static void check_holders(const struct settings *settings)
 
 static void check_status(const struct settings *settings)
 {
-    if (settings->action != ACTION_STATUS &&
-        (settings->match != NULL || settings->watch || settings->prometheus)) {
+    bool has_status_option = settings->match != NULL || settings->watch || settings->prometheus;
+    if (settings->action != ACTION_STATUS && has_status_option) {
         usage("--match, --watch and --prometheus work only with status");
     }
     if (settings->action != ACTION_BREAK && settings->force) {
         usage("--force works only with break");
     }
+
     if (settings->match != NULL && settings->key != NULL) {
         usage("status takes a key or --match, not both; put a pattern in quotes");
     }
     if (settings->match != NULL && settings->match[0] == '\0') {
         usage("--match needs a pattern, such as 'lock:*'");
     }
+
     if (settings->prometheus && (settings->json || settings->watch)) {
         usage("--prometheus cannot be combined with --json or --watch");
     }
@@ -510,14 +595,16 @@ static void check_job(const struct settings *settings)
     if (settings->reenter && reenter_conflict(settings) != NULL) {
         usage("--reenter %s", reenter_conflict(settings));
     }
+
     if (settings->action != ACTION_RUN && (settings->keep_ms > 0 || settings->max_hold_ms > 0)) {
         usage("%s works only with a command", settings->keep_ms > 0 ? "--keep" : "--max-hold");
     }
     if (settings->keep_ms > DLOCK_EXPIRY_MAX_MS) {
         usage("--keep must be at most 30 days");
     }
-    if (settings->label != NULL && settings->action != ACTION_RUN &&
-        settings->action != ACTION_HOLD) {
+
+    bool acquires = settings->action == ACTION_RUN || settings->action == ACTION_HOLD;
+    if (settings->label != NULL && !acquires) {
         usage("--label works only with a command, or with hold");
     }
 }
@@ -531,12 +618,14 @@ static void check_once(const struct settings *settings)
         }
         return;
     }
+
     if (settings->once[0] == '\0' || strlen(settings->once) > DLOCK_ONCE_ID_MAX) {
         usage("--once needs an id of 1 to %d bytes", DLOCK_ONCE_ID_MAX);
     }
     if (settings->remember_ms > DLOCK_EXPIRY_MAX_MS) {
         usage("--remember must be at most 30 days");
     }
+
     if (settings->action != ACTION_RUN) {
         usage("--once works only with a command");
     }
@@ -551,6 +640,18 @@ static void check_once(const struct settings *settings)
     }
 }
 
+static void check_combinations(const struct settings *settings)
+{
+    check_holders(settings);
+    check_status(settings);
+    check_job(settings);
+    check_once(settings);
+
+    if (settings->grace_ms > settings->lease_ms / 2) {
+        usage("--grace must be at most half of --lease");
+    }
+}
+
 /* The error does not name the file, because that argument may be the URL itself. */
 static void read_url_file(struct settings *settings)
 {
@@ -559,6 +660,7 @@ static void read_url_file(struct settings *settings)
     if (error != NULL) {
         usage("the file of --url-file %s", error);
     }
+
     free(settings->url);
     settings->url = move_secret(url);
 }
@@ -571,6 +673,7 @@ static void find_url(struct settings *settings)
     if (settings->url_file != NULL) {
         read_url_file(settings);
     }
+
     settings->is_url_variable = settings->url == NULL;
     for (size_t i = 0; settings->url == NULL && i < 2; i++) {
         const char *value = getenv(variables[i]);
@@ -579,6 +682,7 @@ static void find_url(struct settings *settings)
         }
         settings->url = value != NULL ? strdup(value) : NULL;
     }
+
     if (settings->url == NULL) {
         usage("which server? Name it with -u URL, $DLOCK_URL or $REDIS_URL");
     }
@@ -604,9 +708,11 @@ static void check_key(const char *key)
     static const char *const schemes[] = {
         "redis://",         "rediss://",         "valkey://",       "unix://",
         "redis+cluster://", "rediss+cluster://", "redis-cluster://"};
+
     if (key == NULL || *key == '\0') {
         usage("the key is missing");
     }
+
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
         if (strncmp(key, schemes[i], strlen(schemes[i])) == 0) {
             usage("the key looks like a server URL; pass the URL with -u, and several URLs in "
@@ -615,10 +721,8 @@ static void check_key(const char *key)
     }
 }
 
-void read_arguments(struct settings *settings, int argc, char **argv)
+static void init_settings(struct settings *settings, int argc, char **argv)
 {
-    char *line = NULL;
-    bool is_plain;
     *settings = (struct settings){.wait_ms = DLOCK_FOREVER,
                                   .lease_ms = LEASE_MS,
                                   .grace_ms = -1,
@@ -627,41 +731,40 @@ void read_arguments(struct settings *settings, int argc, char **argv)
                                   .busy_status = STATUS_BUSY,
                                   .title = argv[0],
                                   .title_size = strlen(argv[0]) + 1};
+
     for (int i = 1; i < argc; i++) {
         settings->title_size += strlen(argv[i]) + 1;
     }
-    const char *word = next_word(settings, argc, argv, &line, &is_plain);
-    if (word == NULL && is_number(settings->url)) {
-        refuse_descriptor();
+}
+
+/* These come last, because the checks must see whether the options were given. */
+static void add_default_times(struct settings *settings)
+{
+    if (settings->remember_ms < 0) {
+        settings->remember_ms = REMEMBER_MS;
     }
-    if (word != NULL && !is_plain && read_action(settings, word)) {
-        settings->key = next_word(settings, argc, argv, &line, &is_plain);
-        /* After "--", getopt would go back to the key. */
-        if ((is_plain ? argv[optind] : next_word(settings, argc, argv, &line, &is_plain)) != NULL ||
-            line != NULL) {
-            usage("%s takes no command; to use it as a key, put -- before it", word);
-        }
-    } else if (word == NULL || is_plain || !read_alias(settings, argc, argv, &line)) {
-        settings->key = word;
-        settings->is_two_words = !is_plain && line == NULL && optind == argc - 1;
+    if (settings->grace_ms < 0) {
+        settings->grace_ms = earlier(settings->lease_ms / 4, GRACE_MS);
     }
-    if ((settings->action != ACTION_DOCTOR && settings->action != ACTION_STATUS) ||
-        settings->key != NULL) {
+}
+
+void read_arguments(struct settings *settings, int argc, char **argv)
+{
+    char *line = NULL;
+    init_settings(settings, argc, argv);
+    read_action_and_key(settings, argc, argv, &line);
+
+    bool needs_key = settings->action != ACTION_DOCTOR && settings->action != ACTION_STATUS;
+    if (needs_key || settings->key != NULL) {
         check_key(settings->key);
     }
     if (settings->action == ACTION_RUN) {
         read_command(settings, argv + optind, line);
     }
-    check_holders(settings);
-    check_status(settings);
-    check_job(settings);
-    check_once(settings);
-    settings->remember_ms = settings->remember_ms >= 0 ? settings->remember_ms : REMEMBER_MS;
-    if (settings->grace_ms < 0) {
-        settings->grace_ms = settings->lease_ms / 4 < GRACE_MS ? settings->lease_ms / 4 : GRACE_MS;
-    } else if (settings->grace_ms > settings->lease_ms / 2) {
-        usage("--grace must be at most half of --lease");
-    }
+
+    check_combinations(settings);
+    add_default_times(settings);
+
     find_url(settings);
     find_password_file(settings);
 }

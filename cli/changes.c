@@ -12,19 +12,27 @@ static int compare_keys(const dlock_listing *one, const dlock_listing *other)
 {
     size_t common = one->key_length < other->key_length ? one->key_length : other->key_length;
     int order = memcmp(one->key, other->key, common);
-    return order != 0 ? order : (one->key_length > common) - (other->key_length > common);
+    if (order != 0 || one->key_length == other->key_length) {
+        return order;
+    }
+    return one->key_length < other->key_length ? -1 : 1;
+}
+
+static bool is_listed_unchanged(const dlock_client *client, const dlock_client *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(client->owner, list[i].owner) == 0) {
+            return strcmp(client->label, list[i].label) == 0 && client->dead == list[i].dead;
+        }
+    }
+    return false;
 }
 
 /* In any order, because a renewal can change the order of the readers. */
 static bool are_same_clients(const dlock_client *these, const dlock_client *those, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        size_t at = 0;
-        while (at < count && strcmp(these[i].owner, those[at].owner) != 0) {
-            at++;
-        }
-        if (at == count || strcmp(these[i].label, those[at].label) != 0 ||
-            these[i].dead != those[at].dead) {
+        if (!is_listed_unchanged(&these[i], those, count)) {
             return false;
         }
     }
@@ -34,20 +42,28 @@ static bool are_same_clients(const dlock_client *these, const dlock_client *thos
 /* Times that pass and renewals are not changes. */
 static bool is_same(const dlock_listing *one, const dlock_listing *other)
 {
-    return one->info.held == other->info.held && one->info.foreign == other->info.foreign &&
-           (!one->info.held || one->info.fence == other->info.fence) &&
-           one->info.holders == other->info.holders && one->info.waiters == other->info.waiters &&
-           one->holder_count == other->holder_count && one->waiter_count == other->waiter_count &&
-           are_same_clients(one->holders, other->holders, one->holder_count) &&
-           are_same_clients(one->waiters, other->waiters, one->waiter_count);
+    if (one->info.held != other->info.held || one->info.foreign != other->info.foreign) {
+        return false;
+    }
+    if (one->info.held && one->info.fence != other->info.fence) {
+        return false;
+    }
+
+    bool has_same_holders = one->info.holders == other->info.holders &&
+                            one->holder_count == other->holder_count &&
+                            are_same_clients(one->holders, other->holders, one->holder_count);
+    bool has_same_waiters = one->info.waiters == other->info.waiters &&
+                            one->waiter_count == other->waiter_count &&
+                            are_same_clients(one->waiters, other->waiters, one->waiter_count);
+    return has_same_holders && has_same_waiters;
 }
 
 static void print_line(const dlock_listing *lock)
 {
     char *key = text_escape(lock->key, lock->key_length);
-    size_t dead = describe_dead_waiters(lock);
     printf("%s %s: %s", text_time(0).text, key, lock->info.held ? "held" : "free");
     free(key);
+
     if (lock->info.held) {
         struct holders_text holders = describe_holders(lock);
         printf(" by %s%s, %s", holders.first, holders.note, describe_mode(lock));
@@ -55,6 +71,8 @@ static void print_line(const dlock_listing *lock)
     if (lock->info.held && !lock->info.foreign && lock->info.fence != 0) {
         printf(", fence %" PRIu64, lock->info.fence);
     }
+
+    size_t dead = describe_dead_waiters(lock);
     if (lock->info.waiters > 0) {
         printf(", %" PRId64 " waiting", lock->info.waiters);
     }
@@ -75,22 +93,38 @@ static void print_change(const dlock_listing *lock, bool json)
     }
 }
 
+static void print_gone(const dlock_listing *lock, bool json)
+{
+    dlock_listing now = {.key = lock->key, .key_length = lock->key_length, .held_ms = -1};
+    print_change(&now, json);
+}
+
 void changes_print(const struct snapshot *before, const struct snapshot *after, bool json)
 {
     size_t was = 0;
     size_t is = 0;
-    while (was < before->count || is < after->count) {
-        int order = was == before->count ? 1
-                    : is == after->count ? -1
-                                         : compare_keys(&before->locks[was], &after->locks[is]);
+    while (was < before->count && is < after->count) {
+        int order = compare_keys(&before->locks[was], &after->locks[is]);
         if (order < 0) {
-            const dlock_listing *gone = &before->locks[was];
-            dlock_listing now = {.key = gone->key, .key_length = gone->key_length, .held_ms = -1};
-            print_change(&now, json);
-        } else if (order > 0 || !is_same(&before->locks[was], &after->locks[is])) {
+            print_gone(&before->locks[was], json);
+            was++;
+        } else if (order > 0) {
             print_change(&after->locks[is], json);
+            is++;
+        } else {
+            if (!is_same(&before->locks[was], &after->locks[is])) {
+                print_change(&after->locks[is], json);
+            }
+            was++;
+            is++;
         }
-        was += order <= 0;
-        is += order >= 0;
+    }
+
+    /* At most one of the snapshots has keys left. */
+    for (; was < before->count; was++) {
+        print_gone(&before->locks[was], json);
+    }
+    for (; is < after->count; is++) {
+        print_change(&after->locks[is], json);
     }
 }

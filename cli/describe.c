@@ -16,14 +16,16 @@ struct label describe_label(const char *text, bool finished)
 {
     static const char word[] = "(finished)";
     struct label label;
-    int length = (int)(strlen(text) - (finished ? strlen(FINISHED_SUFFIX) : 0));
+    label.mark = finished ? FINISHED_SUFFIX : "";
+    int length = (int)(strlen(text) - strlen(label.mark));
     snprintf(label.text, sizeof label.text, "%.*s", length, text);
+
+    /* The same word inside a label must not look like the mark. */
     snprintf(label.shown, sizeof label.shown, "%s", label.text);
-    for (char *at = label.shown; (at = strstr(at, word)) != NULL;) {
+    for (char *at = strstr(label.shown, word); at != NULL; at = strstr(at, word)) {
         at[0] = '[';
         at[strlen(word) - 1] = ']';
     }
-    label.mark = finished ? FINISHED_SUFFIX : "";
     return label;
 }
 
@@ -39,8 +41,11 @@ bool describe_is_finished(const dlock_listing *lock)
 
 const char *describe_mode(const dlock_listing *lock)
 {
-    if (!lock->info.held || lock->info.foreign) {
-        return lock->info.held ? "foreign" : "free";
+    if (!lock->info.held) {
+        return "free";
+    }
+    if (lock->info.foreign) {
+        return "foreign";
     }
     if (lock->holder_count > 0) {
         return modes[lock->holders[0].mode];
@@ -55,8 +60,10 @@ struct label describe_name(const dlock_client *client)
 
 struct label describe_client(const dlock_client *client)
 {
-    return client->label[0] != '\0' ? describe_label(client->label, client->finished)
-                                    : describe_name(client);
+    if (client->label[0] == '\0') {
+        return describe_name(client);
+    }
+    return describe_label(client->label, client->finished);
 }
 
 size_t describe_dead_waiters(const dlock_listing *lock)
@@ -73,10 +80,12 @@ struct holders_text describe_holders(const dlock_listing *lock)
     static const dlock_client unknown;
     const dlock_client *first = lock->holder_count > 0 ? &lock->holders[0] : &unknown;
     struct label label = describe_client(first);
+
     struct holders_text text;
-    char others[24] = "";
     snprintf(text.first, sizeof text.first, "%s",
              lock->info.foreign ? "(not set by dlock)" : label.shown);
+
+    char others[24] = "";
     if (lock->info.holders > 1) {
         snprintf(others, sizeof others, " +%" PRId64, lock->info.holders - 1);
     }
@@ -94,6 +103,7 @@ void describe_json_key(const char *key, size_t length)
 {
     fputs("\"key\": ", stdout);
     text_print_json(key, length);
+
     if (!text_is_utf8(key, length)) {
         fputs(", \"key_hex\": \"", stdout);
         for (size_t i = 0; i < length; i++) {
@@ -103,8 +113,22 @@ void describe_json_key(const char *key, size_t length)
     }
 }
 
+static void print_holder_members(const dlock_client *holder)
+{
+    fputs(", \"label\": ", stdout);
+    print_json_string(describe_label(holder->label, holder->finished).text);
+    printf(", \"seat\": %" PRId32 ", \"remaining_ms\": %" PRId64 ", \"finished\": %s", holder->seat,
+           holder->remaining_ms, json_bool(holder->finished));
+}
+
+static void print_waiter_members(const dlock_client *waiter)
+{
+    printf(", \"waited_ms\": %" PRId64 ", \"alive\": %s", waiter->waited_ms,
+           json_bool(!waiter->dead));
+}
+
 static void print_clients(const char *member, const dlock_client *clients, size_t count,
-                          bool are_holders)
+                          void (*print_other_members)(const dlock_client *))
 {
     printf(", \"%s\": [", member);
     for (size_t i = 0; i < count; i++) {
@@ -113,15 +137,9 @@ static void print_clients(const char *member, const dlock_client *clients, size_
         print_json_string(client->owner);
         fputs(", \"name\": ", stdout);
         print_json_string(client->name);
-        if (are_holders) {
-            fputs(", \"label\": ", stdout);
-            print_json_string(describe_label(client->label, client->finished).text);
-            printf(", \"seat\": %" PRId32 ", \"remaining_ms\": %" PRId64 ", \"finished\": %s}",
-                   client->seat, client->remaining_ms, json_bool(client->finished));
-        } else {
-            printf(", \"waited_ms\": %" PRId64 ", \"alive\": %s}", client->waited_ms,
-                   json_bool(!client->dead));
-        }
+
+        print_other_members(client);
+        putchar('}');
     }
     putchar(']');
 }
@@ -130,8 +148,8 @@ void describe_json_details(const dlock_listing *lock)
 {
     printf("\"mode\": \"%s\", \"held_ms\": %" PRId64 ", \"finished\": %s", describe_mode(lock),
            lock->held_ms, json_bool(describe_is_finished(lock)));
-    print_clients("held_by", lock->holders, lock->holder_count, true);
-    print_clients("queue", lock->waiters, lock->waiter_count, false);
+    print_clients("held_by", lock->holders, lock->holder_count, print_holder_members);
+    print_clients("queue", lock->waiters, lock->waiter_count, print_waiter_members);
 }
 
 void describe_json_lock(const dlock_listing *lock)

@@ -95,12 +95,16 @@ void check_strangers(struct report *report)
 static bool is_stranger(struct server *server, const struct node *node)
 {
     char *nodes = read_nodes(server);
-    struct node own;
     bool other =
         server_read_info(server) && strcmp(server_info(server, "cluster_enabled").text, "1") != 0;
+
+    struct node own;
     for (const char *text = nodes; next_node(&text, &own);) {
-        other = own.is_myself ? strcmp(own.id, node->id) != 0 : other;
+        if (own.is_myself) {
+            other = strcmp(own.id, node->id) != 0;
+        }
     }
+
     free(nodes);
     return other;
 }

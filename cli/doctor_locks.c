@@ -66,9 +66,13 @@ static void await_waiter(const struct report *report, const char *key, const dlo
     struct pollfd look = {dlock_fd(factory), POLLIN, 0};
     int64_t until = clock_ms() + QUEUE_MS;
     dlock_info info = {.waiters = 0};
-    dlock_error why;
-    while (dlock_is_pending(waiter) && info.waiters == 0 && !report->mute && clock_ms() < until &&
-           (dlock_inspect(factory, key, 0, &info, &why) || why.code == DLOCK_OK)) {
+
+    while (dlock_is_pending(waiter) && info.waiters == 0 && !report->mute && clock_ms() < until) {
+        dlock_error why;
+        if (!dlock_inspect(factory, key, 0, &info, &why) && why.code != DLOCK_OK) {
+            return;
+        }
+
         (void)poll(&look, 1, 10);
         dlock_process(factory);
     }
@@ -115,27 +119,38 @@ static unsigned lock_fully(const struct report *report, const char *key, dlock_e
         }
         dlock_stats_get(report->server.factory, &stats);
     }
-    return WORKS_EXCLUSION | WORKS_FENCE | (stats.handed_over > 0 ? WORKS_QUEUE : 0);
+
+    unsigned works = WORKS_EXCLUSION | WORKS_FENCE;
+    if (stats.handed_over > 0) {
+        works |= WORKS_QUEUE;
+    }
+    return works;
 }
 
 /* Tries the best kind of lock that the server allows, and reports if that is not the usual one. */
 static unsigned lock_somehow(struct report *report, const char *key)
 {
     dlock_error *why = &report->server.error;
-    dlock_error unwanted;
     if (!accepts_key(report, key)) {
         say(report, LEVEL_PROBLEM, report->lacks_scripts ? "scripts" : "lock", "%s", why->text);
         return 0;
     }
-    unsigned works = report->is_plain ? WORKS_EXCLUSION : lock_fully(report, key, why);
+
+    if (report->is_plain) {
+        return WORKS_EXCLUSION;
+    }
+    unsigned works = lock_fully(report, key, why);
     if (works != 0) {
         return works;
     }
+
+    dlock_error unwanted;
     report->is_plain = true;
     if (why->code != DLOCK_REFUSED || !lock_plainly(report, key, &unwanted)) {
         say(report, LEVEL_PROBLEM, "lock", "%s", why->text);
         return 0;
     }
+
     say(report, report->settings->no_scripts ? LEVEL_OK : LEVEL_PROBLEM, "lock",
         "only --no-scripts works: %s", why->text);
     return WORKS_EXCLUSION;
@@ -146,9 +161,10 @@ static bool is_granted_twice(const struct report *report, const char *key)
 {
     DLOCK_SCOPED(held);
     dlock_options options = test_options(report);
-    bool twice = false;
     options.no_fence = true;   /* delete_test_keys would not reach the fence of another server */
     dlock_acquire(report->server.factory, &held, key, &options);
+
+    bool twice = false;
     for (int i = 0; i < RIVALS && !twice && dlock_is_acquired(&held); i++) {
         dlock_lock rival = DLOCK_INIT;
         dlock_factory *factory = login_open(report->url, report->config, NULL);

@@ -49,9 +49,12 @@ static void check_clocks(struct report *report, const struct clock_offset *clock
     for (const struct clock_offset *one = clocks; one < clocks + count; one++) {
         for (const struct clock_offset *other = clocks; other < one; other++) {
             int64_t ms = llabs(one->ahead_ms - other->ahead_ms) - one->error_ms - other->error_ms;
-            apart_ms = ms > apart_ms ? ms : apart_ms;
+            if (ms > apart_ms) {
+                apart_ms = ms;
+            }
         }
     }
+
     if (report->setup.abstain_ms > 0 && apart_ms > report->setup.abstain_ms) {
         report->name = (struct value){""};
         say(report, LEVEL_PROBLEM, "clock",

@@ -76,6 +76,7 @@ void say_works(struct report *report)
     bool excludes = (report->works & ~report->fails & WORKS_EXCLUSION) != 0 && !report->at_risk;
     report->name = (struct value){""};
     (void)words_take(report->server.factory);
+
     say(report, excludes ? LEVEL_OK : report->worst, "works here",
         "exclusion: %s, fence: %s, queue: %s, several holders: %s", answer(report, WORKS_EXCLUSION),
         answer(report, WORKS_FENCE), answer(report, WORKS_QUEUE), answer(report, WORKS_SHARING));

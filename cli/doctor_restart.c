@@ -13,9 +13,10 @@ static bool has_file(const struct report *report)
 /* CONFIG SET comes first: a server with data restarts empty if only its file has appendonly yes. */
 const char *how_to_set(const struct report *report)
 {
-    return has_file(report)
-               ? "with CONFIG SET, then run CONFIG REWRITE"
-               : "with CONFIG SET, then in the server's arguments (or in your service's settings)";
+    if (has_file(report)) {
+        return "with CONFIG SET, then run CONFIG REWRITE";
+    }
+    return "with CONFIG SET, then in the server's arguments (or in your service's settings)";
 }
 
 static struct value counts_of(const struct server *counts, const char *command)
@@ -25,20 +26,27 @@ static struct value counts_of(const struct server *counts, const char *command)
     return server_info(counts, name);
 }
 
+static bool is_counted(const struct server *counts, const char *command)
+{
+    return counts_of(counts, command).text[0] != '\0';
+}
+
 static bool has_succeeded(const struct server *counts, const char *command)
 {
     struct value fields = counts_of(counts, command);
-    return strtoll(list_field(fields.text, "calls").text, NULL, 10) >
-           strtoll(list_field(fields.text, "failed_calls").text, NULL, 10);
+    long long calls = strtoll(list_field(fields.text, "calls").text, NULL, 10);
+    long long failed = strtoll(list_field(fields.text, "failed_calls").text, NULL, 10);
+    return calls > failed;
 }
 
 /* Before Redis 7, all subcommands share one count. A server that counts them separately has counted
  * doctor's CONFIG GET, even if it has denied it. */
 static bool read_counts(struct server *counts)
 {
-    return server_read_section(counts, "commandstats") &&
-           counts_of(counts, "config|get").text[0] != '\0' &&
-           !has_succeeded(counts, "config|resetstat");
+    if (!server_read_section(counts, "commandstats")) {
+        return false;
+    }
+    return is_counted(counts, "config|get") && !has_succeeded(counts, "config|resetstat");
 }
 
 /* Asks only a server that answers CONFIG GET, because a denial would be recorded in ACL LOG. */
@@ -65,30 +73,44 @@ static bool warn_of_settings(struct report *report, const struct server *counts)
     if (!is_unsaved(counts)) {
         return false;
     }
-    say(report, LEVEL_WARNING, "restart", "a restart undoes what CONFIG SET has changed%s",
-        !has_file(report)
-            ? ", unless the server's arguments have it: there is no configuration file"
-        : counts_of(counts, "config|rewrite").text[0] != '\0'
-            ? ", unless the configuration file has it: CONFIG REWRITE has failed"
-            : ": run CONFIG REWRITE");
+
+    const char *advice;
+    if (!has_file(report)) {
+        advice = ", unless the server's arguments have it: there is no configuration file";
+    } else if (is_counted(counts, "config|rewrite")) {
+        advice = ", unless the configuration file has it: CONFIG REWRITE has failed";
+    } else {
+        advice = ": run CONFIG REWRITE";
+    }
+
+    say(report, LEVEL_WARNING, "restart", "a restart undoes what CONFIG SET has changed%s", advice);
     return true;
 }
 
 /* CONFIG REWRITE saves no users if the server has an aclfile. */
 static bool warn_of_users(struct report *report, const struct server *counts)
 {
-    if (!has_succeeded(counts, "acl|setuser") || has_succeeded(counts, "acl|save") ||
-        has_succeeded(counts, "acl|load")) {
+    bool has_used_acl_file = has_succeeded(counts, "acl|save") || has_succeeded(counts, "acl|load");
+    if (!has_succeeded(counts, "acl|setuser") || has_used_acl_file) {
         return false;
     }
+
     bool needs_acl_save = has_acl_file(report, counts);
     if (!needs_acl_save && has_succeeded(counts, "config|rewrite")) {
         return false;
     }
+
+    const char *advice;
+    if (needs_acl_save) {
+        advice = "run ACL SAVE";
+    } else if (has_file(report)) {
+        advice = "run CONFIG REWRITE, or ACL SAVE if the server has an aclfile";
+    } else {
+        advice = "give the server a configuration file or an aclfile with its users";
+    }
+
     say(report, LEVEL_WARNING, "restart", "a restart undoes what ACL SETUSER has changed: %s",
-        needs_acl_save     ? "run ACL SAVE"
-        : has_file(report) ? "run CONFIG REWRITE, or ACL SAVE if the server has an aclfile"
-                           : "give the server a configuration file or an aclfile with its users");
+        advice);
     return true;
 }
 
@@ -100,17 +122,21 @@ void check_restart(struct report *report)
             how_to_set(report));
         return;
     }
+
     /* The change may have nothing to do with locks, so scripts keep the status that they know.
      * The line about persistence raises it if appendonly may be among the changes. */
     enum level worst = report->worst;
-    bool has_warned = warn_of_settings(report, &counts);
-    has_warned = warn_of_users(report, &counts) || has_warned;
+    bool loses_settings = warn_of_settings(report, &counts);
+    bool loses_users = warn_of_users(report, &counts);
     report->worst = worst;
-    if (has_warned) {
+    if (loses_settings || loses_users) {
         return;
     }
-    say(report, LEVEL_OK, "restart", "%s",
-        has_succeeded(&counts, "config|set") || has_succeeded(&counts, "acl|setuser")
-            ? "changes were saved at least once; a restart undoes any later ones"
-            : "no setting or user has changed since the server started");
+
+    if (has_succeeded(&counts, "config|set") || has_succeeded(&counts, "acl|setuser")) {
+        say(report, LEVEL_OK, "restart",
+            "changes were saved at least once; a restart undoes any later ones");
+    } else {
+        say(report, LEVEL_OK, "restart", "no setting or user has changed since the server started");
+    }
 }

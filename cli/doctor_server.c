@@ -247,6 +247,7 @@ static void advise_min_replicas(struct report *report, long long connected)
             "the replica is down");
         return;
     }
+
     say(report, LEVEL_WARNING, "min replicas",
         "a failover can lose minutes of locks: set min-replicas-to-write 1 and "
         "min-replicas-max-lag %d %s",

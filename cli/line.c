@@ -20,9 +20,14 @@ size_t line_columns(void)
 {
     struct winsize size = {0};
     (void)ioctl(STDERR_FILENO, TIOCGWINSZ, &size);
+
     size_t columns = size.ws_col > 0 ? size.ws_col : 80;
-    columns = columns > SPARE_COLUMNS ? columns - SPARE_COLUMNS : 0;
-    return columns < LINE_COLUMNS_MAX ? columns : LINE_COLUMNS_MAX;
+    if (columns <= SPARE_COLUMNS) {
+        return 0;
+    }
+
+    size_t usable = columns - SPARE_COLUMNS;
+    return usable < LINE_COLUMNS_MAX ? usable : LINE_COLUMNS_MAX;
 }
 
 /* In the background, the line belongs to the shell. After Ctrl-S a write would block, and dlock
@@ -30,12 +35,16 @@ size_t line_columns(void)
 static bool may_write(int wait_us)
 {
     pid_t foreground = tcgetpgrp(STDERR_FILENO);
-    struct timeval wait = {0, wait_us};
+    bool is_in_background = foreground > 0 && foreground != getpgrp();
+    if (is_in_background) {
+        return false;
+    }
+
+    struct timeval wait = {.tv_usec = wait_us};
     fd_set output;   /* on macOS poll() does not work for terminals */
     FD_ZERO(&output);
     FD_SET(STDERR_FILENO, &output);
-    return (foreground <= 0 || foreground == getpgrp()) &&
-           select(STDERR_FILENO + 1, NULL, &output, NULL, &wait) > 0;
+    return select(STDERR_FILENO + 1, NULL, &output, NULL, &wait) > 0;
 }
 
 /* Under make -j, several dlocks would overwrite each other's line. A record lock on the terminal
@@ -43,19 +52,27 @@ static bool may_write(int wait_us)
 static bool reserve_line(short type)
 {
     struct flock range = {.l_type = type, .l_whence = SEEK_SET, .l_len = 1};
-    return fcntl(STDERR_FILENO, F_SETLK, &range) == 0 || (errno != EAGAIN && errno != EACCES);
+    if (fcntl(STDERR_FILENO, F_SETLK, &range) == 0) {
+        return true;
+    }
+
+    bool is_taken = errno == EAGAIN || errno == EACCES;
+    return !is_taken;
 }
 
 /* Uses one write, so that no other process can print in between. */
 static void replace_line(const char *text)
 {
-    char bytes[LINE_BYTES + LINE_COLUMNS_MAX + 8];
     const char *type = getenv("TERM");
-    if (type == NULL || *type == '\0' || strcmp(type, "dumb") == 0) {
+    bool is_dumb = type == NULL || *type == '\0' || strcmp(type, "dumb") == 0;
+
+    char bytes[LINE_BYTES + LINE_COLUMNS_MAX + 8];
+    if (is_dumb) {
         snprintf(bytes, sizeof bytes, "\r%*s\r%s", (int)line_columns() + 2, "", text);
     } else {
         snprintf(bytes, sizeof bytes, "\r%s\033[K", text);
     }
+
     (void)!write(STDERR_FILENO, bytes, strlen(bytes));
 }
 
@@ -72,6 +89,7 @@ void line_clear(void)
     if (!is_drawn) {
         return;
     }
+
     if (may_write(CLEAR_WAIT_US)) {
         replace_line("");
     }

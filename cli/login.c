@@ -75,6 +75,7 @@ void login_prepare(const struct settings *settings)
     if (settings->password_file == NULL && settings->url_file == NULL) {
         return;
     }
+
     files.wait_ms = earlier(WAIT_MS, settings->lease_ms / LEASE_PART);
     files.url = library_parse_url(settings->url, settings->password_file != NULL);
     if (files.url == NULL) {

@@ -9,7 +9,10 @@
 
 enum metric { HOLDERS, WAITERS, HELD, EXPIRES, LONGEST_WAIT, FINISHED, METRICS };
 
-static const char *const metrics[METRICS][2] = {
+static const struct {
+    const char *name;
+    const char *help;
+} metrics[METRICS] = {
     [HOLDERS] = {"dlock_lock_holders", "Clients that hold the lock."},
     [WAITERS] = {"dlock_lock_waiters", "Clients in the lock's queue, without dead ones."},
     [HELD] = {"dlock_lock_held_seconds", "Time since the lock was acquired."},
@@ -44,7 +47,10 @@ static double value_of(const dlock_listing *lock, enum metric metric)
     case HELD:
         return (double)lock->held_ms / 1000;
     case EXPIRES:
-        return lock->info.held ? (double)lock->info.remaining_ms / 1000 : -1;
+        if (!lock->info.held) {
+            return -1;
+        }
+        return (double)lock->info.remaining_ms / 1000;
     case LONGEST_WAIT:
         return (double)longest_wait_ms(lock) / 1000;
     default:
@@ -57,6 +63,7 @@ static int by_urgency(const void *first, const void *second)
 {
     const dlock_listing *one = first;
     const dlock_listing *other = second;
+
     if (live_waiters(one) != live_waiters(other)) {
         return live_waiters(one) > live_waiters(other) ? -1 : 1;
     }
@@ -80,6 +87,7 @@ static void print_total(const char *name, const char *help, int64_t value)
 static void print_series(const char *name, const dlock_listing *lock, double value)
 {
     char *key = text_escape(lock->key, lock->key_length);
+
     printf("%s{key=\"", name);
     for (const char *c = key; *c != '\0'; c++) {
         if (*c == '"' || *c == '\\') {
@@ -88,32 +96,47 @@ static void print_series(const char *name, const dlock_listing *lock, double val
         putchar(*c);
     }
     printf("\"} %.15g\n", value);
+
     free(key);
 }
 
-void metrics_print(struct snapshot *snapshot, size_t locks_max)
+static void print_totals(const struct snapshot *snapshot, size_t shown)
 {
-    size_t shown = snapshot->count < locks_max ? snapshot->count : locks_max;
     int64_t held = 0;
     int64_t waiters = 0;
     for (size_t i = 0; i < snapshot->count; i++) {
         held += snapshot->locks[i].info.held;
         waiters += live_waiters(&snapshot->locks[i]);
     }
-    if (shown < snapshot->count) {
-        qsort(snapshot->locks, snapshot->count, sizeof *snapshot->locks, by_urgency);
-    }
+
     print_total("dlock_locks", "Locks that are held.", held);
     print_total("dlock_locks_omitted", "Locks without series of their own, due to --max-locks.",
                 (int64_t)(snapshot->count - shown));
     print_total("dlock_waiters", "Clients that wait for any lock, without dead ones.", waiters);
-    for (int metric = 0; metric < METRICS; metric++) {
-        print_title(metrics[metric][0], metrics[metric][1]);
-        for (size_t i = 0; i < shown; i++) {
-            double value = value_of(&snapshot->locks[i], (enum metric)metric);
-            if (value >= 0) {
-                print_series(metrics[metric][0], &snapshot->locks[i], value);
-            }
+}
+
+static void print_metric(enum metric metric, const dlock_listing *locks, size_t count)
+{
+    print_title(metrics[metric].name, metrics[metric].help);
+
+    for (size_t i = 0; i < count; i++) {
+        double value = value_of(&locks[i], metric);
+        if (value >= 0) {
+            print_series(metrics[metric].name, &locks[i], value);
         }
+    }
+}
+
+void metrics_print(struct snapshot *snapshot, size_t locks_max)
+{
+    size_t shown = snapshot->count;
+    if (shown > locks_max) {
+        qsort(snapshot->locks, snapshot->count, sizeof *snapshot->locks, by_urgency);
+        shown = locks_max;
+    }
+
+    print_totals(snapshot, shown);
+    for (int metric = 0; metric < METRICS; metric++) {
+        print_metric((enum metric)metric, snapshot->locks, shown);
     }
 }

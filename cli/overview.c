@@ -27,6 +27,7 @@ static int show_overview(const struct settings *settings)
     struct snapshot snapshot = {.locks = NULL};
     dlock_error error;
     bool known = snapshot_take(&snapshot, factory, settings, true, &error);
+
     if (!known) {
         complain("%s", error.text);
         words_tell(settings, factory);
@@ -38,8 +39,10 @@ static int show_overview(const struct settings *settings)
     } else {
         table_print(stdout, &snapshot, screen_size().columns);
     }
+
     dlock_close(factory);
     snapshot_free(&snapshot);
+
     if (fflush(stdout) != 0 || ferror(stdout)) {
         complain("cannot write to standard output");
         return STATUS_SYSTEM;
@@ -52,6 +55,8 @@ int show_status(const struct settings *settings)
     if (settings->watch) {
         return watch_status(settings);
     }
-    return settings->key != NULL && !settings->prometheus ? status_show(settings)
-                                                          : show_overview(settings);
+    if (settings->key != NULL && !settings->prometheus) {
+        return status_show(settings);
+    }
+    return show_overview(settings);
 }

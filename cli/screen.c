@@ -16,19 +16,21 @@ static volatile sig_atomic_t is_drawing;
 
 struct screen_size screen_size(void)
 {
-    struct winsize size = {0};
     if (!isatty(STDOUT_FILENO)) {
         return (struct screen_size){0, 0};
     }
+
+    struct winsize size = {0};
     (void)ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
-    return (struct screen_size){size.ws_col > 0 ? size.ws_col : 80,
-                                size.ws_row > 0 ? size.ws_row : 24};
+    return (struct screen_size){.columns = size.ws_col > 0 ? size.ws_col : 80,
+                                .rows = size.ws_row > 0 ? size.ws_row : 24};
 }
 
 bool screen_can_draw(void)
 {
     const char *type = getenv("TERM");
-    return isatty(STDOUT_FILENO) && type != NULL && *type != '\0' && strcmp(type, "dumb") != 0;
+    bool is_dumb = type == NULL || *type == '\0' || strcmp(type, "dumb") == 0;
+    return isatty(STDOUT_FILENO) && !is_dumb;
 }
 
 /* After Ctrl-Z and bg, the screen belongs to the shell. */
@@ -51,14 +53,16 @@ static void leave(void)
 static void on_signal(int number)
 {
     int saved = errno;
+    leave();
+
     struct sigaction standard = {.sa_handler = SIG_DFL};
     struct sigaction ours;
-    leave();
     sigaction(number, &standard, &ours);
     raise(number);
     if (number != SIGTSTP) {
         _exit(STATUS_SIGNALLED + number);
     }
+
     sigaction(number, &ours, NULL);
     errno = saved;
 }
@@ -73,6 +77,7 @@ void screen_open(void)
             sigaction(numbers[i], &action, NULL);
         }
     }
+
     atexit(leave);
 }
 
@@ -86,21 +91,20 @@ static size_t count_lines(const char *lines)
 }
 
 /* The last row stays empty, so that the screen never scrolls. */
-void screen_draw(char *lines)
+static size_t lines_that_fit(size_t count, size_t rows)
+{
+    if (count < rows) {
+        return count;
+    }
+    return rows > 2 ? rows - 2 : 0;   /* one more row says how many lines are left out */
+}
+
+static void print_lines(char *lines)
 {
     struct screen_size size = screen_size();
     size_t count = count_lines(lines);
-    size_t shown = count < size.rows ? count : size.rows > 2 ? size.rows - 2 : 0;
-    sigset_t stop;
-    sigset_t before;
-    if (is_in_background()) {
-        return;
-    }
-    sigemptyset(&stop);
-    sigaddset(&stop, SIGTSTP);   /* else the rest of the lines would land on the shell's screen */
-    sigprocmask(SIG_BLOCK, &stop, &before);
-    fputs(is_drawing ? "\033[H" : "\033[?1049h\033[?25l\033[H", stdout);
-    is_drawing = true;
+    size_t shown = lines_that_fit(count, size.rows);
+
     for (size_t i = 0; i < shown; i++) {
         char *end = lines + strcspn(lines, "\n");
         *end = '\0';
@@ -109,10 +113,29 @@ void screen_draw(char *lines)
         putchar('\n');
         lines = end + 1;
     }
+
     fputs("\033[J", stdout);
     if (shown < count) {
         printf("(%zu more lines)", count - shown);
     }
+}
+
+void screen_draw(char *lines)
+{
+    if (is_in_background()) {
+        return;
+    }
+
+    sigset_t stop;
+    sigset_t before;
+    sigemptyset(&stop);
+    sigaddset(&stop, SIGTSTP);   /* else the rest of the lines would land on the shell's screen */
+    sigprocmask(SIG_BLOCK, &stop, &before);
+
+    fputs(is_drawing ? "\033[H" : "\033[?1049h\033[?25l\033[H", stdout);
+    is_drawing = true;
+    print_lines(lines);
     fflush(stdout);
+
     sigprocmask(SIG_SETMASK, &before, NULL);
 }

@@ -10,7 +10,10 @@
 /* The action that a user who types this word is looking for. NULL: the word is no such guess. */
 static const char *meant_by(const char *word)
 {
-    static const char *const guesses[][2] = {
+    static const struct {
+        const char *word;
+        const char *action;
+    } guesses[] = {
         {"unlock", "break"},         {"release", "break"},
         {"free", "break"},           {"clear", "break"},
         {"delete", "break"},         {"del", "break"},
@@ -23,9 +26,10 @@ static const char *meant_by(const char *word)
         {"state", "status"},         {"who", "status"},
         {"watch", "status --watch"}, {"monitor", "status --watch"},
     };
+
     for (size_t i = 0; i < sizeof guesses / sizeof guesses[0]; i++) {
-        if (strcasecmp(word, guesses[i][0]) == 0) {
-            return guesses[i][1];
+        if (strcasecmp(word, guesses[i].word) == 0) {
+            return guesses[i].action;
         }
     }
     return NULL;
@@ -37,10 +41,11 @@ static bool is_held(const struct settings *settings, const char *key)
 {
     dlock_config config = {.tls_insecure = settings->insecure};
     dlock_factory *factory = login_open(settings->url, config, NULL);
-    dlock_info info;
     if (factory == NULL) {
         return false;
     }
+
+    dlock_info info;
     bool held = dlock_inspect(factory, key, 0, &info, NULL);
     dlock_close(factory);
     return held && (!info.foreign || info.remaining_ms >= 0);
@@ -48,11 +53,16 @@ static bool is_held(const struct settings *settings, const char *key)
 
 void refuse_slip(const struct settings *settings)
 {
-    const char *meant = settings->is_two_words ? meant_by(settings->key) : NULL;
-    if (meant == NULL || !isatty(STDIN_FILENO) || !is_held(settings, settings->command[0])) {
+    if (!settings->is_two_words) {
         return;
     }
+
+    const char *meant = meant_by(settings->key);
     const char *word = settings->command[0];
+    if (meant == NULL || !isatty(STDIN_FILENO) || !is_held(settings, word)) {
+        return;
+    }
+
     complain("%s is not an action, and %s is a lock that is held; did you mean: dlock %s %s",
              settings->key, word, meant, word);
     complain("to run the program %s under a lock named %s, write: dlock -- %s %s", word,

@@ -21,7 +21,10 @@ struct search {
 static void *copy_of(const void *bytes, size_t size)
 {
     char *copy = allocated(calloc(size + 1, 1));
-    return size > 0 ? memcpy(copy, bytes, size) : copy;
+    if (size > 0) {
+        memcpy(copy, bytes, size);
+    }
+    return copy;
 }
 
 static bool add_lock(const dlock_listing *lock, void *user)
@@ -31,6 +34,7 @@ static bool add_lock(const dlock_listing *lock, void *user)
         snapshot->capacity = 2 * snapshot->capacity + 1;
         snapshot->locks = allocated(realloc(snapshot->locks, snapshot->capacity * sizeof *lock));
     }
+
     dlock_listing *copy = &snapshot->locks[snapshot->count++];
     *copy = *lock;
     copy->key = copy_of(lock->key, lock->key_length);
@@ -57,7 +61,8 @@ bool snapshot_of_key(struct snapshot *snapshot, dlock_factory *factory, const ch
                      int32_t first_seat)
 {
     struct search search = {.snapshot = snapshot};
-    const struct audience audience = {add_lock, &search, NULL, shows_names, first_seat};
+    const struct audience audience = {
+        .each = add_lock, .user = &search, .shows_names = shows_names, .first_seat = first_seat};
     return library_describe(factory, key, audience, error);
 }
 
@@ -77,15 +82,23 @@ bool snapshot_take(struct snapshot *snapshot, dlock_factory *factory,
                    const struct settings *settings, bool shows_progress, dlock_error *error)
 {
     struct search search = {.snapshot = snapshot, .began = clock_ms(), .shown_at = clock_ms()};
-    const struct audience audience = {
-        .each = add_lock,
-        .user = &search,
-        .progress = shows_progress && isatty(STDERR_FILENO) ? show_progress : NULL,
-        .shows_names = settings->prometheus ? snapshot_shows_no_names
-                       : settings->json     ? NULL
-                                            : line_shows_name};
-    bool known = settings->key != NULL ? library_describe(factory, settings->key, audience, error)
-                                       : library_list(factory, settings->match, audience, error);
+    struct audience audience = {.each = add_lock, .user = &search};
+    if (shows_progress && isatty(STDERR_FILENO)) {
+        audience.progress = show_progress;
+    }
+    if (settings->prometheus) {
+        audience.shows_names = snapshot_shows_no_names;
+    } else if (!settings->json) {
+        audience.shows_names = line_shows_name;
+    }
+
+    bool known;
+    if (settings->key != NULL) {
+        known = library_describe(factory, settings->key, audience, error);
+    } else {
+        known = library_list(factory, settings->match, audience, error);
+    }
+
     if (search.shown_width > 0) {
         fprintf(stderr, "\r%*s\r", search.shown_width, "");
     }
@@ -99,6 +112,7 @@ void snapshot_free(struct snapshot *snapshot)
         free((void *)snapshot->locks[i].holders);
         free((void *)snapshot->locks[i].waiters);
     }
+
     free(snapshot->locks);
     *snapshot = (struct snapshot){.locks = NULL};
 }

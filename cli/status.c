@@ -37,7 +37,12 @@ static int32_t add_seats(struct status *status, const dlock_listing *part)
         memcpy(seat.label, holder->label, sizeof holder->label);
         add_seat(status, &seat);
     }
-    return i == DLOCK_LISTED_MAX ? part->holders[i - 1].seat + 1 : 0;
+
+    bool may_have_more = i == DLOCK_LISTED_MAX;
+    if (!may_have_more) {
+        return 0;
+    }
+    return part->holders[i - 1].seat + 1;
 }
 
 static bool read_sharers(struct status *status, dlock_factory *factory, const char *key,
@@ -152,6 +157,7 @@ static void print_name(FILE *out, const char *title, const struct status *status
             client = &status->details.holders[i];
         }
     }
+
     bool repeats = client->name[0] != '\0' &&
                    strncmp(holder->label, client->name, strcspn(client->name, " ") + 1) == 0;
     if (!repeats && !holder->finished) {
@@ -201,6 +207,7 @@ static void print_waiters(FILE *out, const dlock_listing *lock)
 {
     static const char *const wishes[] = {
         [DLOCK_MODE_EXCLUSIVE] = "", [DLOCK_MODE_READER] = ", to read", [DLOCK_MODE_SEAT] = ""};
+
     for (size_t i = 0; i < lock->waiter_count; i++) {
         const dlock_client *waiter = &lock->waiters[i];
         fprintf(out, "  %6zu.  %s, waits %s%s, %s\n", i + 1, describe_name(waiter).shown,
@@ -215,10 +222,14 @@ static void print_no_expiry(FILE *out, const dlock_info *lock)
     fputs("  for      an unlimited time, until it is released\n"
           "  warning  The key has no expiry, so clients may wait or skip their job forever.\n",
           out);
-    fputs(lock->foreign ? "           If it is a program's data, choose another key for the lock.\n"
-                          "           If it is a lock whose holder is gone, use dlock break.\n"
-                        : "           If its holder is gone, use dlock break.\n",
-          out);
+
+    if (lock->foreign) {
+        fputs("           If it is a program's data, choose another key for the lock.\n"
+              "           If it is a lock whose holder is gone, use dlock break.\n",
+              out);
+    } else {
+        fputs("           If its holder is gone, use dlock break.\n", out);
+    }
 }
 
 void status_print(FILE *out, const char *key, const struct status *status)

@@ -50,11 +50,14 @@ static const char *read_name(const char *line, struct span *name)
     if (strncmp(line, export, strlen(export)) == 0 && strspn(line + strlen(export), BLANKS) > 0) {
         from = skip_blanks(line + strlen(export));
     }
+
     size_t length = strspn(from, NAME_LETTERS);
     const char *sign = skip_blanks(from + length);
-    if (length == 0 || (*sign != '=' && (*sign != ':' || strspn(sign + 1, BLANKS) == 0))) {
+    bool has_sign = *sign == '=' || (*sign == ':' && strspn(sign + 1, BLANKS) > 0);
+    if (length == 0 || !has_sign) {
         return line;
     }
+
     *name = (struct span){from, length};
     return sign + 1;
 }
@@ -67,31 +70,41 @@ static const char *read_quoted(const char *quote, struct entry *entry)
         entry->error = "has a quote that is not closed";
         return quote + strcspn(quote, LINE_ENDS);
     }
+
+    entry->value = (struct span){quote + 1, (size_t)(closing - quote - 1)};
+
     const char *rest = closing + 1 + strspn(closing + 1, BLANKS ";");
     size_t rest_length = strcspn(rest, LINE_ENDS);
-    entry->value = (struct span){quote + 1, (size_t)(closing - quote - 1)};
     if (rest_length > 0 && *rest != '#') {
         entry->error = "has text after the closing quote";
     }
     return rest + rest_length;
 }
 
-/* A comment begins at a '#' after a blank. Returns the end of the line. */
+/* A comment begins at a '#' after a blank. */
+static bool begins_comment(const char *text, size_t at)
+{
+    return text[at] == '#' && at > 0 && strchr(BLANKS, text[at - 1]) != NULL;
+}
+
+/* Returns the end of the line. */
 static const char *read_unquoted(const char *from, struct entry *entry)
 {
     size_t line_length = strcspn(from, LINE_ENDS);
     size_t length = 0;
-    while (length < line_length &&
-           (from[length] != '#' || length == 0 || strchr(BLANKS, from[length - 1]) == NULL)) {
+    while (length < line_length && !begins_comment(from, length)) {
         length++;
     }
     struct span comment = {from + length, line_length - length};
+
     while (length > 0 && strchr(BLANKS, from[length - 1]) != NULL) {
         length--;
     }
     entry->value = (struct span){from, length};
-    if (comment.length > 0 && (span_has(comment, "@") || span_has(entry->value, "assword=") ||
-                               span_has(entry->value, "-cli "))) {
+
+    bool may_end_in_password = span_has(comment, "@") || span_has(entry->value, "assword=") ||
+                               span_has(entry->value, "-cli ");
+    if (comment.length > 0 && may_end_in_password) {
         entry->error = "has a # that may be part of a password: put the URL in quotes";
     }
     return from + line_length;
@@ -105,11 +118,18 @@ static bool next_entry(const char **text, struct entry *entry)
         line += strcspn(line, LINE_ENDS);
         line += strspn(line, BLANKS LINE_ENDS);
     }
+
     *entry = (struct entry){.error = NULL};
     const char *value = read_name(line, &entry->name);
+
     const char *first = skip_blanks(value);
-    *text = *first == '"' || *first == '\'' ? read_quoted(first, entry)
-                                            : read_unquoted(*first == '#' ? value : first, entry);
+    if (*first == '"' || *first == '\'') {
+        *text = read_quoted(first, entry);
+    } else if (*first == '#') {
+        *text = read_unquoted(value, entry);   /* with the blanks that make it a comment */
+    } else {
+        *text = read_unquoted(first, entry);
+    }
     return *line != '\0';
 }
 
@@ -121,7 +141,6 @@ static bool is_url(struct span value)
 /* Appends the entry's value to the URL, after a blank if that is not empty. */
 static const char *add_value(char *url, const struct entry *entry)
 {
-    size_t used = strlen(url);
     if (entry->error != NULL) {
         return entry->error;
     }
@@ -131,6 +150,8 @@ static const char *add_value(char *url, const struct entry *entry)
     if (span_has(entry->value, "${")) {
         return "has ${...} in its URL, but dlock expands no variables";
     }
+
+    size_t used = strlen(url);
     if (used > 0) {
         url[used++] = ' ';
     }
@@ -153,19 +174,26 @@ static const char *join_lines(const char *text, char *url)
             count++;
         }
     }
+
     if (count > 1 && !are_urls) {
         return "has a line that is neither a URL nor a comment";
     }
-    return count > 0 ? error : "has no URL, and sets neither DLOCK_URL nor REDIS_URL";
+    if (count == 0) {
+        return "has no URL, and sets neither DLOCK_URL nor REDIS_URL";
+    }
+    return error;
 }
 
 /* As in the environment, DLOCK_URL comes before REDIS_URL. As in a shell, the last value counts. */
+static bool overrides(struct span name, struct span chosen)
+{
+    return span_is(name, "DLOCK_URL") ||
+           (span_is(name, "REDIS_URL") && !span_is(chosen, "DLOCK_URL"));
+}
+
 const char *url_text_parse(const char *text, size_t length, char url[URL_FILE_MAX + 1])
 {
     static const char byte_order_mark[] = "\xef\xbb\xbf";
-    struct entry entry;
-    struct entry chosen = {.error = NULL};
-    bool has_bare_url = false;
     url[0] = '\0';
     if (strlen(text) != length) {
         return "is UTF-16, or is not text: save it as UTF-8";
@@ -173,17 +201,24 @@ const char *url_text_parse(const char *text, size_t length, char url[URL_FILE_MA
     if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0) {
         text += strlen(byte_order_mark);
     }
+
+    struct entry entry;
+    struct entry chosen = {.error = NULL};
+    bool has_bare_url = false;
     for (const char *rest = text; next_entry(&rest, &entry);) {
-        if (span_is(entry.name, "DLOCK_URL") ||
-            (span_is(entry.name, "REDIS_URL") && !span_is(chosen.name, "DLOCK_URL"))) {
+        if (overrides(entry.name, chosen.name)) {
             chosen = entry;
         }
-        has_bare_url = has_bare_url || (entry.name.from == NULL && is_url(entry.value));
+        if (entry.name.from == NULL && is_url(entry.value)) {
+            has_bare_url = true;
+        }
     }
+
     if (chosen.name.from == NULL) {
         return join_lines(text, url);
     }
-    return has_bare_url && chosen.error == NULL
-               ? "has a URL in a variable, and another on a line of its own"
-               : add_value(url, &chosen);
+    if (has_bare_url && chosen.error == NULL) {
+        return "has a URL in a variable, and another on a line of its own";
+    }
+    return add_value(url, &chosen);
 }

@@ -28,34 +28,44 @@ struct watch {
 static bool read_drawn_key(struct watch *watch)
 {
     struct status status = {.seats = NULL};
-    bool known = status_read(&status, watch->factory, watch->settings, &watch->error);
-    status_free(known ? &watch->status : &status);
-    if (known) {
-        watch->status = status;
+    if (!status_read(&status, watch->factory, watch->settings, &watch->error)) {
+        status_free(&status);
+        return false;
     }
-    return known;
+
+    status_free(&watch->status);
+    watch->status = status;
+    return true;
 }
 
 static bool read_snapshot(struct watch *watch)
 {
     struct snapshot snapshot = {.locks = NULL};
     bool first = watch->read_at.text[0] == '\0';
-    bool known = snapshot_take(&snapshot, watch->factory, watch->settings, first, &watch->error);
-    if (known && !watch->draws) {
+    if (!snapshot_take(&snapshot, watch->factory, watch->settings, first, &watch->error)) {
+        snapshot_free(&snapshot);
+        return false;
+    }
+
+    if (!watch->draws) {
         changes_print(&watch->snapshot, &snapshot, watch->settings->json);
     }
-    snapshot_free(known ? &watch->snapshot : &snapshot);
-    if (known) {
-        watch->snapshot = snapshot;
-    }
-    return known;
+
+    snapshot_free(&watch->snapshot);
+    watch->snapshot = snapshot;
+    return true;
 }
 
 /* After an error the last state stays, so that an outage does not look like free locks. */
 static bool read_locks(struct watch *watch)
 {
-    bool is_drawn_key = watch->draws && watch->settings->key != NULL;
-    bool known = is_drawn_key ? read_drawn_key(watch) : read_snapshot(watch);
+    bool known;
+    if (watch->draws && watch->settings->key != NULL) {
+        known = read_drawn_key(watch);
+    } else {
+        known = read_snapshot(watch);
+    }
+
     if (known) {
         watch->read_at = text_time(0);
         watch->error.code = DLOCK_OK;
@@ -76,6 +86,7 @@ static void draw(const struct watch *watch)
     size_t size;
     size_t columns = screen_size().columns;
     FILE *out = allocated(open_memstream(&lines, &size));
+
     if (watch->error.code == DLOCK_OK) {
         fprintf(out, "As of %s. Ctrl-C quits.\n\n", watch->read_at.text);
     } else {
@@ -83,11 +94,13 @@ static void draw(const struct watch *watch)
         print_wrapped(out, watch->error.text, columns);
         fputc('\n', out);
     }
+
     if (watch->settings->key != NULL) {
         status_print(out, watch->settings->key, &watch->status);
     } else {
         table_print(out, &watch->snapshot, columns);
     }
+
     fclose(out);
     screen_draw(allocated(lines));
     free(lines);
@@ -98,7 +111,9 @@ static void pause_after_read(const struct watch *watch, int64_t began)
 {
     int64_t least_ms = watch->settings->key != NULL ? KEY_PAUSE_MS : LIST_PAUSE_MS;
     int64_t now = clock_ms();
-    int64_t until = now + (REST * (now - began) > least_ms ? REST * (now - began) : least_ms);
+    int64_t rest_ms = REST * (now - began);
+    int64_t until = now + (rest_ms > least_ms ? rest_ms : least_ms);
+
     for (; now < until; now = clock_ms()) {
         if (watch->draws) {
             draw(watch);
@@ -114,36 +129,49 @@ static void read_again(struct watch *watch)
         dlock_close(watch->factory);
         watch->factory = open_factory(watch->settings);
     }
+
     bool known = read_locks(watch);
-    if (!watch->draws && !known && !had_failed) {
+    if (watch->draws) {
+        return;   /* the screen shows the error */
+    }
+
+    if (!known && !had_failed) {
         complain("%s Trying again.", watch->error.text);
         words_tell(watch->settings, watch->factory);
-    } else if (!watch->draws && known && had_failed) {
+    } else if (known && had_failed) {
         complain("the server replies again");
     }
 }
 
 /* The first read must succeed, so that dlock does not watch a mistyped host name forever. */
+static int read_and_show(struct watch *watch)
+{
+    int64_t began = clock_ms();
+    if (!read_locks(watch)) {
+        complain("%s", watch->error.text);
+        words_tell(watch->settings, watch->factory);
+        return status_of(watch->settings, watch->error.code);
+    }
+
+    while (fflush(stdout) == 0 && !ferror(stdout)) {
+        pause_after_read(watch, began);
+        began = clock_ms();
+        read_again(watch);
+    }
+
+    complain("cannot write to standard output");
+    return STATUS_SYSTEM;
+}
+
 int watch_status(const struct settings *settings)
 {
     struct watch watch = {.settings = settings,
                           .factory = open_factory(settings),
                           .draws = !settings->json && screen_can_draw()};
-    int status = STATUS_SYSTEM;
-    int64_t began = clock_ms();
     screen_open();
-    if (read_locks(&watch)) {
-        while (fflush(stdout) == 0 && !ferror(stdout)) {
-            pause_after_read(&watch, began);
-            began = clock_ms();
-            read_again(&watch);
-        }
-        complain("cannot write to standard output");
-    } else {
-        complain("%s", watch.error.text);
-        words_tell(settings, watch.factory);
-        status = status_of(settings, watch.error.code);
-    }
+
+    int status = read_and_show(&watch);
+
     dlock_close(watch.factory);
     status_free(&watch.status);
     snapshot_free(&watch.snapshot);

@@ -14,18 +14,20 @@ enum { PIECE = 4, HEX_DIGITS = 12 };
 /* Redis quotes a line break as a blank. */
 static bool quotes(const char *text, const char *secret, size_t count)
 {
-    size_t i = 0;
-    while (i < count &&
-           (text[i] == secret[i] || (text[i] == ' ' && (unsigned char)secret[i] < ' '))) {
-        i++;
+    for (size_t i = 0; i < count; i++) {
+        bool is_blanked = text[i] == ' ' && (unsigned char)secret[i] < ' ';
+        if (text[i] != secret[i] && !is_blanked) {
+            return false;
+        }
     }
-    return i == count;
+    return true;
 }
 
 static void mark_secret(const char *text, bool *hidden, struct secret secret)
 {
     size_t length = strlen(text);
     size_t piece = secret.length < PIECE ? secret.length : PIECE;
+
     for (size_t at = 0; piece > 0 && at + piece <= length; at++) {
         for (size_t from = 0; from + piece <= secret.length; from++) {
             if (quotes(text + at, secret.bytes + from, piece)) {
@@ -35,11 +37,25 @@ static void mark_secret(const char *text, bool *hidden, struct secret secret)
     }
 }
 
+static void mark_secrets(const char *text, bool *hidden, dlock_factory *factory)
+{
+    struct secret secret;
+    for (int i = 0; library_secret(factory, i, &secret); i++) {
+        mark_secret(text, hidden, secret);
+    }
+    for (int i = 0; login_former_password(i, &secret); i++) {
+        mark_secret(text, hidden, secret);
+    }
+}
+
 static void mark_owners(const char *text, bool *hidden)
 {
     for (size_t at = 0; text[at] != '\0'; at++) {
-        hidden[at] = hidden[at] || strncmp(text + at, "dl1-", 4) == 0 ||
-                     strspn(text + at, "0123456789abcdefABCDEF") >= HEX_DIGITS;
+        bool has_prefix = strncmp(text + at, "dl1-", 4) == 0;
+        bool is_long_hex = strspn(text + at, "0123456789abcdefABCDEF") >= HEX_DIGITS;
+        if (has_prefix || is_long_hex) {
+            hidden[at] = true;
+        }
     }
 }
 
@@ -54,40 +70,49 @@ static bool append(struct words *words, const char *piece)
 
 static bool append_escaped(struct words *words, const char *bytes, size_t count)
 {
-    bool fits = true;
-    for (size_t i = 0; fits && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         unsigned char byte = (unsigned char)bytes[i];
+        bool needs_escape = byte < ' ' || byte > '~' || byte == '\\';
+
         char piece[8];
-        snprintf(piece, sizeof piece, byte < ' ' || byte > '~' || byte == '\\' ? "\\x%02x" : "%c",
-                 byte);
-        fits = append(words, piece);
+        snprintf(piece, sizeof piece, needs_escape ? "\\x%02x" : "%c", byte);
+        if (!append(words, piece)) {
+            return false;
+        }
     }
-    return fits;
+    return true;
+}
+
+/* One hidden byte hides its whole word. */
+static void append_words(struct words *words, const char *text, const bool *hidden)
+{
+    bool fits = true;
+    for (size_t at = 0; fits && text[at] != '\0';) {
+        bool is_blank = text[at] == ' ';
+        size_t length = is_blank ? 1 : strcspn(text + at, " ");
+
+        if (!is_blank && memchr(hidden + at, true, length) != NULL) {
+            fits = append(words, "***");
+        } else {
+            fits = append_escaped(words, text + at, length);
+        }
+        at += length;
+    }
 }
 
 struct words words_take(dlock_factory *factory)
 {
     struct words words = {""};
     char text[STRANGE_ERROR_MAX];
-    bool hidden[STRANGE_ERROR_MAX] = {false};
-    struct secret secret;
-    bool fits = true;
     if (factory == NULL || !library_take_strange_error(factory, text)) {
         return words;
     }
-    for (int i = 0; library_secret(factory, i, &secret); i++) {
-        mark_secret(text, hidden, secret);
-    }
-    for (int i = 0; login_former_password(i, &secret); i++) {
-        mark_secret(text, hidden, secret);
-    }
+
+    bool hidden[STRANGE_ERROR_MAX] = {false};
+    mark_secrets(text, hidden, factory);
     mark_owners(text, hidden);
-    for (size_t at = 0; fits && text[at] != '\0';) {
-        size_t length = text[at] == ' ' ? 1 : strcspn(text + at, " ");
-        bool hides = text[at] != ' ' && memchr(hidden + at, true, length) != NULL;
-        fits = hides ? append(&words, "***") : append_escaped(&words, text + at, length);
-        at += length;
-    }
+
+    append_words(&words, text, hidden);
     return words;
 }
 
@@ -97,6 +122,7 @@ void words_tell(const struct settings *settings, dlock_factory *factory)
     if (words.text[0] == '\0') {
         return;
     }
+
     if (settings->verbose || settings->action == ACTION_DOCTOR) {
         complain("the server said: %s", words.text);
     } else {
