@@ -1,3 +1,3 @@
 # The command. tests/tests.mk runs its suites, and tools/make/install.mk installs it.
 
-$(call PROGRAM,dlock,$(call C_IN,cli),openssl)
+$(call PROGRAM,dlock,$(call C_IN,cli cli/*),openssl)

@@ -3,8 +3,8 @@
  *     make build/release/dlock
  *     build/release/dlock --help
  */
-#include "command.h"
-#include "login.h"
+#include "cli/base/command.h"
+#include "cli/base/login.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -47,7 +47,7 @@ none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/
 none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' src/*/*.h)"
 none 'nothing is decided by searching the text of an error' "$(
     grep -nE '(str(str|n?cmp|n?casecmp)|mem(mem|cmp))\(.*(([Ww]hy|error)(\.|->)text|_says)' \
-        src/*/*.h cli/*.c
+        src/*/*.h cli/*.c cli/*/*.c
 )"
 none "the program's pointers are only passed back to it" "$(
     grep -nE '_options\.user|options(\.|->)user|_done_user|request(\.|->)user' src/*/*.h |

@@ -23,7 +23,7 @@ static int create_lingering(pthread_t *thread, const pthread_attr_t *attributes,
 }
 
 #define pthread_create create_lingering
-#include "cli/reread.c" /* NOLINT(bugprone-suspicious-include): the macro must apply to it */
+#include "cli/base/reread.c" /* NOLINT(bugprone-suspicious-include): the macro must apply to it */
 
 void *allocated(void *memory)
 {

@@ -255,14 +255,14 @@ options=$(grep -oE '(^|[ ,])-(-[a-z-]+|[a-zA-Z]\>)' "$out" | tr -d ' ,' | sort -
 check '--help: names options' [ "$(echo "$options" | wc -l)" -gt 15 ]
 for option in $options; do
     check "$option: is in the manual" grep -qF -- "$(echo "$option" | sed 's/-/\\-/g')" \
-        cli/dlock.1
-    check "$option: is completed" grep -qE -- "[ ']$option([ ']|\$)" cli/dlock.bash
+        cli/share/dlock.1
+    check "$option: is completed" grep -qE -- "[ ']$option([ ']|\$)" cli/share/dlock.bash
 done
 run 20 "$dlock" --version
 check '--version: that of the header' is "$(cat "$out")" \
     "$(sed -n '1s/.*- v/dlock /; 1s/ - .*//p' dlock.h)"
 
-sed -n '/^#!\/bin\/sh/,/^\.RE/{/^\.RE/d; s/\\-/-/g; p}' cli/dlock.1 >"$work/report"
+sed -n '/^#!\/bin\/sh/,/^\.RE/{/^\.RE/d; s/\\-/-/g; p}' cli/share/dlock.1 >"$work/report"
 echo 'echo "$# $1, $DLOCK_KEY"' >>"$work/report"
 chmod +x "$work/report"
 mkdir "$work/bin" && ln -s "$dlock" "$work/bin/dlock"
@@ -274,7 +274,7 @@ check "the manual's script: does not trust an inherited environment" is "$status
 # completes WORDS... TO: the last of the words that were typed becomes one of these
 completes() {
     cat >"$work/complete" <<'END'
-. cli/dlock.bash
+. cli/share/dlock.bash
 expected=${!#}
 COMP_WORDS=("${@:1:$#-1}")
 COMP_CWORD=$((${#COMP_WORDS[@]} - 1))

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.." || exit 1
 # compiles FLAG: library.c is left out, because it is slow to compile and calls only dlock.h.
 compiles() {
     for source in cli/*.c; do
-        [ "$source" != cli/library.c ] || continue
+        [ "$source" != cli/base/library.c ] || continue
         # shellcheck disable=SC2086 # flags are words
         ${CC:-cc} -std=gnu11 -I. ${HIREDIS_CFLAGS:-} "$1" -c -o "$work/${source#cli/}.o" \
             "$source" >"$out" 2>&1 || return 1

@@ -17,7 +17,7 @@ builds() {
         >"$out" 2>&1
 }
 dlock=$work/dlock
-check 'the command builds' builds cli/*.c -o "$dlock"
+check 'the command builds' builds cli/*.c cli/*/*.c -o "$dlock"
 check 'job builds' builds examples/job.c -o "$work/job"
 [ "$failed" -eq 0 ] || exit 1
 

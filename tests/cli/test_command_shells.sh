@@ -15,9 +15,9 @@ dlock=$(realpath "${1:?usage: sh tests/cli/test_command_shells.sh PROGRAM}")
 mkdir -p "$work/bin" "$work/zsh" "$work/fish" "$work/empty" "$work/data/fish/generated_completions"
 ln -s "$dlock" "$work/bin/dlock"
 ln -s "$dlock" "$work/bin/some-program"
-cp cli/dlock.zsh "$work/zsh/_dlock"
-cp cli/dlock.fish "$work/fish/dlock.fish"
-cp cli/dlock.bash "$work/dlock.bash"
+cp cli/share/dlock.zsh "$work/zsh/_dlock"
+cp cli/share/dlock.fish "$work/fish/dlock.fish"
+cp cli/share/dlock.bash "$work/dlock.bash"
 
 cat >"$work/offers.bash" <<'END'
 . "$work/dlock.bash"
@@ -73,11 +73,11 @@ complete_in bash 'dlock -'
 all_options=$(xargs <"$out")
 check 'bash: offers options' [ "$(wc -l <"$out")" -gt 25 ]
 grep -- '^--' "$out" | while read -r option; do
-    grep -qF "{\"${option#--}\", " cli/arguments.c || echo "$option"
+    grep -qF "{\"${option#--}\", " cli/options/arguments.c || echo "$option"
 done >"$work/unknown"
-verdict "$(wc -l <"$work/unknown")" 'bash: cli/arguments.c has every long option' \
+verdict "$(wc -l <"$work/unknown")" 'bash: cli/options/arguments.c has every long option' \
     "$(cat "$work/unknown")"
-with_value=$(sed -n 's/^ *{"\([a-z-]*\)", required_argument.*/--\1/p' cli/arguments.c |
+with_value=$(sed -n 's/^ *{"\([a-z-]*\)", required_argument.*/--\1/p' cli/options/arguments.c |
     grep -xFf "$out" | sed 's/$/ 1/' | xargs)
 
 for shell in bash zsh fish; do

@@ -132,7 +132,7 @@ completes() {
     expected=$1
     shift
     "${DLOCK_TEST_BASH:-bash}" -c 'enable -n mapfile readarray compopt 2>/dev/null
-        . cli/dlock.bash
+        . cli/share/dlock.bash
         COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
         _dlock
         echo "${COMPREPLY[*]}"' bash "$@" >"$out" 2>&1

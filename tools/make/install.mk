@@ -7,10 +7,10 @@ INSTALLED := dlock.h=include/dlock.h LICENSE=share/doc/dlock/copyright \
     cmake/dlock-config-version.cmake=share/cmake/dlock/dlock-config-version.cmake
 # Debian's zsh searches site-functions below /usr/local, but not below /usr.
 IN_DEBIANS_USR := $(and $(filter /usr /usr/,$(PREFIX)),$(wildcard /etc/debian_version))
-INSTALLED_COMMAND := cli/dlock.1=share/man/man1/dlock.1 \
-    cli/dlock.bash=share/bash-completion/completions/dlock \
-    cli/dlock.zsh=share/zsh/$(if $(IN_DEBIANS_USR),vendor-completions,site-functions)/_dlock \
-    cli/dlock.fish=share/fish/vendor_completions.d/dlock.fish
+INSTALLED_COMMAND := cli/share/dlock.1=share/man/man1/dlock.1 \
+    cli/share/dlock.bash=share/bash-completion/completions/dlock \
+    cli/share/dlock.zsh=share/zsh/$(if $(IN_DEBIANS_USR),vendor-completions,site-functions)/_dlock \
+    cli/share/dlock.fish=share/fish/vendor_completions.d/dlock.fish
 # The manuals of the stress programs link to other pages and to pictures, so all of docs/ comes too.
 INSTALLED_STRESS = $(foreach file,$(wildcard stress/any/workers/*.*), \
     $(file)=share/doc/dlock/workers/$(notdir $(file))) \
@@ -47,7 +47,7 @@ install:  ## install the header and the command in DESTDIR/PREFIX
 	    'Requires: dlock openssl' 'Cflags: -DDLOCK_TLS' >"$$root/share/pkgconfig/dlock-tls.pc"; \
 	echo "installed in $$root: dlock $(VERSION)"
 	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
-	if $(call GET,dlock,cli/*.[ch]) >"$$work/log" 2>&1; then \
+	if $(call GET,dlock,cli/*.c cli/*/*.[ch]) >"$$work/log" 2>&1; then \
 	    mkdir -p "$$root/bin"; install -m 755 "$$work/dlock" "$$root/bin/dlock"; \
 	    $(call COPY,$(INSTALLED_COMMAND)); \
 	    echo "installed the command: $$root/bin/dlock"; \

@@ -1,0 +1,189 @@
+/* Finds the URL in a secret file or an environment file: see url_file.h. A wrong guess could send
+ * the password to another host, or select another lock. So whatever is ambiguous is an error. */
+#include "cli/base/url_file.h"
+
+#include <stdbool.h>
+#include <string.h>
+
+#define BLANKS " \t"
+#define LINE_ENDS "\r\n"
+#define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+
+struct span {
+    const char *from;   /* NULL = none */
+    size_t length;
+};
+
+/* A line that is neither blank nor a comment. A quoted value can go on in further lines. */
+struct entry {
+    struct span name;
+    struct span value;
+    const char *error;   /* matters only if this value is used */
+};
+
+static bool span_is(struct span span, const char *word)
+{
+    return span.length == strlen(word) && memcmp(span.from, word, span.length) == 0;
+}
+
+static bool span_has(struct span span, const char *word)
+{
+    size_t length = strlen(word);
+    for (size_t at = 0; at + length <= span.length; at++) {
+        if (memcmp(span.from + at, word, length) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *skip_blanks(const char *text)
+{
+    return text + strspn(text, BLANKS);
+}
+
+/* Skips "NAME=", "export NAME=" or "NAME: ". Returns the start of the value. */
+static const char *read_name(const char *line, struct span *name)
+{
+    static const char export[] = "export";
+    const char *from = line;
+    if (strncmp(line, export, strlen(export)) == 0 && strspn(line + strlen(export), BLANKS) > 0) {
+        from = skip_blanks(line + strlen(export));
+    }
+    size_t length = strspn(from, NAME_LETTERS);
+    const char *sign = skip_blanks(from + length);
+    if (length == 0 || (*sign != '=' && (*sign != ':' || strspn(sign + 1, BLANKS) == 0))) {
+        return line;
+    }
+    *name = (struct span){from, length};
+    return sign + 1;
+}
+
+/* Returns the end of the value's last line. */
+static const char *read_quoted(const char *quote, struct entry *entry)
+{
+    const char *closing = strchr(quote + 1, *quote);
+    if (closing == NULL) {
+        entry->error = "has a quote that is not closed";
+        return quote + strcspn(quote, LINE_ENDS);
+    }
+    const char *rest = closing + 1 + strspn(closing + 1, BLANKS ";");
+    size_t rest_length = strcspn(rest, LINE_ENDS);
+    entry->value = (struct span){quote + 1, (size_t)(closing - quote - 1)};
+    if (rest_length > 0 && *rest != '#') {
+        entry->error = "has text after the closing quote";
+    }
+    return rest + rest_length;
+}
+
+/* A comment begins at a '#' after a blank. Returns the end of the line. */
+static const char *read_unquoted(const char *from, struct entry *entry)
+{
+    size_t line_length = strcspn(from, LINE_ENDS);
+    size_t length = 0;
+    while (length < line_length &&
+           (from[length] != '#' || length == 0 || strchr(BLANKS, from[length - 1]) == NULL)) {
+        length++;
+    }
+    struct span comment = {from + length, line_length - length};
+    while (length > 0 && strchr(BLANKS, from[length - 1]) != NULL) {
+        length--;
+    }
+    entry->value = (struct span){from, length};
+    if (comment.length > 0 && (span_has(comment, "@") || span_has(entry->value, "assword=") ||
+                               span_has(entry->value, "-cli "))) {
+        entry->error = "has a # that may be part of a password: put the URL in quotes";
+    }
+    return from + line_length;
+}
+
+/* False: the text has ended. */
+static bool next_entry(const char **text, struct entry *entry)
+{
+    const char *line = *text + strspn(*text, BLANKS LINE_ENDS);
+    while (*line == '#') {
+        line += strcspn(line, LINE_ENDS);
+        line += strspn(line, BLANKS LINE_ENDS);
+    }
+    *entry = (struct entry){.error = NULL};
+    const char *value = read_name(line, &entry->name);
+    const char *first = skip_blanks(value);
+    *text = *first == '"' || *first == '\'' ? read_quoted(first, entry)
+                                            : read_unquoted(*first == '#' ? value : first, entry);
+    return *line != '\0';
+}
+
+static bool is_url(struct span value)
+{
+    return span_has(value, ":/") || (value.length > 0 && value.from[0] == '/');
+}
+
+/* Appends the entry's value to the URL, after a blank if that is not empty. */
+static const char *add_value(char *url, const struct entry *entry)
+{
+    size_t used = strlen(url);
+    if (entry->error != NULL) {
+        return entry->error;
+    }
+    if (entry->value.length == 0) {
+        return "has an empty URL";
+    }
+    if (span_has(entry->value, "${")) {
+        return "has ${...} in its URL, but dlock expands no variables";
+    }
+    if (used > 0) {
+        url[used++] = ' ';
+    }
+    memcpy(url + used, entry->value.from, entry->value.length);
+    url[used + entry->value.length] = '\0';
+    return NULL;
+}
+
+/* Several lines without a name are the servers of a quorum. */
+static const char *join_lines(const char *text, char *url)
+{
+    struct entry entry;
+    const char *error = NULL;
+    bool are_urls = true;
+    int count = 0;
+    while (error == NULL && next_entry(&text, &entry)) {
+        if (entry.name.from == NULL) {
+            error = add_value(url, &entry);
+            are_urls = are_urls && is_url(entry.value);
+            count++;
+        }
+    }
+    if (count > 1 && !are_urls) {
+        return "has a line that is neither a URL nor a comment";
+    }
+    return count > 0 ? error : "has no URL, and sets neither DLOCK_URL nor REDIS_URL";
+}
+
+/* As in the environment, DLOCK_URL comes before REDIS_URL. As in a shell, the last value counts. */
+const char *url_text_parse(const char *text, size_t length, char url[URL_FILE_MAX + 1])
+{
+    static const char byte_order_mark[] = "\xef\xbb\xbf";
+    struct entry entry;
+    struct entry chosen = {.error = NULL};
+    bool has_bare_url = false;
+    url[0] = '\0';
+    if (strlen(text) != length) {
+        return "is UTF-16, or is not text: save it as UTF-8";
+    }
+    if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0) {
+        text += strlen(byte_order_mark);
+    }
+    for (const char *rest = text; next_entry(&rest, &entry);) {
+        if (span_is(entry.name, "DLOCK_URL") ||
+            (span_is(entry.name, "REDIS_URL") && !span_is(chosen.name, "DLOCK_URL"))) {
+            chosen = entry;
+        }
+        has_bare_url = has_bare_url || (entry.name.from == NULL && is_url(entry.value));
+    }
+    if (chosen.name.from == NULL) {
+        return join_lines(text, url);
+    }
+    return has_bare_url && chosen.error == NULL
+               ? "has a URL in a variable, and another on a line of its own"
+               : add_value(url, &chosen);
+}

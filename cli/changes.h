@@ -1,9 +1,0 @@
-/* Prints one line for each lock that differs between two snapshots. */
-#ifndef CHANGES_H
-#define CHANGES_H
-
-#include "snapshot.h"
-
-void changes_print(const struct snapshot *before, const struct snapshot *after, bool json);
-
-#endif /* CHANGES_H */

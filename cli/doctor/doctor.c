@@ -1,0 +1,114 @@
+#include "cli/base/words.h"
+#include "cli/doctor/doctor.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static void check_sentinel(struct report *report, const struct sentinel *sentinel)
+{
+    if (!sentinel->has_answered) {
+        say(report, LEVEL_WARNING, "sentinel",
+            "not connected, so a planned failover that it leads can lose locks");
+    } else if (sentinel->denies_master || sentinel->denies_channel) {
+        say(report, LEVEL_WARNING, "sentinel",
+            "a planned failover can lose locks: run ACL SETUSER %s%s%s, "
+            "then SENTINEL FLUSHCONFIG (or ACL SAVE with an aclfile)",
+            sentinel->user, sentinel->denies_master ? " +sentinel|master" : "",
+            sentinel->denies_channel ? " &+try-failover" : "");
+    } else {
+        say(report, LEVEL_OK, "sentinel", "announces its planned failovers to this user");
+    }
+}
+
+/* Only the sentinel that leads a planned failover announces it in time. */
+static void check_sentinel_count(struct report *report)
+{
+    struct sentinel_count count = library_count_sentinels(report->server.factory);
+    if (count.reached >= count.known) {
+        return;
+    }
+
+    report->name = (struct value){""};
+    say(report, LEVEL_WARNING, "sentinels",
+        "the URL reaches %d of %d, and a planned failover that another sentinel leads can lose "
+        "locks: list each of them in the URL, or use a name that has all their addresses; "
+        "if the others are gone for good, run SENTINEL RESET %s on each sentinel, 30 s apart",
+        count.reached, count.known, count.master);
+}
+
+/* Locks work in spite of these warnings, and scripts rely on the status that such a set-up has had
+ * in earlier versions. So the status stays. */
+static void check_sentinels(struct report *report)
+{
+    enum level worst = report->worst;
+    struct sentinel sentinel;
+
+    library_await_sentinels(report->server.factory);
+    for (int i = 0; library_sentinel(report->server.factory, i, &sentinel); i++) {
+        const char *host = sentinel.address[0] != '\0' ? sentinel.address : sentinel.host;
+        report->name = address_text(host, sentinel.port);
+        check_sentinel(report, &sentinel);
+    }
+    check_sentinel_count(report);
+
+    report->worst = worst;
+}
+
+/* False: nothing was printed, and report->server.error says why. */
+static bool check_all(struct report *report)
+{
+    struct server *server = &report->server;
+    char key[DLOCK_KEY_MAX + 1];
+    report->setup = library_setup(server->factory);
+    if (report->setup.quorum > 0) {
+        return check_quorum(report);
+    }
+    if (server_read_info(server)) {
+        report->in_cluster =
+            !report->setup.is_socket && atoi(server_info(server, "cluster_enabled").text) != 0;
+    } else {
+        report->in_cluster = report->setup.is_cluster;
+    }
+    if (report->in_cluster && check_cluster(report)) {
+        return true;
+    }
+    const dlock_error no_nodes = server->error;
+    make_test_key(report, key);
+    if (!accepts_key(report, key)) {
+        return false;
+    }
+    if (report->in_cluster) {
+        check_strangers(report);
+        say(report, LEVEL_WARNING, "cluster", "only one node is checked: CLUSTER NODES failed (%s)",
+            no_nodes.code == DLOCK_REFUSED ? "it needs +cluster|nodes" : no_nodes.text);
+    }
+    note_works(report, check_locks(report, key));
+    check_server(report);
+    check_sentinels(report);
+    return true;
+}
+
+int examine_server(const struct settings *settings)
+{
+    struct report report = {.settings = settings};
+    bool is_open = visit(&report, settings->url, (dlock_config){.host = NULL});
+    struct ignored ignored =
+        is_open ? library_ignored(report.server.factory) : (struct ignored){""};
+    bool examined = is_open && check_all(&report);
+    if (ignored.names[0] != '\0' && examined) {   /* no warning: other clients may share the URL */
+        report.name.text[0] = '\0';
+        say(&report, LEVEL_OK, "url", IGNORED_FORMAT, ignored.names);
+    } else if (ignored.names[0] != '\0') {
+        complain(IGNORED_FORMAT, ignored.names);
+    }
+    if (examined) {
+        say_works(&report);
+        fputs(settings->json ? "]\n" : "", stdout);
+    } else {
+        complain("%s", report.server.error.text);
+        words_tell(settings, report.server.factory);
+    }
+    dlock_close(report.server.factory);
+    free(report.url);
+    return examined ? (int)report.worst : status_of(settings, report.server.error.code);
+}

@@ -1,0 +1,174 @@
+/* Checks a Redis Cluster: its slots, and then each master. Rights and settings are not shared
+ * between nodes, so each master gets its own test lock. */
+#include "cli/base/login.h"
+#include "cli/doctor/doctor.h"
+#include "cli/doctor/doctor_nodes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { NODES_TEXT_MAX = 1 << 20, KEY_TRIES = 32 * CLUSTER_SLOTS };
+
+/* The caller frees the text. It is "" if the server does not give it. */
+static char *read_nodes(struct server *server)
+{
+    char *text = allocated(malloc(NODES_TEXT_MAX));
+    if (!dlock_server_command(server->factory, "CLUSTER NODES", NULL, text, NODES_TEXT_MAX,
+                              &server->error)) {
+        text[0] = '\0';
+    }
+    return text;
+}
+
+static void check_slots(struct report *report, const char *text)
+{
+    struct node node;
+    int masters = 0;
+    int slots = 0;
+    while (next_node(&text, &node)) {
+        masters += node.slots > 0;
+        slots += node.has_failed ? 0 : node.slots;
+        if (node.has_failed) {
+            say(report, LEVEL_WARNING, "cluster", "%s is reported as failing",
+                address_text(node.host, node.port).text);
+        }
+    }
+    if (slots < CLUSTER_SLOTS) {
+        note_works(report, 0);
+        say(report, LEVEL_PROBLEM, "cluster", "no working master for %d of %d slots",
+            CLUSTER_SLOTS - slots, CLUSTER_SLOTS);
+    } else {
+        say(report, LEVEL_OK, "cluster", "all slots are assigned, to %d master%s", masters,
+            masters == 1 ? "" : "s");
+    }
+}
+
+/* False: the user's prefix has a hash tag that belongs to another master. */
+static bool find_key(const struct report *report, const struct node *node,
+                     char key[DLOCK_KEY_MAX + 1])
+{
+    make_test_key(report, key);
+    size_t length = strlen(key);
+    const dlock_factory *factory = report->server.factory;
+    for (int tries = library_stored_key(factory, key).has_tag ? 1 : KEY_TRIES; tries > 0; tries--) {
+        snprintf(key + length, DLOCK_KEY_MAX + 1 - length, "-%x", tries);
+        if (node->serves[library_stored_key(factory, key).slot]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only a master's own list shows which of its slots are moving. */
+static void check_master_slots(struct report *report, struct node *node)
+{
+    char key[DLOCK_KEY_MAX + 1];
+    char *nodes = read_nodes(&report->server);
+    struct node own;
+    for (const char *text = nodes; next_node(&text, &own);) {
+        if (own.is_myself) {
+            *node = own;
+        }
+    }
+    free(nodes);
+    if (node->moving > 0) {
+        say(report, LEVEL_WARNING, "slots",
+            "%d moving away; their locks cannot be acquired until the move has ended",
+            node->moving);
+    }
+    if (find_key(report, node, key)) {
+        note_works(report, check_locks(report, key));
+    }
+}
+
+/* Locks work in spite of a wrong host in a cluster's URL, so no test lock would show it. */
+void check_strangers(struct report *report)
+{
+    const char *why;
+    for (int i = 0; (why = library_next_stranger(report->server.factory, &i)) != NULL;) {
+        say(report, LEVEL_PROBLEM, "identity", "%s", why);
+    }
+}
+
+/* Does the server at the master's address say that it is another one? */
+static bool is_stranger(struct server *server, const struct node *node)
+{
+    char *nodes = read_nodes(server);
+    struct node own;
+    bool other =
+        server_read_info(server) && strcmp(server_info(server, "cluster_enabled").text, "1") != 0;
+    for (const char *text = nodes; next_node(&text, &own);) {
+        other = own.is_myself ? strcmp(own.id, node->id) != 0 : other;
+    }
+    free(nodes);
+    return other;
+}
+
+/* CLUSTER NODES lists an address and perhaps a name, but locks go where the map says. The caller
+ * closes the factory, which may be NULL. */
+static dlock_factory *read_map(const struct report *report)
+{
+    dlock_config config = report->config;
+    dlock_factory *factory = login_open(report->settings->url, config, NULL);
+    if (factory != NULL) {
+        library_expect_cluster(factory);
+        dlock_server_command(factory, "CLUSTER INFO", NULL, NULL, 0, NULL);
+    }
+    return factory;
+}
+
+/* False: no lock can be tried there. */
+static bool check_master(struct report *report, struct node *node, const dlock_factory *map)
+{
+    dlock_config config = {.host = NULL};
+    const char *host = map != NULL ? library_node_address(map, node->id, &node->port) : NULL;
+    if (host != NULL) {
+        snprintf(node->host, sizeof node->host, "%s", host);
+    }
+    report->name = (struct value){""};
+    if (node->host[0] != '\0' || !node->is_myself) {
+        config = (dlock_config){.host = node->host, .port = node->port};
+        report->name = address_text(node->host, node->port);
+        if (!is_address(node->host, node->port)) {
+            say(report, LEVEL_PROBLEM, "server", "the cluster has no valid address for a master");
+            return false;
+        }
+    }
+    if (!visit(report, report->settings->url, config) || !server_replies(&report->server)) {
+        say(report, LEVEL_PROBLEM, "server", "%s", report->server.error.text);
+        return false;
+    }
+    if (is_stranger(&report->server, node)) {
+        say(report, LEVEL_PROBLEM, "identity",
+            "another server answers here: check the address that node %s announces", node->id);
+        return false;
+    }
+    check_master_slots(report, node);
+    check_server(report);
+    return true;
+}
+
+bool check_cluster(struct report *report)
+{
+    char *nodes = read_nodes(&report->server);
+    struct node node;
+    bool is_listed = nodes[0] != '\0';
+    dlock_factory *map = is_listed ? read_map(report) : NULL;
+    if (is_listed) {
+        check_slots(report, nodes);
+        check_strangers(report);
+        if (!report->setup.is_cluster) {
+            say(report, LEVEL_WARNING, "url",
+                "a client may know only this node when it fails: write redis+cluster://HOST,HOST");
+        }
+    }
+    for (const char *text = nodes; next_node(&text, &node);) {
+        if (node.slots > 0 && !check_master(report, &node, map)) {
+            note_works(report, 0);
+        }
+    }
+    dlock_close(map);
+    free(nodes);
+    return is_listed;
+}

@@ -1,0 +1,294 @@
+/* Finds out what a server allows by trying locks on it. */
+#include "cli/base/login.h"
+#include "cli/doctor/doctor.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { TRIES = 20, SLOW_US = 20000, WAITS = 3, RIVALS = 4, QUEUE_MS = 3000 };
+
+static int compare(const void *one, const void *other)
+{
+    int64_t a = *(const int64_t *)one;
+    int64_t b = *(const int64_t *)other;
+    return (a > b) - (a < b);
+}
+
+static int64_t now_us(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+}
+
+static void done(dlock_lock *lock, bool answer, void *user)
+{
+    (void)lock;
+    *(bool *)user = answer;
+}
+
+/* The options of the command, but a quorum allows no lease that is longer than its abstain_ms. */
+static dlock_options test_options(const struct report *report)
+{
+    int64_t most_ms = report->setup.abstain_ms > 0 ? report->setup.abstain_ms : NEVER;
+    return (dlock_options){.expiry_ms = earlier(DLOCK_DEFAULT_EXPIRY_MS, most_ms),
+                           .no_fence = report->is_plain,
+                           .label = report->is_plain ? NULL : "dlock doctor"};
+}
+
+/* Acquires, extends and releases the only kind of lock that works without scripts. */
+static bool lock_plainly(const struct report *report, const char *key, dlock_error *why)
+{
+    DLOCK_SCOPED(lock);
+    dlock_options options = test_options(report);
+    bool fine = dlock_acquire(report->server.factory, &lock, key, &options) &&
+                dlock_extend(&lock, 0) && dlock_release(&lock);
+    *why = *dlock_why(&lock);
+    return fine;
+}
+
+bool accepts_key(struct report *report, const char *key)
+{
+    dlock_error *why = &report->server.error;
+    struct cause cause = library_try_inspect(report->server.factory, key, why);
+    report->is_plain = report->lacks_scripts = library_lacks_scripts(why, cause);
+    return report->lacks_scripts ? lock_plainly(report, key, why) : why->code == DLOCK_OK;
+}
+
+/* Runs the factory until a waiter has its place in the queue, or is known to poll. */
+static void await_waiter(const struct report *report, const char *key, const dlock_lock *waiter)
+{
+    dlock_factory *factory = report->server.factory;
+    struct pollfd look = {dlock_fd(factory), POLLIN, 0};
+    int64_t until = clock_ms() + QUEUE_MS;
+    dlock_info info = {.waiters = 0};
+    dlock_error why;
+    while (dlock_is_pending(waiter) && info.waiters == 0 && !report->mute && clock_ms() < until &&
+           (dlock_inspect(factory, key, 0, &info, &why) || why.code == DLOCK_OK)) {
+        (void)poll(&look, 1, 10);
+        dlock_process(factory);
+    }
+}
+
+/* Uses every right that a lock needs: acquires a lock, extends it, and hands it to a waiter. */
+static bool hand_over(const struct report *report, const char *key, dlock_error *why)
+{
+    dlock_factory *factory = report->server.factory;
+    dlock_lock first = DLOCK_INIT;
+    dlock_lock second = DLOCK_INIT;
+    dlock_options options = test_options(report);
+    bool handed = false;
+    bool fine = dlock_acquire(factory, &first, key, &options) && dlock_extend(&first, 0);
+    *why = *dlock_why(&first);
+    options.wait_ms = QUEUE_MS + 4000;
+    if (fine && dlock_acquire_start(factory, &second, key, &options, done, &handed)) {
+        struct pollfd look = {dlock_fd(factory), POLLIN, 0};
+        await_waiter(report, key, &second);
+        fine = dlock_release(&first);
+        *why = *dlock_why(&first);
+        while (dlock_is_pending(&second)) {
+            (void)poll(&look, 1, -1);
+            dlock_process(factory);
+        }
+        if (fine && !handed) {
+            *why = *dlock_why(&second);
+        }
+        fine = fine && handed;
+        dlock_release(&second);
+    }
+    dlock_release(&first);
+    return fine;
+}
+
+/* Tries the lock that the command takes. The library may need a few waits to find out why a server
+ * cannot notify a waiter. */
+static unsigned lock_fully(const struct report *report, const char *key, dlock_error *why)
+{
+    dlock_stats stats = {.handed_over = 0};
+    for (int i = 0; i < WAITS && stats.handed_over == 0 && !report->mute; i++) {
+        if (!hand_over(report, key, why)) {
+            return 0;
+        }
+        dlock_stats_get(report->server.factory, &stats);
+    }
+    return WORKS_EXCLUSION | WORKS_FENCE | (stats.handed_over > 0 ? WORKS_QUEUE : 0);
+}
+
+/* Tries the best kind of lock that the server allows, and reports if that is not the usual one. */
+static unsigned lock_somehow(struct report *report, const char *key)
+{
+    dlock_error *why = &report->server.error;
+    dlock_error unwanted;
+    if (!accepts_key(report, key)) {
+        say(report, LEVEL_PROBLEM, report->lacks_scripts ? "scripts" : "lock", "%s", why->text);
+        return 0;
+    }
+    unsigned works = report->is_plain ? WORKS_EXCLUSION : lock_fully(report, key, why);
+    if (works != 0) {
+        return works;
+    }
+    report->is_plain = true;
+    if (why->code != DLOCK_REFUSED || !lock_plainly(report, key, &unwanted)) {
+        say(report, LEVEL_PROBLEM, "lock", "%s", why->text);
+        return 0;
+    }
+    say(report, report->settings->no_scripts ? LEVEL_OK : LEVEL_PROBLEM, "lock",
+        "only --no-scripts works: %s", why->text);
+    return WORKS_EXCLUSION;
+}
+
+/* A load balancer may lead each connection to another server. */
+static bool is_granted_twice(const struct report *report, const char *key)
+{
+    DLOCK_SCOPED(held);
+    dlock_options options = test_options(report);
+    bool twice = false;
+    options.no_fence = true;   /* delete_test_keys would not reach the fence of another server */
+    dlock_acquire(report->server.factory, &held, key, &options);
+    for (int i = 0; i < RIVALS && !twice && dlock_is_acquired(&held); i++) {
+        dlock_lock rival = DLOCK_INIT;
+        dlock_factory *factory = login_open(report->url, report->config, NULL);
+        twice = dlock_acquire(factory, &rival, key, &options) && dlock_extend(&held, 0);
+        dlock_close(factory);
+    }
+    return twice;
+}
+
+unsigned check_lock(struct report *report, const char *key)
+{
+    int64_t took[TRIES];
+    unsigned works = lock_somehow(report, key);
+    if (works == 0) {
+        return 0;
+    }
+    if (is_granted_twice(report, key)) {
+        say(report, LEVEL_PROBLEM, "lock",
+            "a second connection got a lock that was held: this address leads to several servers");
+        return 0;
+    }
+    dlock_options options = test_options(report);
+    for (int i = 0; i < TRIES; i++) {
+        dlock_lock lock = DLOCK_INIT;
+        int64_t began = now_us();
+        dlock_acquire(report->server.factory, &lock, key, &options);
+        dlock_release(&lock);
+        took[i] = now_us() - began;
+    }
+    qsort(took, TRIES, sizeof took[0], compare);
+    say(report, took[TRIES / 2] > SLOW_US ? LEVEL_WARNING : LEVEL_OK, "lock",
+        "acquired and released in %.2f ms, at most %.2f ms", (double)took[TRIES / 2] / 1000,
+        (double)took[TRIES - 1] / 1000);
+    return works;
+}
+
+static void check_rights(struct report *report, unsigned works)
+{
+    /* A test lock works without these two. */
+    bool cannot_follow =
+        report->in_cluster && (library_is_denied(report->server.factory, "ASKING", NULL) ||
+                               library_is_denied(report->server.factory, "CLUSTER SLOTS", NULL));
+    if (cannot_follow) {
+        say(report, LEVEL_PROBLEM, "rights",
+            "locks can fail in a failover or while a slot moves: allow +cluster|slots +asking");
+    }
+    if (report->lacks_scripts) {
+        enum level level = report->settings->no_scripts ? LEVEL_OK : LEVEL_WARNING;
+        say(report, wants_sharing(report->settings) ? LEVEL_PROBLEM : level, "scripts",
+            "forbidden: only exclusive locks without fence, queue and label work (--no-scripts)");
+    } else if (report->is_plain) {
+        return;
+    } else if (library_is_denied(report->server.factory, "EVAL return", "0")) {
+        say(report, LEVEL_PROBLEM, "rights",
+            "locks work only until the server forgets its scripts: allow +eval");
+    } else if (report->why_mute.text[0] != '\0') {
+        say(report, LEVEL_WARNING, "rights", "no notifications: %s", report->why_mute.text);
+    } else if ((works & WORKS_QUEUE) == 0) {
+        say(report, LEVEL_WARNING, "rights",
+            "a release cannot hand the lock to the next waiter: its script needs +publish "
+            "+pubsub|numsub &dlock:*, which some servers never allow");
+    } else if (!cannot_follow) {
+        say(report, LEVEL_OK, "rights", "this user has every right that a lock needs");
+    }
+}
+
+/* Uses every right that several holders need: acquires two seats, lengthens a lease, and reads a
+ * label back. */
+static bool share(dlock_factory *factory, const char *key, dlock_error *why)
+{
+    DLOCK_SCOPED(first);
+    DLOCK_SCOPED(second);
+    dlock_options options = {.holders = 2, .label = "dlock doctor"};
+    dlock_info info;
+    if (!dlock_acquire(factory, &first, key, &options) ||
+        !dlock_acquire(factory, &second, key, &options) ||
+        !dlock_extend(&second, 2 * DLOCK_DEFAULT_EXPIRY_MS)) {
+        *why = *dlock_why(dlock_is_acquired(&first) ? &second : &first);
+        return false;
+    }
+    if (dlock_inspect_seat(factory, key, 0, 1, &info, why) && info.label[0] != '\0') {
+        return true;
+    }
+    if (why->code == DLOCK_OK) {
+        *why = (dlock_error){.code = DLOCK_REFUSED, .text = "A seat's label cannot be read back."};
+    }
+    return false;
+}
+
+/* A user who needs only exclusive locks may lack these rights on purpose. */
+static bool check_sharing(struct report *report, const char *key)
+{
+    static const char rights[] =
+        "+zcount +zmscore +zrangebyscore +zremrangebyscore +pexpireat +hset +hget";
+    dlock_error why;
+    if (share(report->server.factory, key, &why)) {
+        say(report, LEVEL_OK, "sharing", "several clients can hold a lock together");
+        return true;
+    }
+    if (wants_sharing(report->settings)) {
+        say(report, LEVEL_PROBLEM, "sharing", "needs %s: %s", rights, why.text);
+    } else if (why.code == DLOCK_UNREACHABLE) {
+        say(report, LEVEL_WARNING, "sharing", "not checked: %s", why.text);
+    } else {
+        say(report, LEVEL_OK, "sharing", "exclusive locks only: allow %s for several holders",
+            rights);
+    }
+    return false;
+}
+
+/* The fence would stay for a day. */
+void delete_test_keys(struct report *report, const char *key)
+{
+    static const char *const parts[] = {"fence", "label"};
+    const struct stored_key stored = library_stored_key(report->server.factory, key);
+    char name[sizeof stored.text + 32];
+    bool deleted = library_delete(report->server.factory, stored.text);
+    for (size_t i = 0; deleted && i < sizeof parts / sizeof parts[0]; i++) {
+        snprintf(name, sizeof name, stored.has_tag ? "%s:dlock:%s" : "{%s}:%s", stored.text,
+                 parts[i]);
+        library_delete(report->server.factory, name);
+    }
+}
+
+void make_test_key(const struct report *report, char key[DLOCK_KEY_MAX + 1])
+{
+    const char *prefix = report->settings->key != NULL ? report->settings->key : "";
+    snprintf(key, DLOCK_KEY_MAX + 1, "%.*sdlock-doctor-%d-%" PRId64, DLOCK_KEY_MAX / 2, prefix,
+             (int)getpid(), now_us());
+}
+
+unsigned check_locks(struct report *report, const char *key)
+{
+    unsigned works = check_lock(report, key);
+    if (works != 0) {
+        check_rights(report, works);
+    }
+    if (works != 0 && !report->is_plain && report->setup.quorum == 0) {
+        works |= check_sharing(report, key) ? WORKS_SHARING : 0;
+    }
+    delete_test_keys(report, key);
+    return works;
+}

@@ -1,0 +1,107 @@
+/* Prints the doctor's findings, and opens the server that they are about. */
+#include "cli/base/login.h"
+#include "cli/base/text.h"
+#include "cli/base/words.h"
+#include "cli/doctor/doctor.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char *const levels[] = {"ok", "warning", "problem"};
+
+/* A server's text must not control the terminal. */
+static void make_printable(char *text)
+{
+    for (char *c = text; *c != '\0'; c++) {
+        if (*c < ' ' || *c > '~') {
+            *c = '?';
+        }
+    }
+}
+
+void say(struct report *report, enum level level, const char *subject, const char *format, ...)
+{
+    char *name = report->name.text;
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    struct words words = words_take(report->server.factory);
+    if (level != LEVEL_OK && words.text[0] != '\0') {
+        size_t used = strlen(text);
+        snprintf(text + used, sizeof text - used, " (the server said: %s)", words.text);
+    }
+    make_printable(text);
+    make_printable(name);
+    if (report->settings->json) {
+        printf("%s{\"level\": \"%s\", \"check\": \"%s\", \"text\": ", report->began ? ",\n " : "[",
+               levels[level], subject);
+        print_json_string(text);
+        if (name[0] != '\0') {
+            fputs(", \"server\": ", stdout);
+            print_json_string(name);
+        }
+        putchar('}');
+    } else {
+        printf("%-8s %-12s %s%s%s\n", levels[level], subject, name, name[0] != '\0' ? ": " : "",
+               text);
+    }
+    report->began = true;
+    report->worst = level > report->worst ? level : report->worst;
+}
+
+void note_works(struct report *report, unsigned works)
+{
+    report->works |= works;
+    report->fails |= WORKS_ALL & ~works;
+}
+
+static const char *answer(const struct report *report, unsigned feature)
+{
+    if ((report->works & feature) == 0) {
+        return "no";
+    }
+    if (feature == WORKS_EXCLUSION && report->at_risk) {
+        return "at risk";
+    }
+    return (report->fails & feature) != 0 ? "for some keys" : "yes";
+}
+
+/* An earlier line has given the reason for each answer, so this one never raises the status. */
+void say_works(struct report *report)
+{
+    bool excludes = (report->works & ~report->fails & WORKS_EXCLUSION) != 0 && !report->at_risk;
+    report->name = (struct value){""};
+    (void)words_take(report->server.factory);
+    say(report, excludes ? LEVEL_OK : report->worst, "works here",
+        "exclusion: %s, fence: %s, queue: %s, several holders: %s", answer(report, WORKS_EXCLUSION),
+        answer(report, WORKS_FENCE), answer(report, WORKS_QUEUE), answer(report, WORKS_SHARING));
+}
+
+static void on_event(const dlock_event *event, void *user)
+{
+    struct report *report = user;
+    if (event->kind == DLOCK_EVENT_MUTE && report->why_mute.text[0] == '\0') {
+        report->mute = true;
+        snprintf(report->why_mute.text, sizeof report->why_mute.text, "%s", event->text);
+    }
+}
+
+bool visit(struct report *report, const char *url, dlock_config config)
+{
+    dlock_close(report->server.factory);
+    free(report->url);
+    report->url = allocated(strdup(url));
+    /* A single server of a quorum may have no TLS: library_quorum_server decides for those. */
+    config.tls_insecure |= url == report->settings->url && report->settings->insecure;
+    report->config = config;
+    report->mute = false;
+    report->why_mute.text[0] = '\0';
+    config.on_event = on_event;
+    config.user = report;
+    report->server.factory = login_open(url, config, &report->server.error);
+    return report->server.factory != NULL;
+}

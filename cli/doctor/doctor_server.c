@@ -1,0 +1,419 @@
+/* Judges one server's INFO, settings, clock and replicas. */
+#include "cli/base/login.h"
+#include "cli/doctor/doctor.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { CLOCK_MS = 1000, KEEPALIVE_S = 60, FULL_PERCENT = 90 };
+
+/* A healthy replica acknowledges once a second, and INFO counts whole seconds. */
+enum { HEALTHY_LAG_S = 2, RECOMMENDED_MAX_LAG_S = 10 };
+
+static long long number(const struct report *report, const char *name)
+{
+    return atoll(server_info(&report->server, name).text);
+}
+
+/* -1: this user may not read the setting, or the server does not have it. */
+static long long setting(struct report *report, const char *name)
+{
+    struct value value = server_setting(&report->server, name);
+    return value.text[0] != '\0' ? atoll(value.text) : -1;
+}
+
+/* Servers that INFO names, and what makes them unsafe with their default settings. Redis comes
+ * last, because the others claim a redis_version too. */
+static const struct product {
+    const char *field;
+    const char *name;
+    const char *risk;
+} products[] = {
+    {"valkey_version", "Valkey", NULL},
+    {"dragonfly_version", "Dragonfly", NULL},
+    {"kvrocks_version", "Kvrocks", NULL},
+    {"garnet_version", "Garnet",
+     "scripts are not atomic, so two clients can hold a lock, unless the server was started with "
+     "--lua-transaction-mode"},
+    {"upstash_version", "Upstash",
+     "it is only eventually consistent, so two clients can hold a lock while its network is "
+     "split: use the fence"},
+    {NULL, "Redis", NULL},
+};
+
+static bool has_info(const struct report *report, const char *name)
+{
+    return server_info(&report->server, name).text[0] != '\0';
+}
+
+static const struct product *find_product(const struct report *report)
+{
+    const struct product *product = products;
+    while (product->field != NULL && !has_info(report, product->field)) {
+        product++;
+    }
+    return product;
+}
+
+/* False for other products, and if INFO shows no version. */
+static bool is_redis_before(const struct report *report, int major, int minor, int patch)
+{
+    struct value version = server_info(&report->server, "redis_version");
+    int is[3] = {0, 0, 0};
+    if (find_product(report)->field != NULL ||
+        sscanf(version.text, "%4d.%4d.%4d", &is[0], &is[1], &is[2]) < 2) {
+        return false;
+    }
+
+    if (is[0] != major) {
+        return is[0] < major;
+    }
+    if (is[1] != minor) {
+        return is[1] < minor;
+    }
+    return is[2] < patch;
+}
+
+/* Older versions apply min-replicas-to-write only to commands outside of scripts. */
+static bool ignores_min_replicas(const struct report *report)
+{
+    return is_redis_before(report, 6, 2, 7);
+}
+
+static void check_version(struct report *report)
+{
+    const struct product *product = find_product(report);
+    struct value version =
+        server_info(&report->server, product->field != NULL ? product->field : "redis_version");
+    bool is_replicated =
+        number(report, "connected_slaves") > 0 || has_info(report, "min_slaves_good_slaves");
+
+    if (is_redis_before(report, 6, 2, 0)) {
+        say(report, LEVEL_PROBLEM, "version", "Redis %.31s: 6.2 or later is needed", version.text);
+    } else if (ignores_min_replicas(report)) {
+        say(report, is_replicated ? LEVEL_WARNING : LEVEL_OK, "version",
+            "Redis %.31s: scripts ignore min-replicas-to-write, so with replicas use 6.2.7 or "
+            "later",
+            version.text);
+    } else {
+        say(report, LEVEL_OK, "version", "%s %.31s", product->name, version.text);
+    }
+
+    if (product->risk != NULL) {
+        report->at_risk = true;
+        say(report, LEVEL_WARNING, "safety", "%s: %s", product->name, product->risk);
+    }
+}
+
+static void check_role(struct report *report)
+{
+    if (report->in_cluster) {
+        say(report, LEVEL_OK, "role", "%s in a cluster", server_info(&report->server, "role").text);
+    } else if (!has_info(report, "role")) {
+        say(report, LEVEL_WARNING, "role", "not checked: INFO does not show it");
+    } else if (strcmp(server_info(&report->server, "role").text, "master") != 0) {
+        say(report, LEVEL_PROBLEM, "role", "a replica grants no locks: use its master's URL");
+    } else if (number(report, "cluster_enabled") != 0) {
+        say(report, LEVEL_WARNING, "role",
+            "a cluster node grants only the keys of its own slots: use redis+cluster://");
+    } else {
+        say(report, LEVEL_OK, "role", "master");
+    }
+}
+
+static void check_memory(struct report *report)
+{
+    long long most = number(report, "maxmemory");
+    long long used = number(report, "used_memory");
+    struct value value = server_info(&report->server, "maxmemory_policy");
+    const char *policy = value.text;
+    if (policy[0] == '\0') {
+        say(report, LEVEL_WARNING, "eviction",
+            "not checked: INFO shows no policy; make sure that the server never evicts keys");
+    } else if (strcmp(policy, "noeviction") != 0 && most > 0) {
+        report->at_risk = true;
+        say(report, LEVEL_PROBLEM, "eviction",
+            "%s may remove a lock that is held: set maxmemory-policy noeviction %s", policy,
+            how_to_set(report));
+    } else if (strcmp(policy, "noeviction") != 0) {
+        say(report, LEVEL_WARNING, "eviction",
+            "%s will remove locks once maxmemory is set: set maxmemory-policy noeviction %s",
+            policy, how_to_set(report));
+    } else {
+        say(report, LEVEL_OK, "eviction", "noeviction");
+    }
+    if (most > 0 && used > most / 100 * FULL_PERCENT) {
+        say(report, LEVEL_WARNING, "memory",
+            "%lld of %lld bytes are used; a full server grants no locks", used, most);
+    }
+}
+
+static void check_persistence(struct report *report)
+{
+    struct value fsync = server_setting(&report->server, "appendfsync");
+    bool always = strcmp(fsync.text, "always") == 0;
+    bool appends = number(report, "aof_enabled") != 0;
+    if (report->setup.abstain_ms > 0) {
+        say(report, LEVEL_OK, "persistence", "not needed: a restarted server abstains for %g s",
+            (double)report->setup.abstain_ms / 1000);
+    } else if (report->setup.quorum > 0 && !(appends && always)) {
+        say(report, appends && fsync.text[0] == '\0' ? LEVEL_WARNING : LEVEL_PROBLEM, "persistence",
+            "abstain_ms=0 is safe only with appendonly yes and appendfsync always: set them %s",
+            how_to_set(report));
+    } else if (!has_info(report, "aof_enabled")) {
+        say(report, LEVEL_WARNING, "persistence",
+            "not checked: INFO does not show whether a restart frees locks that are held");
+    } else if (!appends) {
+        say(report, LEVEL_WARNING, "persistence",
+            "a restart frees locks that are held: set appendonly yes %s", how_to_set(report));
+    } else if (number(report, "aof_rewrites") > 0 && has_unsaved_settings(report)) {
+        /* Turning appendonly on causes a rewrite. Without one, it was on from the start. */
+        say(report, LEVEL_WARNING, "persistence",
+            "a restart frees locks that are held if only CONFIG SET has turned appendonly on");
+    } else {
+        say(report, LEVEL_OK, "persistence", "%s",
+            always ? "a restart loses no lock"
+                   : "a host that crashes loses the locks of about the last second");
+    }
+}
+
+static void check_clients(struct report *report)
+{
+    long long there = number(report, "connected_clients");
+    long long most = number(report, "maxclients");
+    long long idle = setting(report, "timeout");
+    long long keepalive = setting(report, "tcp-keepalive");
+    bool full = most > 0 && there > most / 100 * FULL_PERCENT;
+    most = most > 0 ? most : setting(report, "maxclients");
+    if (there > 0 && most > 0) {
+        say(report, full ? LEVEL_WARNING : LEVEL_OK, "clients", "%lld connected, %lld allowed%s",
+            there, most,
+            full ? ": raise maxclients, because a full server refuses new clients" : "");
+    }
+    if (idle < 0 || keepalive < 0) {
+        say(report, LEVEL_WARNING, "settings",
+            "not checked: CONFIG GET (+config|get) does not show them; make sure that "
+            "tcp-keepalive is 10");
+        return;
+    }
+    say(report, LEVEL_OK, "idle clients",
+        idle > 0 ? "closed after %lld s; the next call connects again" : "stay connected", idle);
+    if (keepalive == 0 || keepalive > KEEPALIVE_S) {
+        say(report, LEVEL_WARNING, "dead clients",
+            "a host that dies stays in the queue for minutes: set tcp-keepalive 10 %s",
+            how_to_set(report));
+    } else {
+        say(report, LEVEL_OK, "dead clients", "noticed after about %lld s", 2 * keepalive);
+    }
+}
+
+static void check_clock(struct report *report)
+{
+    report->has_clock = server_read_clock(&report->server, &report->clock);
+    if (!report->has_clock) {
+        say(report, LEVEL_WARNING, "clock", "not checked: %s", report->server.error.text);
+        return;
+    }
+    bool apart = llabs(report->clock.ahead_ms) > CLOCK_MS + report->clock.error_ms;
+    say(report, apart ? LEVEL_WARNING : LEVEL_OK, "clock", "%+.3f s from this host's clock%s",
+        (double)report->clock.ahead_ms / 1000,
+        apart ? ": one clock is wrong; when the server's is corrected, locks expire early or late"
+              : "");
+}
+
+/* ------------------------------------------------------------------------------------ replicas */
+
+/* After a failover the replicas usually need a full resync, and the new master waits for one. */
+static void check_resync(struct report *report)
+{
+    long long delay = setting(report, "repl-diskless-sync-delay");
+    if (delay > 0 &&
+        strcmp(server_setting(&report->server, "repl-diskless-sync").text, "yes") == 0) {
+        say(report, LEVEL_WARNING, "resync",
+            "a new master can reject renewals for %lld s: on all servers, set "
+            "repl-diskless-sync-delay 0 %s",
+            delay, how_to_set(report));
+    }
+}
+
+/* If the only replica is required, each of its restarts stops all renewals. */
+static void advise_min_replicas(struct report *report, long long connected)
+{
+    if (connected == 1) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose minutes of locks: add a second replica, and only then limit the "
+            "lag with min-replicas-to-write; with one replica, that setting loses locks whenever "
+            "the replica is down");
+        return;
+    }
+    say(report, LEVEL_WARNING, "min replicas",
+        "a failover can lose minutes of locks: set min-replicas-to-write 1 and "
+        "min-replicas-max-lag %d %s",
+        RECOMMENDED_MAX_LAG_S, how_to_set(report));
+}
+
+static void check_min_replicas(struct report *report, long long connected, long long wanted,
+                               long long max_lag)
+{
+    if (ignores_min_replicas(report)) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose minutes of locks: min-replicas-to-write limits that only from "
+            "Redis 6.2.7 on");
+    } else if (connected <= wanted) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "no replica is spare, so renewals fail and locks are lost while one is down: "
+            "add another replica, or set min-replicas-to-write %lld %s",
+            connected - 1, how_to_set(report));
+    } else if (max_lag > RECOMMENDED_MAX_LAG_S) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "a failover can lose the locks of the last %lld s: set min-replicas-max-lag %d %s",
+            max_lag, RECOMMENDED_MAX_LAG_S, how_to_set(report));
+    } else {
+        say(report, LEVEL_OK, "min replicas",
+            "min-replicas-to-write %lld, min-replicas-max-lag %lld", wanted, max_lag);
+    }
+}
+
+/* The master enforces the two settings only if neither is 0. */
+static void check_replicas(struct report *report)
+{
+    long long connected = number(report, "connected_slaves");
+    long long wanted = setting(report, "min-replicas-to-write");
+    long long max_lag = wanted < 0 ? -1 : setting(report, "min-replicas-max-lag");
+    long long good = number(report, "min_slaves_good_slaves");
+    bool has_too_few = max_lag > 0 && good < wanted;
+    if (has_too_few && ignores_min_replicas(report)) {
+        say(report, LEVEL_PROBLEM, "replicas",
+            "%lld up to date, and min-replicas-to-write is %lld, but this version still grants "
+            "locks",
+            good, wanted);
+    } else if (has_too_few) {
+        say(report, LEVEL_PROBLEM, "replicas",
+            "%lld up to date, but the master grants locks only with %lld (min-replicas-to-write)",
+            good, wanted);
+    } else if (!has_info(report, "connected_slaves")) {
+        say(report, LEVEL_WARNING, "replicas", "not checked: INFO does not show them");
+    } else if (connected > 0) {
+        say(report, LEVEL_WARNING, "replicas",
+            "%lld connected: a failover can lose the newest locks, so use the fence", connected);
+    } else {
+        say(report, LEVEL_OK, "replicas", "none, so no failover can lose a lock");
+    }
+    if (connected <= 0) {
+        return;
+    }
+    if (max_lag < 0) {
+        say(report, LEVEL_WARNING, "min replicas",
+            "not checked: cannot read min-replicas-to-write and min-replicas-max-lag: %s",
+            report->server.error.text);
+    } else if (wanted == 0 || max_lag == 0) {
+        advise_min_replicas(report, connected);
+    } else {
+        check_min_replicas(report, connected, wanted, max_lag);
+    }
+    if (wanted > 0 && max_lag > 0 && !report->in_cluster) {
+        check_resync(report);
+    }
+}
+
+static void check_replica_lag(struct report *report, const char *name, const char *fields)
+{
+    struct value state = list_field(fields, "state");
+    long long lag = atoll(list_field(fields, "lag").text);
+    if (strcmp(state.text, "online") != 0) {
+        say(report, LEVEL_WARNING, "replica lag", "%s: not synchronized yet (%s)", name,
+            state.text);
+    } else if (lag > HEALTHY_LAG_S) {
+        say(report, LEVEL_WARNING, "replica lag",
+            "%s: %lld s; a failover to this replica can lose the locks of that time", name, lag);
+    } else {
+        say(report, LEVEL_OK, "replica lag", "%s: %lld s", name, lag);
+    }
+}
+
+/* Returns NULL, or the reason why the clock cannot be read. The caller closes replica->factory. */
+static const char *read_replica_clock(const struct report *report, const char *fields,
+                                      struct server *replica, struct clock_offset *clock)
+{
+    struct value host = list_field(fields, "ip");
+    long port = strtol(list_field(fields, "port").text, NULL, 10);
+    if (!report->has_clock) {
+        return "The master's clock is unknown.";
+    }
+    if (!is_address(host.text, port)) {
+        return "The master reports no valid address for this replica.";
+    }
+    dlock_config config = report->config;
+    config.host = host.text;
+    config.port = (int)port;
+    replica->factory = login_open(report->url, config, &replica->error);
+    if (replica->factory == NULL || !server_read_info(replica)) {
+        return replica->error.text;
+    }
+    /* The address is the one that the master sees. With NAT it may mean another server here. */
+    if (strcmp(server_info(replica, "role").text, "master") == 0 ||
+        strcmp(server_info(replica, "master_replid").text,
+               server_info(&report->server, "master_replid").text) != 0) {
+        return "The server at this address is not a synchronized replica of this master.";
+    }
+    return server_read_clock(replica, clock) ? NULL : replica->error.text;
+}
+
+/* Expiries are replicated as absolute times, so the clocks of master and replica must agree. */
+static void check_replica_clock(struct report *report, const char *name, const char *fields)
+{
+    struct server replica = {.factory = NULL};
+    struct clock_offset clock = {0, 0};
+    const char *failure = read_replica_clock(report, fields, &replica, &clock);
+    dlock_close(replica.factory);
+    if (failure != NULL) {
+        say(report, LEVEL_WARNING, "replica time", "%s: clock not checked: %s", name, failure);
+        return;
+    }
+    int64_t ahead_ms = clock.ahead_ms - report->clock.ahead_ms;
+    bool apart = llabs(ahead_ms) > CLOCK_MS + clock.error_ms + report->clock.error_ms;
+    say(report, apart ? LEVEL_WARNING : LEVEL_OK, "replica time",
+        "%s: clock is %+.3f s from the master's%s", name, (double)ahead_ms / 1000,
+        apart ? "; after a failover locks expire early or late: synchronize the clocks" : "");
+}
+
+static void check_each_replica(struct report *report)
+{
+    for (int i = 0;; i++) {
+        char name[32];
+        snprintf(name, sizeof name, "slave%d", i);
+        struct value fields = server_info(&report->server, name);
+        if (fields.text[0] == '\0') {
+            return;
+        }
+        struct value address = address_text(list_field(fields.text, "ip").text,
+                                            strtol(list_field(fields.text, "port").text, NULL, 10));
+        check_replica_lag(report, address.text, fields.text);
+        check_replica_clock(report, address.text, fields.text);
+    }
+}
+
+/* ---------------------------------------------------------------------------------- all checks */
+
+void check_server(struct report *report)
+{
+    if (!server_read_info(&report->server)) {
+        bool refused = report->server.error.code == DLOCK_REFUSED;
+        say(report, LEVEL_WARNING, "info",
+            "settings, replicas and clocks not checked: INFO failed (%s): %s",
+            refused ? "it needs +info"
+                    : "if this is a proxy, it must never move a key to another server",
+            report->server.error.text);
+        return;
+    }
+    check_version(report);
+    check_role(report);
+    check_memory(report);
+    check_persistence(report);
+    check_replicas(report);
+    check_clients(report);
+    check_restart(report);
+    check_clock(report);
+    check_each_replica(report);
+}

@@ -1,0 +1,107 @@
+#include "cli/doctor/server.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+static struct value find_value(const char *text, const char *name, char sign,
+                               const char *separators)
+{
+    struct value value = {""};
+    size_t length = strlen(name);
+    while (*text != '\0') {
+        size_t item = strcspn(text, separators);
+        if (strncmp(text, name, length) == 0 && text[length] == sign) {
+            snprintf(value.text, sizeof value.text, "%.*s", (int)(item - length - 1),
+                     text + length + 1);
+            break;
+        }
+        text += item + strspn(text + item, separators);
+    }
+    return value;
+}
+
+struct value server_info(const struct server *server, const char *name)
+{
+    return find_value(server->info, name, ':', "\r\n");
+}
+
+struct value list_field(const char *list, const char *name)
+{
+    return find_value(list, name, '=', ",");
+}
+
+bool is_address(const char *host, long port)
+{
+    const char *c = host;
+    while (isalnum((unsigned char)*c) || (*c != '\0' && strchr(".:-_%", *c) != NULL)) {
+        c++;
+    }
+    return c != host && *c == '\0' && port >= 1 && port <= 65535;
+}
+
+struct value address_text(const char *host, long port)
+{
+    struct value value;
+    if (port == 0) {
+        snprintf(value.text, sizeof value.text, "%.255s", host);
+    } else {
+        snprintf(value.text, sizeof value.text,
+                 strchr(host, ':') != NULL ? "[%.255s]:%ld" : "%.255s:%ld", host, port);
+    }
+    return value;
+}
+
+/* A user may lack the right to one of the two commands. */
+bool server_replies(struct server *server)
+{
+    return dlock_server_command(server->factory, "TIME", NULL, NULL, 0, &server->error) ||
+           (server->error.code == DLOCK_REFUSED && server_read_info(server));
+}
+
+bool server_read_section(struct server *server, const char *section)
+{
+    server->info[0] = '\0';
+    return dlock_server_command(server->factory, "INFO", section, server->info, sizeof server->info,
+                                &server->error);
+}
+
+bool server_read_info(struct server *server)
+{
+    return server_read_section(server, NULL);
+}
+
+struct value server_setting(struct server *server, const char *name)
+{
+    struct value value = {""};
+    char reply[256];
+    if (dlock_server_command(server->factory, "CONFIG GET", name, reply, sizeof reply,
+                             &server->error) &&
+        sscanf(reply, "%*s %255s", value.text) != 1) {
+        snprintf(server->error.text, sizeof server->error.text, "The server does not show %s.",
+                 name);
+    }
+    return value;
+}
+
+bool server_read_clock(struct server *server, struct clock_offset *offset)
+{
+    char reply[64];
+    long long seconds;
+    long long microseconds;
+    struct timespec here;
+    int64_t began = clock_ms();
+    if (!dlock_server_command(server->factory, "TIME", NULL, reply, sizeof reply, &server->error)) {
+        return false;
+    }
+    clock_gettime(CLOCK_REALTIME, &here);
+    offset->error_ms = (clock_ms() - began) / 2;
+    if (sscanf(reply, "%12lld %6lld", &seconds, &microseconds) != 2) {
+        snprintf(server->error.text, sizeof server->error.text, "The reply to TIME is not a time.");
+        return false;
+    }
+    offset->ahead_ms = (seconds - here.tv_sec) * 1000 +
+                       (microseconds - here.tv_nsec / 1000) / 1000 + offset->error_ms;
+    return true;
+}

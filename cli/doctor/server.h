@@ -1,0 +1,45 @@
+/* Reads a server's INFO, settings and clock for doctor. Every command travels on a connection that
+ * the library has made, so it has the URL's login and TLS. */
+#ifndef SERVER_H
+#define SERVER_H
+
+#include "cli/base/command.h"
+
+/* A value, returned by copy; "" if it is missing. */
+struct value {
+    char text[512];
+};
+
+struct server {
+    dlock_factory *factory;
+    dlock_error error;   /* why the last call failed */
+    char info[65536];
+};
+
+/* The server's clock minus this host's. The true value is within error_ms of that. */
+struct clock_offset {
+    int64_t ahead_ms;
+    int64_t error_ms;
+};
+
+/* False: the server cannot be reached, or refuses the login. */
+bool server_replies(struct server *server);
+
+bool server_read_info(struct server *server);
+bool server_read_section(struct server *server, const char *section);   /* of INFO */
+bool server_read_clock(struct server *server, struct clock_offset *offset);
+struct value server_setting(struct server *server, const char *name);
+
+/* From a line "name:value" of the INFO that was read last. */
+struct value server_info(const struct server *server, const char *name);
+
+/* From a list "name=value,name=value", as INFO has for each replica. */
+struct value list_field(const char *list, const char *name);
+
+/* A server can announce any text as an address. */
+bool is_address(const char *host, long port);
+
+/* "host:port", or only the host if the port is 0. */
+struct value address_text(const char *host, long port);
+
+#endif /* SERVER_H */

@@ -1,0 +1,548 @@
+#include "cli/holder/holder.h"
+
+#include "cli/base/library.h"
+#include "cli/base/line.h"
+#include "cli/base/login.h"
+#include "cli/base/text.h"
+#include "cli/base/words.h"
+#include "cli/holder/label.h"
+#include "cli/holder/reenter.h"
+#include "cli/locks/describe.h"
+#include "cli/locks/once_record.h"
+#include "cli/system/system.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static void on_event(const dlock_event *event, void *user)
+{
+    struct holder *holder = user;
+    if (event->kind == DLOCK_EVENT_DISCONNECTED) {
+        login_update_sentinels(holder->factory);
+    }
+
+    if (event->kind == DLOCK_EVENT_MUTE && event->text[0] != '\0' && holder->settings->verbose) {
+        complain("%s", event->text);
+        words_tell(holder->settings, holder->factory);
+    } else if (event->kind == DLOCK_EVENT_MUTE || event->kind == DLOCK_EVENT_ACQUIRED ||
+               event->kind == DLOCK_EVENT_RENEWED) {
+        holder->trouble[0] = '\0';
+        (void)words_take(holder->factory);   /* they explain no later failure */
+    } else if (event->inbox ? event->code == DLOCK_REFUSED
+                            : look_reads_names(&holder->waiting.look)) {
+        return;   /* locks work without notifications, and without names */
+    } else if (event->kind == DLOCK_EVENT_DISCONNECTED && event->text[0] != '\0') {
+        if (holder->settings->verbose && strcmp(holder->trouble, event->text) != 0) {
+            complain("%s", event->text);
+        }
+        snprintf(holder->trouble, sizeof holder->trouble, "%s", event->text);
+    }
+}
+
+void holder_tell_lost(struct holder *holder, const char *why)
+{
+    if (!holder->told) {
+        holder->told = true;
+        complain("lost %s: %s", holder->settings->key, why);
+        words_tell(holder->settings, holder->factory);
+    }
+}
+
+void holder_tell_unrenewed(struct holder *holder)
+{
+    dlock_error error = library_renewal_error(&holder->lock);
+    holder_tell_lost(holder, error.code != DLOCK_OK       ? error.text
+                             : holder->trouble[0] != '\0' ? holder->trouble
+                                                          : "The lock was not renewed in time.");
+}
+
+static void on_lost(dlock_lock *lock, void *user)
+{
+    struct holder *holder = user;
+    holder->lost = holder->lost || !holder->is_retrying;
+    holder_tell_lost(holder, dlock_why(lock)->text);
+}
+
+static void done(dlock_lock *lock, bool answer, void *user)
+{
+    (void)lock;
+    (void)answer;
+    (void)user;
+}
+
+enum {
+    RETRY_MS = 200,
+    LOGIN_RETRY_MS = 500,     /* a waiter may retry for days                   */
+    FIRST_ATTEMPT_MS = 500,   /* even a shorter -w gets a lock that is free      */
+    CLOSE_MS = 250,           /* for dlock_close(), once the time is up          */
+    LATE_REPLY_MS = 4000      /* for each reply, once the server has been late   */
+};
+
+/* One acquire, which is cancelled at the time `until`. False: `signal` interrupted it. */
+static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struct signal *signal)
+{
+    char label[LABEL_MAX + 1];
+    write_label(label, holder->settings, "");
+    bool no_scripts = holder->settings->no_scripts;
+    dlock_options options = {.expiry_ms = holder->settings->lease_ms,
+                             .wait_ms = wait_ms,
+                             .auto_renew = true,
+                             .on_lost = on_lost,
+                             .user = holder,
+                             .no_queue = no_scripts,
+                             .no_fence = no_scripts,
+                             .label = no_scripts ? NULL : label,
+                             .holders = holders_of(holder->settings)};
+    holder->asked_at = clock_ms();
+    if (library_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options, done,
+                              &holder->cause) &&
+        !waiting_for_acquire(&holder->waiting, &holder->lock, until, signal)) {
+        return false;
+    }
+    waiting_note_failure(&holder->waiting, dlock_why(&holder->lock), holder->cause);
+    return true;
+}
+
+/* With --reenter, dlock must not ask for the lock while an enclosing dlock may hold it. */
+static bool may_reenter(const struct holder *holder)
+{
+    const struct look *look = &holder->waiting.look;
+    return holder->settings->reenter && (look->seeks_outer || look->outer.is_found);
+}
+
+/* One attempt to reenter or to acquire. Returns its result, or NULL if `signal` interrupted it. */
+static const dlock_error *attempt(struct holder *holder, int64_t until, struct signal *signal)
+{
+    if (may_reenter(holder) && !waiting_find_outer(&holder->waiting, until, signal)) {
+        return NULL;
+    }
+    if (!may_reenter(holder)) {
+        return acquire(holder, 0, until, signal) ? dlock_why(&holder->lock) : NULL;
+    }
+    return look_why(&holder->waiting.look);
+}
+
+/* For -v. Prints nothing if the server does not tell, or if the lock has become free. */
+static void tell_holders(const struct holder *holder)
+{
+    const struct look *look = &holder->waiting.look;
+    if (look->info.held) {
+        const dlock_listing lock = {.info = look->info, .holders = &look->first, .holder_count = 1};
+        struct holders_text holders = describe_holders(&lock);
+        int64_t held_ms = look_held_ms(look);
+        complain("%s is held by %s%s%s%s", holder->settings->key, holders.first, holders.note,
+                 held_ms >= 0 ? ", for " : "", held_ms >= 0 ? text_duration(held_ms).text : "");
+    }
+}
+
+/* False: `signal` has interrupted it. */
+static bool tell_waiting(struct holder *holder, const dlock_error *error, int64_t until,
+                         struct signal *signal)
+{
+    const struct settings *settings = holder->settings;
+    complain("waiting for %s: %s", settings->key, error->text);
+    words_tell(settings, holder->factory);
+    if (error->code == DLOCK_BUSY) {
+        if (!waiting_find_holder(&holder->waiting, until, signal)) {
+            return false;
+        }
+        tell_holders(holder);
+    }
+    if (settings->wait_ms == DLOCK_FOREVER) {
+        complain("there is no time limit; -w TIME sets one, and -n does not wait");
+    }
+    return true;
+}
+
+/* A single attempt gives TIMEOUT only if the lease was over before its reply came. A server that
+ * was slow or not ready may restart next, so from then on a failed connection counts as late. */
+static bool is_late(const struct holder *holder, const dlock_error *error)
+{
+    return error->code == DLOCK_TIMEOUT ||
+           (error->code == DLOCK_UNREACHABLE && library_saw_delay(holder->factory));
+}
+
+/* A first login that is refused is more likely a mistake than a token that is late. */
+static bool awaits_login(const struct holder *holder, const dlock_error *error)
+{
+    return holder->waiting.has_logged_in && login_may_be_late(holder->factory, error);
+}
+
+/* For how long single attempts are repeated after this error. With -w, the library repeats them
+ * itself if dlock may wait for the lock. */
+static int64_t patience_ms(const struct holder *holder, const dlock_error *error)
+{
+    const struct settings *settings = holder->settings;
+    bool is_away = error->code == DLOCK_UNREACHABLE || is_late(holder, error);
+    if (!is_away && !awaits_login(holder, error)) {
+        return 0;
+    }
+    if (settings->wait_ms > 0) {
+        return settings->keep_ms > 0 || may_reenter(holder) ? settings->wait_ms : 0;
+    }
+
+    bool may_wait = settings->wait_ms == DLOCK_FOREVER;
+    bool may_pass = is_late(holder, error) || awaits_login(holder, error);
+    bool is_failing_over = library_is_failing_over(holder->factory, holder->cause);
+    if (!is_failing_over && !(may_wait && may_pass)) {
+        return 0;
+    }
+
+    /* After the time of --keep, another host's run has left no trace. */
+    return settings->keep_ms > 0 ? earlier(MAINTENANCE_MS, settings->keep_ms) : MAINTENANCE_MS;
+}
+
+/* Makes single attempts until the server replies, so it never waits for the lock. With one long
+ * timeout, a late reply would use up the lease, and a dead connection all the time. */
+static bool reach_server(struct holder *holder, struct signal *signal, dlock_error *error)
+{
+    const struct settings *settings = holder->settings;
+    int64_t began = clock_ms();
+    int64_t first_ms = settings->wait_ms > FIRST_ATTEMPT_MS ? settings->wait_ms : FIRST_ATTEMPT_MS;
+    int64_t first_ends = settings->wait_ms > 0 ? began + first_ms : NEVER;
+    *error = (dlock_error){.code = DLOCK_UNREACHABLE,
+                           .node = -1,
+                           .text = "The server did not reply in time: -w has passed."};
+    for (int64_t until = NEVER; until == NEVER || clock_ms() < until;) {
+        const dlock_error *why = attempt(holder, until != NEVER ? until : first_ends, signal);
+        if (why == NULL) {
+            return false;
+        }
+        if (why->code == DLOCK_CANCELLED) {   /* the time is up, and the last error stays */
+            if (holder->waiting.is_paused) {
+                strcpy(error->text, "The server is in a planned failover, and the time is up.");
+            }
+            return true;
+        }
+        *error = *why;
+        if (settings->wait_ms != 0 && is_late(holder, error)) {
+            library_allow_late_replies(holder->factory,
+                                       earlier(LATE_REPLY_MS, settings->lease_ms / 4));
+        }
+        int64_t limit_ms = patience_ms(holder, error);
+        if (limit_ms > 0 && until == NEVER && settings->verbose) {
+            complain("waiting up to %s for the server: %s", text_duration(limit_ms).text,
+                     error->text);
+        }
+        until = began + limit_ms;
+        if (!waiting_pause(&holder->waiting, earlier(until, clock_ms() + RETRY_MS), signal)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The library ends a wait when a login is refused, but the next token may only be late. So this
+ * waits again, up to the time `until`. `error` has the last result. False: as for acquire(). */
+static bool outlast_refusals(struct holder *holder, int64_t until, struct signal *signal,
+                             dlock_error *error)
+{
+    const dlock_error *why = dlock_why(&holder->lock);
+    while (awaits_login(holder, error)) {
+        if (!waiting_pause(&holder->waiting, earlier(until, clock_ms() + LOGIN_RETRY_MS), signal)) {
+            return false;
+        }
+        int64_t left_ms = until - clock_ms();
+        if (left_ms <= 0) {
+            return true;
+        }
+
+        holder->waiting.look.is_refused = false;
+        if (!acquire(holder, until == NEVER ? DLOCK_FOREVER : left_ms, NEVER, signal)) {
+            return false;
+        }
+        bool was_too_short = why->code == DLOCK_UNREACHABLE && why->node < 0 &&
+                             left_ms < DLOCK_DEFAULT_COMMAND_TIMEOUT_MS;
+        if (!was_too_short) {
+            *error = *why;
+        }
+    }
+    return true;
+}
+
+/* The first attempt shows whether the server is reachable, so that dlock does not wait forever for
+ * a mistyped host name. With -w, dlock waits for the server too. A host that waited for a kept lock
+ * would run the job again. `error` receives the result, and holder->cause its cause. */
+static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_error *error)
+{
+    const struct settings *settings = holder->settings;
+    const dlock_error *why = dlock_why(&holder->lock);
+    int64_t began = clock_ms();
+    int64_t wait_ms = settings->keep_ms > 0 ? 0 : settings->wait_ms;
+    if (!reach_server(holder, signal, error)) {
+        return false;
+    }
+    struct cause first_cause = holder->cause;
+    if (wait_ms == 0 ||
+        (why->code != DLOCK_BUSY && (why->code != DLOCK_UNREACHABLE || wait_ms == DLOCK_FOREVER))) {
+        return true;
+    }
+    if (settings->verbose &&
+        !tell_waiting(holder, error, wait_ms != DLOCK_FOREVER ? began + wait_ms : NEVER, signal)) {
+        return false;
+    }
+    if (wait_ms != DLOCK_FOREVER) {
+        wait_ms -= clock_ms() - began;
+        if (wait_ms <= 0) {
+            return true;
+        }
+    }
+    if (!acquire(holder, wait_ms, NEVER, signal)) {
+        return false;
+    }
+    /* If no server failed, but the time left was too short for a reply, the first result stays. */
+    if (why->code != DLOCK_UNREACHABLE || why->node >= 0 || wait_ms == DLOCK_FOREVER ||
+        wait_ms >= DLOCK_DEFAULT_COMMAND_TIMEOUT_MS) {
+        *error = *why;
+    } else {
+        holder->cause = first_cause;
+    }
+
+    int64_t until = wait_ms == DLOCK_FOREVER ? NEVER : began + settings->wait_ms;
+    return outlast_refusals(holder, until, signal, error);
+}
+
+static void tell_acquired(const struct holder *holder, int64_t took_ms)
+{
+    char seat[24] = "";
+    if (holder->settings->seats > 0) {
+        snprintf(seat, sizeof seat, ", seat %" PRId32, dlock_seat(&holder->lock));
+    }
+    complain("acquired %s after %.3f s, fence %" PRIu64 "%s", holder->settings->key,
+             (double)took_ms / 1000, dlock_fence(&holder->lock), seat);
+}
+
+static void tell_gave_up(const struct holder *holder)
+{
+    const struct settings *settings = holder->settings;
+    tell_holders(holder);
+    if (settings->keep_ms > 0) {
+        complain("--keep does not wait for the lock");
+    } else if (settings->wait_ms == 0) {
+        complain("-n does not wait; -w TIME does");
+    } else if (settings->wait_ms != DLOCK_FOREVER) {
+        complain("the %.3f s of -w have passed", (double)settings->wait_ms / 1000);
+    }
+}
+
+static bool is_busy(const dlock_error *error)
+{
+    return error->code == DLOCK_BUSY || error->code == DLOCK_TIMEOUT;
+}
+
+static void tell_not_acquired(const struct holder *holder, const dlock_error *error)
+{
+    const struct settings *settings = holder->settings;
+    bool is_held = is_busy(error);
+    if (settings->verbose || !is_held) {
+        complain("%s", error->text);
+        words_tell(settings, holder->factory);
+    }
+    if (settings->verbose && is_held) {
+        tell_gave_up(holder);
+    }
+    if ((library_lacks_scripts(error, holder->cause) || library_lacks_time(holder->cause)) &&
+        !settings->no_scripts && !wants_sharing(settings) && settings->once == NULL &&
+        !settings->reenter) {
+        complain("if you need neither a fence nor a queue, try --no-scripts");
+    }
+}
+
+/* False: `status` is the exit status, and nothing needs closing. */
+static bool prepare_factory(struct holder *holder, int *status)
+{
+    const struct settings *settings = holder->settings;
+    dlock_error error;
+    dlock_config config = {
+        .on_event = on_event, .user = holder, .tls_insecure = settings->insecure};
+    holder->factory = login_open(settings->url, config, &error);
+    if (holder->factory == NULL) {
+        complain("%s", error.text);
+        *status = status_of(settings, error.code);
+        return false;
+    }
+    if (settings->once != NULL && library_setup(holder->factory).quorum > 0) {
+        complain("--once does not work with a quorum: its servers could disagree on what is done");
+        dlock_close(holder->factory);
+        *status = STATUS_USAGE;
+        return false;
+    }
+    library_rename(holder->factory, job_name(settings));   /* readers and waiters have no label */
+    library_omit_advice(holder->factory);
+    tell_ignored(settings, holder->factory);
+    if (dlock_fd(holder->factory) < 0 || !signals_open()) {
+        complain("cannot wait for events: %s", strerror(errno));
+        dlock_close(holder->factory);
+        *status = STATUS_SYSTEM;
+        return false;
+    }
+    return true;
+}
+
+bool holder_open(struct holder *holder, const struct settings *settings, int *status)
+{
+    struct signal signal;
+    dlock_error error;
+    int64_t began = clock_ms();
+    memset(holder, 0, sizeof *holder);
+    holder->settings = settings;
+    if (!prepare_factory(holder, status)) {
+        return false;
+    }
+    waiting_open(&holder->waiting, settings, holder->factory);
+    bool ended = !acquire_in_time(holder, &signal, &error);
+    /* The holder may run another job, or only be finding out that this one is done. */
+    bool is_done = !ended && is_busy(&error) && once_is_done(settings, holder->factory);
+    if (!ended && !is_done && is_busy(&error)) {
+        ended = !waiting_explain_skip(&holder->waiting, &signal);
+    }
+    line_clear();
+    if (!ended && settings->reenter && holder->waiting.look.outer.is_found) {
+        *status = reenter(settings, holder->factory, &holder->waiting.look.outer);
+        return false;
+    }
+    if (!ended && dlock_is_acquired(&holder->lock)) {
+        if (settings->verbose) {
+            tell_acquired(holder, clock_ms() - began);
+        }
+        return true;
+    }
+    if (is_done) {
+        once_tell_done(settings);
+        error.code = DLOCK_OK;
+    } else if (!ended) {
+        tell_not_acquired(holder, &error);
+    }
+    if (!ended && settings->wait_ms > 0) {
+        library_limit_close(holder->factory, CLOSE_MS);
+    }
+    dlock_close(holder->factory);
+    *status = ended ? signal_status(&signal) : status_of(settings, error.code);
+    return false;
+}
+
+int64_t holder_valid_until(const struct holder *holder)
+{
+    int64_t now = clock_ms();
+    int64_t remaining_ms = dlock_remaining_ms(&holder->lock);
+    return remaining_ms > 0 ? now + remaining_ms : 0;
+}
+
+/* After a failed call at the end of the job. False: `signal` has ended the retries. */
+static bool pause_to_retry(struct holder *holder, const char *verb, struct signal *signal)
+{
+    if (holder->settings->verbose && !holder->is_retrying) {
+        complain("trying again to %s %s: %s", verb, holder->settings->key,
+                 dlock_why(&holder->lock)->text);
+    }
+    holder->is_retrying = true;
+
+    signals_wait(-1, -1, clock_ms() + RETRY_MS);
+    login_update_sentinels(holder->factory);
+    return !signals_end(signal);
+}
+
+/* Makes the lock expire at `until`. A late host would run the job again if that failed, so dlock
+ * retries during the present lease. Renewals do not prolong that time. */
+static bool keep(struct holder *holder, int64_t until)
+{
+    int64_t lease_ends = holder_valid_until(holder);
+    int64_t gives_up_at = lease_ends < until ? lease_ends : until;
+    if (!holder->settings->no_scripts) {
+        char label[LABEL_MAX + 1];
+        write_label(label, holder->settings, FINISHED_SUFFIX);
+        library_relabel(&holder->lock, label);
+    }
+    for (;;) {
+        struct signal signal;
+        int64_t left_ms = until - clock_ms();
+        if (dlock_release_after(&holder->lock, left_ms > 0 ? left_ms : 1)) {
+            return true;
+        }
+        const dlock_error *why = dlock_why(&holder->lock);
+        bool is_denied = why->code == DLOCK_REFUSED && !login_may_be_late(holder->factory, why);
+        if (why->code == DLOCK_LOST || is_denied || clock_ms() + RETRY_MS >= gives_up_at) {
+            return false;
+        }
+        if (!pause_to_retry(holder, "keep", &signal)) {
+            holder->ended_by = signal;
+            return false;
+        }
+    }
+}
+
+/* Until when a release is repeated after this error, if the lease lasts that long. */
+static int64_t release_limit(const struct holder *holder, int64_t began)
+{
+    const dlock_error *why = dlock_why(&holder->lock);
+    if (holder->is_hurried) {
+        return 0;
+    }
+    if (login_may_be_late(holder->factory, why)) {
+        return NEVER;
+    }
+    return why->code == DLOCK_UNREACHABLE ? began + MAINTENANCE_MS - CLOSE_MS : 0;
+}
+
+/* Without retries, a finished job would keep its lock for the whole lease. A signal ends them, but
+ * does not replace the exit status of the job. */
+static bool release(struct holder *holder)
+{
+    int64_t lease_ends = holder_valid_until(holder);
+    int64_t began = clock_ms();
+    for (int64_t tried_at = began; !dlock_release(&holder->lock); tried_at = clock_ms()) {
+        struct signal signal;
+        int64_t next_ends = clock_ms() + RETRY_MS + (clock_ms() - tried_at);
+        if (next_ends >= earlier(lease_ends, release_limit(holder, began))) {
+            return false;
+        }
+
+        if (!pause_to_retry(holder, "release", &signal)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void holder_await_call(struct holder *holder)
+{
+    const int fds[] = {dlock_fd(holder->factory), -1, -1};
+    while (dlock_is_pending(&holder->lock)) {
+        system_wait(fds, NEVER);
+        dlock_process(holder->factory);
+    }
+}
+
+bool holder_close(struct holder *holder, bool is_success)
+{
+    const struct settings *settings = holder->settings;
+    holder_await_call(holder);
+    waiting_note_pause(&holder->waiting);
+    int64_t until = holder->asked_at + settings->keep_ms;
+    bool keeps = is_success && clock_ms() < until;
+    bool released = keeps ? keep(holder, until) : release(holder);
+    int64_t left_ms = keeps ? until - clock_ms() : 0;
+    dlock_error why = *dlock_why(&holder->lock);
+    if (!released && why.code == DLOCK_LOST) {
+        holder_tell_lost(holder, why.text);
+    } else if (!released) {
+        complain("%s", why.text);
+        words_tell(settings, holder->factory);
+    } else if (settings->verbose && left_ms > 0) {
+        complain("%s stays held for %.3f s", settings->key, (double)left_ms / 1000);
+    } else if (settings->verbose) {
+        complain("released %s", settings->key);
+    }
+    if (keeps) {
+        /* If the server did not set the new expiry, let the lease run out. dlock_close() would
+         * release the lock, and a late host would run the job again. */
+        dlock_forget(&holder->lock);
+    } else if (!released && holder->is_retrying) {
+        library_limit_close(holder->factory, CLOSE_MS);
+    }
+    dlock_close(holder->factory);
+    return released || why.code != DLOCK_LOST || holder->is_retrying;
+}

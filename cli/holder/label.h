@@ -1,0 +1,15 @@
+/* Writes the label that describes this holder in `dlock status`. */
+#ifndef LABEL_H
+#define LABEL_H
+
+#include "cli/base/command.h"
+
+enum { LABEL_MAX = 64 };
+
+/* The text of --label, or else the command's name. Arguments are left out: they may be secret. */
+const char *job_name(const struct settings *settings);
+
+/* "HOST:PID JOB" and then `suffix`, in printable ASCII. */
+void write_label(char label[LABEL_MAX + 1], const struct settings *settings, const char *suffix);
+
+#endif /* LABEL_H */

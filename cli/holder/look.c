@@ -1,0 +1,183 @@
+/* See look.h. A look is one inspect. Only a new holder can need more requests. */
+#include "cli/holder/look.h"
+
+#include "cli/base/library.h"
+#include "cli/base/words.h"
+
+#include <string.h>
+
+/* CLIENT LIST is slow on a server with many clients, so it is rare even if holders change often. */
+enum { NAMES_PAUSE_MS = 10000, REPLY_MAX = 256 * 1024 };
+
+static char reply_text[REPLY_MAX];
+
+static void ask(struct look *look, enum look_step step, enum question question)
+{
+    int quorum = library_setup(look->factory).quorum;
+    bool started = library_question_start(look->factory, &look->request, look->settings->key,
+                                          question, quorum > 0 ? look->server % quorum + 1 : 0,
+                                          (struct buffer){reply_text, sizeof reply_text});
+    look->step = started ? step : LOOK_IDLE;
+}
+
+void look_start(struct look *look, bool wants_holder)
+{
+    look->wants_holder = wants_holder;
+    if (look->step != LOOK_IDLE || look->is_refused) {
+        return;
+    }
+    if (look->settings->no_scripts) {
+        look->server = 0;
+        look->without_expiry = 0;
+        ask(look, LOOK_EXPIRY, QUESTION_EXPIRY);
+    } else if (library_inspect_start(look->factory, &look->request, look->settings->key,
+                                     &look->reply)) {
+        look->step = LOOK_LOCK;
+    }
+}
+
+/* A quorum's lock never becomes free if the other servers are no majority. */
+static void note_expiry(struct look *look, bool has_reply)
+{
+    int quorum = library_setup(look->factory).quorum;
+    look->without_expiry += has_reply && strcmp(reply_text, "-1") == 0;
+    look->never_expires = look->without_expiry > 0 && 2 * look->without_expiry >= quorum;
+    if (++look->server < quorum && !look->never_expires) {
+        ask(look, LOOK_EXPIRY, QUESTION_EXPIRY);
+    } else if (look->seeks_outer) {
+        look->server = 0;
+        ask(look, LOOK_VALUE, QUESTION_VALUE);
+    }
+}
+
+static void note_only_holder(struct look *look, const char *value, bool finished)
+{
+    dlock_client holder = {.mode = DLOCK_MODE_EXCLUSIVE, .finished = finished};
+    if (strlen(value) < sizeof holder.owner) {
+        memcpy(holder.owner, value, strlen(value));
+        outer_consider(&look->outer, &holder);
+    }
+    look->seeks_outer = false;
+}
+
+static void note_value(struct look *look, bool has_reply)
+{
+    note_only_holder(look, has_reply ? reply_text : "", false);
+    if (!look->outer.is_found && ++look->server < library_setup(look->factory).quorum) {
+        ask(look, LOOK_VALUE, QUESTION_VALUE);
+    }
+}
+
+static void note_sharers(struct look *look)
+{
+    dlock_client sharer;
+    for (const char *rest = reply_text; library_next_sharer(&rest, &sharer);) {
+        outer_consider(&look->outer, &sharer);
+    }
+    look->seeks_outer = false;
+}
+
+static void note_lock(struct look *look)
+{
+    const dlock_info *now = &look->reply;
+    if (now->fence != look->info.fence || now->holders != look->info.holders ||
+        strcmp(now->owner, look->info.owner) != 0 || strcmp(now->label, look->info.label) != 0) {
+        memset(&look->first, 0, sizeof look->first);
+        memcpy(look->first.label, now->label, sizeof now->label);
+        look->first.finished = now->finished;
+        memcpy(look->first.owner, now->owner, now->foreign ? 0 : sizeof look->first.owner - 1);
+        look->has_read_clients = now->owner[0] != '\0' && look->offset_ms != 0;
+        look->has_read_names = false;
+    }
+    look->info = *now;
+    look->never_expires = now->held && now->remaining_ms < 0;
+    bool is_shared = now->held && !now->foreign && now->owner[0] == '\0';
+    if (look->seeks_outer && !is_shared) {
+        note_only_holder(look, now->owner, now->finished);
+    }
+}
+
+static void note_clients(struct look *look)
+{
+    struct clients clients = library_read_clients(reply_text, &look->first);
+    look->offset_ms = clients.now_us > 0 ? clients.now_us / 1000 - clock_ms() : 0;
+    look->names_due_at = clients.has_names ? look->names_due_at : NEVER;
+    look->has_read_clients = true;
+}
+
+static void ask_about_holder(struct look *look)
+{
+    if (look->seeks_outer) {
+        ask(look, LOOK_SHARERS, QUESTION_SHARERS);
+        return;
+    }
+    if (!look->wants_holder || !look->info.held || look->info.foreign) {
+        return;
+    }
+    if (!look->has_read_clients) {
+        ask(look, LOOK_CLIENTS, QUESTION_CLIENTS);
+    } else if (look->first.label[0] == '\0' && !look->has_read_names &&
+               clock_ms() >= look->names_due_at) {
+        look->has_read_names = true;
+        look->names_due_at = clock_ms() + NAMES_PAUSE_MS;
+        ask(look, LOOK_NAMES, QUESTION_NAMES);
+    }
+}
+
+static void note_failure(struct look *look, enum look_step step, int code)
+{
+    look->server++;
+    if (code == DLOCK_REFUSED && step == LOOK_NAMES) {
+        look->names_due_at = NEVER;
+    } else if (code == DLOCK_REFUSED) {
+        look->is_refused = true;
+    }
+}
+
+bool look_continue(struct look *look)
+{
+    enum look_step step = look->step;
+    if (step == LOOK_IDLE || dlock_is_pending(&look->request)) {
+        return step != LOOK_IDLE;
+    }
+    int code = dlock_why(&look->request)->code;
+    look->step = LOOK_IDLE;
+    if (code != DLOCK_OK) {
+        (void)words_take(look->factory);   /* they explain no later failure */
+    }
+    if (step == LOOK_EXPIRY) {
+        look->is_refused = code == DLOCK_REFUSED;
+        note_expiry(look, code == DLOCK_OK);
+    } else if (step == LOOK_VALUE) {
+        note_value(look, code == DLOCK_OK);
+    } else if (code != DLOCK_OK) {
+        note_failure(look, step, code);
+    } else if (step == LOOK_NAMES) {
+        library_read_name(reply_text, &look->first);
+    } else {
+        (step == LOOK_LOCK ? note_lock : step == LOOK_SHARERS ? note_sharers : note_clients)(look);
+        ask_about_holder(look);
+    }
+    return look->step != LOOK_IDLE;
+}
+
+const dlock_error *look_why(const struct look *look)
+{
+    static const dlock_error unfinished = {.code = DLOCK_CANCELLED, .node = -1};
+    return look->step == LOOK_IDLE ? dlock_why(&look->request) : &unfinished;
+}
+
+bool look_reads_names(const struct look *look)
+{
+    return look->step == LOOK_NAMES;
+}
+
+int64_t look_held_ms(const struct look *look)
+{
+    int64_t granted_us = library_granted_us(&look->info);
+    if (granted_us == 0 || look->offset_ms == 0) {
+        return -1;
+    }
+    int64_t held_ms = clock_ms() + look->offset_ms - granted_us / 1000;
+    return held_ms > 0 ? held_ms : 0;
+}

@@ -1,0 +1,82 @@
+/* See outer.h. */
+#include "cli/holder/outer.h"
+
+#include "cli/holder/outer_text.h"
+#include "cli/system/system.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* The server cannot show every end of a job: a kept lock may have no label, and a release may fail.
+ * If the process is unknown, or out of sight, the server's word must do. */
+static bool has_ended(const struct outer *outer)
+{
+    return outer->pid != 0 && outer->pid_namespace == system_pid_namespace() &&
+           kill((pid_t)outer->pid, 0) != 0 && errno == ESRCH;
+}
+
+static void read_running(struct outers *outers)
+{
+    int running = 0;
+    outers_parse(outers, getenv("DLOCK_OUTER"), getenv("DLOCK_OWNER"), getenv("DLOCK_FENCE"));
+    for (int i = 0; i < outers->count; i++) {
+        if (!has_ended(&outers->each[i])) {
+            outers->each[running++] = outers->each[i];
+        }
+    }
+    outers->count = running;
+}
+
+bool outer_exists(void)
+{
+    struct outers outers;
+    read_running(&outers);
+    return outers.count > 0;
+}
+
+void outer_consider(struct outer_holder *outer, const dlock_client *holder)
+{
+    struct outers outers;
+    read_running(&outers);
+    int i = outers_find(&outers, holder->owner);
+    if (i >= 0 && !holder->finished && (!outer->is_found || i < outer->distance)) {
+        *outer = (struct outer_holder){true, i, *holder, outers.each[i].fence};
+    }
+}
+
+bool outer_covers(const struct outer_holder *outer, const struct settings *settings)
+{
+    switch (outer->client.mode) {
+    case DLOCK_MODE_READER:
+        return settings->mode == MODE_SHARED;
+    case DLOCK_MODE_SEAT:
+        return settings->seats > 1 && outer->client.seat < settings->seats;
+    default:
+        return true;
+    }
+}
+
+static bool export_outers(const struct outers *outers)
+{
+    char text[OUTER_TEXT_MAX];
+    outers_print(outers, text);
+    return setenv("DLOCK_OUTER", text, 1) == 0;
+}
+
+bool outer_pass_on(void)
+{
+    struct outers outers;
+    read_running(&outers);
+    return export_outers(&outers);
+}
+
+bool outer_add_own(void)
+{
+    struct outers outers;
+    read_running(&outers);   /* puts $DLOCK_OWNER first */
+    outers.each[0].pid = (uint64_t)getpid();
+    outers.each[0].pid_namespace = system_pid_namespace();
+    return export_outers(&outers);
+}

@@ -1,0 +1,90 @@
+/* See outer_text.h. */
+#include "cli/holder/outer_text.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { NUMBER_DIGITS_MAX = 18 };
+
+static const char hex_digits[] = "0123456789abcdefABCDEF";
+
+/* NULL: the value is not an owner, but another library's, for example. */
+static const char *factory_of(const char *owner)
+{
+    static const char prefix[] = "dl1-";
+    const size_t length = 2 * (size_t)FACTORY_DIGITS;
+    if (owner == NULL || strncmp(owner, prefix, strlen(prefix)) != 0) {
+        return NULL;
+    }
+    owner += strlen(prefix);
+    return strspn(owner, hex_digits) == length && owner[length] == '\0' ? owner : NULL;
+}
+
+/* Returns the text after the number, or NULL if there is no number. */
+static const char *read_decimal(const char *text, uint64_t *number)
+{
+    size_t length = text != NULL ? strspn(text, "0123456789") : 0;
+    if (length == 0 || length > NUMBER_DIGITS_MAX) {
+        return NULL;
+    }
+    *number = strtoull(text, NULL, 10);
+    return text + length;
+}
+
+static bool read_entry(const char *text, struct outer *outer)
+{
+    uint64_t *const fields[] = {&outer->fence, &outer->pid, &outer->pid_namespace};
+    if (strspn(text, hex_digits) != FACTORY_DIGITS) {
+        return false;
+    }
+    snprintf(outer->factory, sizeof outer->factory, "%.*s", FACTORY_DIGITS, text);
+    text += FACTORY_DIGITS;
+    for (size_t i = 0; text != NULL && i < sizeof fields / sizeof fields[0]; i++) {
+        text = *text == ':' ? read_decimal(text + 1, fields[i]) : NULL;
+    }
+    return text != NULL && outer->pid <= INT32_MAX;
+}
+
+void outers_parse(struct outers *outers, const char *list, const char *owner, const char *fence)
+{
+    const char *factory = factory_of(owner);
+    outers->count = 0;
+    while (list != NULL && *list != '\0' && outers->count < OUTERS_MAX) {
+        outers->count += read_entry(list, &outers->each[outers->count]);
+        list += strcspn(list, " ");
+        list += strspn(list, " ");
+    }
+    if (factory != NULL && outers_find(outers, owner) < 0) {
+        struct outer *nearest = outers->each;
+        outers->count += outers->count < OUTERS_MAX;
+        memmove(nearest + 1, nearest, (size_t)(outers->count - 1) * sizeof *nearest);
+        *nearest = (struct outer){.fence = 0};
+        memcpy(nearest->factory, factory, FACTORY_DIGITS);
+        (void)read_decimal(fence, &nearest->fence);
+    }
+}
+
+void outers_print(const struct outers *outers, char text[OUTER_TEXT_MAX])
+{
+    size_t used = 0;
+    text[0] = '\0';
+    for (int i = 0; i < outers->count && used < OUTER_TEXT_MAX; i++) {
+        const struct outer *outer = &outers->each[i];
+        used += (size_t)snprintf(text + used, OUTER_TEXT_MAX - used,
+                                 "%s:%" PRIu64 ":%" PRIu64 ":%" PRIu64 " ", outer->factory,
+                                 outer->fence, outer->pid, outer->pid_namespace);
+    }
+}
+
+int outers_find(const struct outers *outers, const char *owner)
+{
+    const char *factory = factory_of(owner);
+    for (int i = 0; factory != NULL && i < outers->count; i++) {
+        if (memcmp(outers->each[i].factory, factory, FACTORY_DIGITS) == 0) {
+            return i;
+        }
+    }
+    return -1;
+}

@@ -1,0 +1,312 @@
+/* See waiting.h. */
+#include "cli/holder/waiting.h"
+
+#include "cli/base/line.h"
+#include "cli/base/text.h"
+#include "cli/holder/reenter.h"
+#include "cli/locks/describe.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum {
+    QUIET_MS = 1000,     /* a shorter wait shows nothing              */
+    DRAW_MS = 250,
+    LOOK_MS = 1000,
+    LAST_LOOK_MS = 1000  /* the most that a look adds to a skipped job */
+};
+
+struct phrase {
+    char text[128];
+};
+
+void waiting_open(struct waiting *waiting, const struct settings *settings, dlock_factory *factory)
+{
+    bool may_wait = settings->wait_ms != 0 && settings->keep_ms == 0;
+    *waiting = (struct waiting){.look = {.settings = settings, .factory = factory},
+                                .is_at_terminal = isatty(STDERR_FILENO),
+                                .began = clock_ms()};
+    waiting->look.seeks_outer = (may_wait || settings->reenter) && outer_exists();
+    waiting->draws_at = waiting->is_at_terminal ? waiting->began + QUIET_MS : NEVER;
+    waiting->looks_at = waiting->began + QUIET_MS - DRAW_MS;
+}
+
+/* Never shows another program's value, which may be a secret. */
+static struct phrase holder_phrase(const struct look *look)
+{
+    struct phrase phrase;
+    const dlock_client *first = &look->first;
+    char name[sizeof first->name] = "";
+    if (first->label[0] != '\0' || first->name[0] != '\0') {
+        struct label label = describe_client(first);
+        memcpy(name, label.shown, sizeof name);
+        memcpy(name + strlen(name), label.mark, strlen(label.mark) + 1);
+    }
+    if (look->info.foreign) {
+        snprintf(phrase.text, sizeof phrase.text, "another program");
+    } else if (look->info.holders > 1 && name[0] != '\0') {
+        snprintf(phrase.text, sizeof phrase.text, "%s +%" PRId64, name, look->info.holders - 1);
+    } else if (look->info.holders > 1) {
+        snprintf(phrase.text, sizeof phrase.text, "%" PRId64 " clients", look->info.holders);
+    } else {
+        snprintf(phrase.text, sizeof phrase.text, "%s", name[0] != '\0' ? name : "another client");
+    }
+    return phrase;
+}
+
+static struct phrase age_phrase(const struct look *look)
+{
+    struct phrase phrase = {""};
+    int64_t held_ms = look_held_ms(look);
+    if (held_ms >= 0) {
+        snprintf(phrase.text, sizeof phrase.text, " for %s", text_duration(held_ms).text);
+    }
+    return phrase;
+}
+
+/* A client that polls has no place. Its waiting time shows that dlock is alive. */
+static struct phrase place_phrase(const struct waiting *waiting)
+{
+    struct phrase phrase;
+    int64_t waiters = waiting->look.info.waiters;
+    if (waiting->place == 0) {
+        snprintf(phrase.text, sizeof phrase.text, ", waited %s",
+                 text_duration(clock_ms() - waiting->began).text);
+    } else if (waiters == 0) {
+        snprintf(phrase.text, sizeof phrase.text, ", place %" PRId64, waiting->place);
+    } else {   /* the length of the queue is read more often than the place */
+        snprintf(phrase.text, sizeof phrase.text, ", place %" PRId64 " of %" PRId64,
+                 earlier(waiting->place, waiters), waiters);
+    }
+    return phrase;
+}
+
+/* If the line is too long, it first loses the program's name. Then the key and the holder share
+ * the columns that are left. */
+static void print_lock_line(FILE *out, const struct waiting *waiting, size_t columns)
+{
+    enum { NAMES_MIN = 16 };
+    static const char program[] = "dlock: ";
+    const char *raw_key = waiting->look.settings->key;
+    char *key = text_escape(raw_key, strlen(raw_key));
+    struct phrase holder = holder_phrase(&waiting->look);
+    struct phrase age = age_phrase(&waiting->look);
+    struct phrase place = place_phrase(waiting);
+    size_t fixed = strlen("waiting for : held by ") + strlen(age.text) + strlen(place.text);
+    size_t room = columns > fixed + NAMES_MIN ? columns - fixed : NAMES_MIN;
+    size_t holder_width = strlen(holder.text);
+    size_t key_room = holder_width < room - room / 3 ? room - holder_width : room / 3;
+    bool all_fits = strlen(program) + text_width(key) + holder_width <= room;
+    fprintf(out, "%swaiting for ", all_fits ? program : "");
+    room -= text_print_within(out, key, key_room);
+    fputs(": held by ", out);
+    (void)text_print_within(out, holder.text, room);
+    fprintf(out, "%s%s", age.text, place.text);
+    free(key);
+}
+
+static bool is_held(const dlock_error *why)
+{
+    return why->code == DLOCK_BUSY || why->code == DLOCK_TIMEOUT;
+}
+
+static void draw(const struct waiting *waiting)
+{
+    char whole[2 * LINE_BYTES] = "";
+    char fitted[LINE_BYTES + 1] = "";
+    size_t columns = line_columns();
+    FILE *out = allocated(fmemopen(whole, sizeof whole - 1, "w"));
+    if (waiting->is_paused) {
+        fputs("dlock: waiting for a planned failover to end", out);
+    } else if (is_held(&waiting->why)) {
+        print_lock_line(out, waiting, columns);
+    } else {
+        fprintf(out, "dlock: waiting %s for the server%s%s",
+                text_duration(clock_ms() - waiting->began).text,
+                waiting->why.code != DLOCK_OK ? ": " : "", waiting->why.text);
+    }
+    fclose(out);
+    out = allocated(fmemopen(fitted, sizeof fitted - 1, "w"));
+    (void)text_print_within(out, whole, columns);
+    fclose(out);
+    line_draw(fitted);
+}
+
+/* Some libraries have such locks, so the exit status stays that of a lock that is held. */
+static void tell_no_expiry(struct waiting *waiting)
+{
+    const struct settings *settings = waiting->look.settings;
+    if (!waiting->has_told_expiry) {
+        waiting->has_told_expiry = true;
+        complain("%s has no expiry, so it may never become free%s%s", settings->key,
+                 settings->no_scripts ? "" : "; see dlock status ",
+                 settings->no_scripts ? "" : settings->key);
+    }
+}
+
+void waiting_note_failure(struct waiting *waiting, const dlock_error *why, struct cause cause)
+{
+    waiting->why = *why;
+    if (is_held(why) || library_is_rejected_for_now(why, cause)) {
+        waiting->has_logged_in = true;
+    }
+    if (is_held(why) && library_lacks_expiry(cause)) {
+        tell_no_expiry(waiting);
+    }
+}
+
+void waiting_note_pause(struct waiting *waiting)
+{
+    bool is_paused = library_is_paused(waiting->look.factory);
+    if (is_paused && !waiting->is_paused && waiting->look.settings->verbose) {
+        complain("waiting for a planned failover to end");
+    }
+    waiting->is_paused = is_paused;
+}
+
+/* As signals_end(), but Ctrl-Z first clears the line. */
+static bool is_ended(struct signal *signal)
+{
+    while (signals_next(signal)) {
+        if (signal_ends(signal->number)) {
+            return true;
+        }
+        if (signal->number == SIGTSTP) {
+            line_clear();
+            signal_take(getpid(), SIGTSTP);
+        }
+    }
+    return signals_end(signal);
+}
+
+/* Sleeps once, and then handles signals and replies. */
+static bool take_turn(struct waiting *waiting, int64_t until, struct signal *signal)
+{
+    if (clock_ms() >= waiting->draws_at) {
+        waiting->draws_at = clock_ms() + DRAW_MS;
+        draw(waiting);
+    }
+    signals_wait(dlock_fd(waiting->look.factory), -1, earlier(until, waiting->draws_at));
+    if (is_ended(signal)) {
+        return false;
+    }
+    dlock_process(waiting->look.factory);
+    return true;
+}
+
+/* True: the look is still under way. */
+static bool continue_look(struct waiting *waiting)
+{
+    bool goes_on = look_continue(&waiting->look);
+    if (waiting->look.never_expires) {
+        tell_no_expiry(waiting);
+    }
+    const struct look *look = &waiting->look;
+    if (look->outer.is_found && !look->settings->reenter && !waiting->has_told_outer) {
+        waiting->has_told_outer = true;
+        reenter_suggest(look->settings, &look->outer);
+    }
+    return goes_on;
+}
+
+/* Without a terminal, one look at the expiry is enough. Returns the time of the next look. */
+static int64_t follow_holder(struct waiting *waiting)
+{
+    (void)continue_look(waiting);
+    if (!is_held(&waiting->why)) {
+        return NEVER;
+    }
+    if (clock_ms() >= waiting->looks_at) {
+        waiting->looks_at = waiting->is_at_terminal ? clock_ms() + LOOK_MS : NEVER;
+        look_start(&waiting->look, waiting->is_at_terminal);
+    }
+    return waiting->looks_at;
+}
+
+bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t until,
+                         struct signal *signal)
+{
+    while (dlock_is_pending(lock)) {
+        struct progress progress = library_progress(lock);
+        waiting->place = progress.place;
+        if (progress.why.code != DLOCK_OK) {
+            waiting_note_failure(waiting, &progress.why, progress.cause);
+        }
+        waiting_note_pause(waiting);
+        if (clock_ms() >= until) {
+            dlock_cancel(lock);
+            until = NEVER;
+        }
+        if (!take_turn(waiting, earlier(until, follow_holder(waiting)), signal)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool waiting_pause(struct waiting *waiting, int64_t until, struct signal *signal)
+{
+    while (clock_ms() < until) {
+        if (!take_turn(waiting, until, signal)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void tell_skipped(const struct waiting *waiting)
+{
+    const struct settings *settings = waiting->look.settings;
+    struct phrase holder = holder_phrase(&waiting->look);
+    struct phrase age = age_phrase(&waiting->look);
+    if (settings->keep_ms > 0 || settings->wait_ms == 0) {
+        complain("%s: %s is held by %s%s", settings->action == ACTION_RUN ? "skipped" : "gave up",
+                 settings->key, holder.text, age.text);
+    } else {
+        complain("gave up after %s: %s is held by %s%s", text_duration(settings->wait_ms).text,
+                 settings->key, holder.text, age.text);
+    }
+}
+
+static bool await_look(struct waiting *waiting, int64_t until, struct signal *signal)
+{
+    while (continue_look(waiting) && clock_ms() < until) {
+        if (!take_turn(waiting, until, signal)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool waiting_find_holder(struct waiting *waiting, int64_t until, struct signal *signal)
+{
+    look_start(&waiting->look, true);
+    return await_look(waiting, until, signal);
+}
+
+bool waiting_find_outer(struct waiting *waiting, int64_t until, struct signal *signal)
+{
+    look_start(&waiting->look, false);
+    return await_look(waiting, until, signal);
+}
+
+/* The reply to an acquire reveals only some keys that have no expiry: none in a quorum, none
+ * without scripts, and none that dlock has set. So this takes one more request. */
+bool waiting_explain_skip(struct waiting *waiting, struct signal *signal)
+{
+    bool is_verbose = waiting->look.settings->verbose;
+    bool names_holder = waiting->is_at_terminal && !is_verbose;
+    waiting->draws_at = NEVER;
+    if (names_holder || is_verbose || !waiting->has_told_expiry) {
+        look_start(&waiting->look, names_holder || is_verbose);
+    }
+    if (!await_look(waiting, is_verbose ? NEVER : clock_ms() + LAST_LOOK_MS, signal)) {
+        return false;
+    }
+    if (names_holder) {
+        tell_skipped(waiting);
+    }
+    return true;
+}

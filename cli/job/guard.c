@@ -1,0 +1,468 @@
+#include "cli/job/guard.h"
+
+#include "cli/job/relay.h"
+#include "cli/job/takeover.h"
+#include "cli/system/processes.h"
+#include "cli/system/system.h"
+#include "cli/system/terminal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* How often the guard looks for descendants: during the grace period, and before it if the guard
+ * is not their ancestor. If dlock adopts the orphans, the scan is needed only if dlock dies. */
+enum { GRACE_SCAN_MS = 20, SCAN_MS = 100, SPARE_SCAN_MS = 1000 };
+
+/* How long the lock stays held for processes that a command leaves behind when it exits. */
+enum { LINGER_MS = 500 };
+
+/* KILL is sent one twentieth of the lease before the lock expires: ending a process takes time. */
+enum { MARGIN_PART = 20 };
+
+/* The state of the guard process. */
+struct watch {
+    struct guard guard;   /* a copy of dlock's, with the other end of the socket */
+    struct settings settings;   /* guard.settings, with texts that are not in argv */
+    struct relay relay;
+    struct takeover takeover;
+    struct some detached;
+    int wait_status;      /* of the command; -1 = not known                      */
+    bool is_parent;       /* of the command                                      */
+    int64_t pause_ms;     /* between two scans                                   */
+    bool alone;           /* dlock has died                                      */
+    bool got_term;
+};
+
+/* Returns the message's size; 0 if the other process has died; -1 if there is no message now.
+ * The socket is a stream, but its messages have one size and are too small to be split. */
+static ssize_t receive(int socket, void *message, size_t size)
+{
+    ssize_t received;
+    do {   /* ECONNRESET: the peer died with unread messages. Its own messages still follow. */
+        received = read(socket, message, size);
+    } while (received < 0 && (errno == ECONNRESET || errno == EINTR));
+    return received;
+}
+
+/* Only dlock and the guard hold this pipe. When both have died, the group gets TERM.
+ * PR_SET_PDEATHSIG cannot do this: it would also fire when only the guard dies.
+ * False: the kernel cannot send that signal, so the witness must. */
+static bool aim_tripwire(const struct guard *guard, pid_t group)
+{
+    return guard->settings->on_lost == ON_LOST_IGNORE ||
+           system_aim_tripwire(guard->tripwire, group);
+}
+
+/* --------------------------------------------------------------------------- the guard process */
+
+static void send_news(const struct watch *watch, int kind, int value)
+{
+    struct news news = {kind, value, watch->guard.orders.continues};
+    (void)!write(watch->guard.socket, &news, sizeof news);
+}
+
+/* dlock has died, so its caller goes on, and may want to read the terminal. */
+static void return_terminal(const struct guard *guard)
+{
+    int terminal = terminal_open();
+    if (terminal_is_of(terminal, guard->descendants.command)) {
+        terminal_give(terminal, guard->callers_group);
+    }
+    if (terminal >= 0) {
+        close(terminal);
+    }
+}
+
+static void read_orders(struct watch *watch)
+{
+    struct guard *guard = &watch->guard;
+    ssize_t size;
+    do {
+        size = receive(guard->socket, &guard->orders, sizeof guard->orders);
+    } while (size > 0);
+    if (size == 0 && !watch->alone) {
+        watch->alone = true;
+        return_terminal(guard);
+        takeover_start(&watch->takeover, guard->settings, &guard->orders.tenure,
+                       guard->orders.valid_until);
+    }
+}
+
+/* Looks before any signal is sent to them. */
+static void note_detached(struct watch *watch, int fatal)
+{
+    if (watch->detached.count == 0) {
+        watch->detached = descendants_detached(&watch->guard.descendants, fatal);
+    }
+}
+
+/* A signal to the command's parent, as in `kill $PPID`, is meant for dlock. */
+static void read_signals(struct watch *watch)
+{
+    struct signal signal;
+    pid_t dlock = watch->guard.descendants.dlock;
+    while (signals_next(&signal)) {
+        if (signal.number == SIGTERM) {
+            if (!watch->got_term) {
+                note_detached(watch, 0);
+            }
+            watch->got_term = true;
+            relay_request(&watch->relay);
+        } else if (signal.origin == FROM_PROCESS && signal.number != SIGCHLD &&
+                   signal.number != SIGCONT && getppid() == dlock) {
+            kill(dlock, signal.number);
+        }
+    }
+}
+
+static void reap_children(struct watch *watch)
+{
+    int status;
+    for (pid_t child; (child = waitpid(-1, &status, WNOHANG)) > 0;) {
+        relay_reaped(&watch->relay, child, status);
+        if (child == watch->guard.descendants.command) {
+            watch->wait_status = status;
+            send_news(watch, NEWS_EXITED, status);
+        }
+    }
+}
+
+/* Sleeps until that time at the latest, and handles what has happened. */
+static void wait_for_events(struct watch *watch, int64_t until)
+{
+    until = watch->relay.due_at != 0 ? earlier(until, watch->relay.due_at) : until;
+    signals_wait(watch->alone ? -1 : watch->guard.socket, -1, until);
+    read_orders(watch);
+    read_signals(watch);
+    reap_children(watch);
+    if (watch->relay.due_at != 0 && clock_ms() >= watch->relay.due_at) {
+        relay_flush(&watch->relay);
+    }
+}
+
+/* The latest time for KILL. */
+static int64_t kill_due(const struct watch *watch)
+{
+    const struct guard *guard = &watch->guard;
+    const struct settings *settings = guard->settings;
+    if (settings->on_lost == ON_LOST_KILL &&
+        (guard->orders.lost || watch->alone || clock_ms() >= guard->overdue_at)) {
+        return 0;
+    }
+    if (settings->on_lost == ON_LOST_IGNORE) {
+        return NEVER;
+    }
+    return guard->orders.valid_until - settings->lease_ms / MARGIN_PART;
+}
+
+int64_t guard_ends_command_at(const struct guard *guard)
+{
+    const struct settings *settings = guard->settings;
+    int64_t grace_ms = settings->on_lost == ON_LOST_TERM ? settings->grace_ms : 0;
+    return guard->orders.valid_until - settings->lease_ms / MARGIN_PART - grace_ms;
+}
+
+/* When the guard must begin to end the command, unless the lock is renewed first. */
+static int64_t end_due(const struct watch *watch)
+{
+    const struct settings *settings = watch->guard.settings;
+    if (settings->on_lost == ON_LOST_IGNORE) {
+        return watch->guard.overdue_at;
+    }
+    if (watch->guard.orders.lost || watch->alone) {
+        return 0;
+    }
+    return earlier(guard_ends_command_at(&watch->guard), watch->guard.overdue_at);
+}
+
+/* With --on-lost ignore, the command outlives dlock. Has it exited since? */
+static bool has_exited_alone(struct watch *watch)
+{
+    return watch->alone &&
+           (watch->wait_status >= 0 ||
+            (!watch->is_parent && !descendants_has_command(&watch->guard.descendants)));
+}
+
+/* True: the descendants must be ended. False: the command has exited by itself. */
+static bool watch_command(struct watch *watch)
+{
+    struct guard *guard = &watch->guard;
+    struct news reported = {.value = 0};
+    while (clock_ms() < end_due(watch)) {
+        if (guard->orders.finished || has_exited_alone(watch)) {
+            return guard->orders.interrupted_by != 0 || watch->got_term ||
+                   (watch->wait_status >= 0 && WIFSIGNALED(watch->wait_status));
+        }
+        int stop = signal_that_stopped(guard->descendants.command);
+        if (stop != 0 && watch->alone) {
+            return true;   /* no shell knows this job, so it would keep the lock for ever */
+        }
+        if (stop != 0 &&
+            (stop != reported.value || guard->orders.continues != reported.continues)) {
+            send_news(watch, NEWS_STOPPED, stop);
+        }
+        reported = (struct news){NEWS_STOPPED, stop, guard->orders.continues};
+        descendants_remember(&guard->descendants);
+        wait_for_events(watch, earlier(end_due(watch), clock_ms() + watch->pause_ms));
+    }
+    bool is_overdue = clock_ms() >= guard->overdue_at;
+    send_news(watch, is_overdue ? NEWS_OVERDUE : NEWS_ENDING, 0);
+    if (is_overdue && getppid() == guard->descendants.dlock) {
+        kill(getppid(), SIGCONT);   /* after Ctrl-Z it could not release the lock */
+    }
+    return true;
+}
+
+/* TERM, the grace period, KILL. False: some descendants have survived. */
+static bool end_descendants(struct watch *watch)
+{
+    struct descendants *all = &watch->guard.descendants;
+    int64_t grace_ms = watch->guard.settings->grace_ms;
+    int64_t began = clock_ms();
+    note_detached(watch, watch->guard.orders.interrupted_by);
+    if (watch->relay.due_at != 0) {
+        relay_flush(&watch->relay);
+    }
+    if (began < kill_due(watch)) {
+        int64_t last_term = watch->relay.delivered_at;
+        descendants_terminate(all, last_term != 0 && began < last_term + grace_ms);
+    }
+    while (descendants_remain(all)) {
+        int64_t kill_at = earlier(began + grace_ms, kill_due(watch));
+        if (clock_ms() >= kill_at) {
+            return descendants_kill(all);
+        }
+        if (watch->relay.witness != 0) {
+            relay_flush(&watch->relay);
+        }
+        wait_for_events(watch, earlier(kill_at, clock_ms() + GRACE_SCAN_MS));
+    }
+    return true;
+}
+
+struct some_text {
+    char text[80];
+};
+
+static struct some_text name_some(struct some some)
+{
+    struct some_text name = {"a process"};
+    char others[32] = "";
+    if (some.count > 1) {
+        snprintf(others, sizeof others, " and %d more", some.count - 1);
+    }
+    if (some.pid != 0) {
+        snprintf(name.text, sizeof name.text, "process %d (%s)%s", (int)some.pid, some.name,
+                 others);
+    }
+    return name;
+}
+
+static bool is_lock_held(const struct watch *watch)
+{
+    const struct orders *orders = &watch->guard.orders;
+    return watch->alone ? watch->takeover.count > 0
+                        : orders->tenure.is_held && clock_ms() < orders->valid_until;
+}
+
+/* A process that KILL cannot end is still part of the job. False: the lock was lost first. */
+static bool await_survivors(struct watch *watch)
+{
+    struct descendants *all = &watch->guard.descendants;
+    for (bool is_told = false;; is_told = true) {
+        wait_for_events(watch, is_told ? clock_ms() + SPARE_SCAN_MS : 0);
+        struct some survivors = descendants_running(all);
+        if (survivors.count == 0 || !is_lock_held(watch)) {
+            return survivors.count == 0;
+        }
+        if (!is_told) {
+            complain("cannot end %s of the command, so %s stays held until it has exited",
+                     name_some(survivors).text, watch->settings.key);
+        }
+        descendants_kill_new(all);
+    }
+}
+
+/* What a command that has exited by itself leaves running. A process that only finishes its output,
+ * like the tee of `exec > >(tee log)`, gets a moment for that. */
+static struct some find_leftovers(struct watch *watch)
+{
+    int64_t until = clock_ms() + LINGER_MS;
+    while (true) {
+        struct some left = descendants_running(&watch->guard.descendants);
+        if (left.count == 0 || clock_ms() >= until) {
+            return left;
+        }
+        wait_for_events(watch, earlier(until, clock_ms() + SCAN_MS));
+    }
+}
+
+/* Returns when the job is over. Messages come last, because standard error may block. True: some
+ * descendants have survived. */
+static bool see_job_through(struct watch *watch)
+{
+    struct some left = {.count = 0};
+    bool must_end = watch_command(watch);
+    bool has_succeeded = watch->wait_status == 0;
+    bool survivors = must_end && !end_descendants(watch) && !await_survivors(watch);
+    if (!must_end) {
+        relay_flush(&watch->relay);
+        left = watch->settings.may_leave ? left : find_leftovers(watch);
+    }
+    aim_tripwire(&watch->guard, 0);
+    read_orders(watch);
+    takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0,
+                    has_succeeded && !must_end);
+    if (must_end && !survivors && watch->detached.count > 0) {
+        complain("the command was interrupted, so dlock has also ended its detached %s",
+                 name_some(watch->detached).text);
+    }
+    if (left.count > 0) {
+        complain("the command has left %s running, without the lock %s; -o hides this message",
+                 name_some(left).text, watch->settings.key);
+    }
+    return survivors;
+}
+
+/* Both processes set the group and report the pid: either may run first, and either may be killed
+ * right now. */
+static void start_command(struct watch *watch, void (*execute)(void *), void *user)
+{
+    struct descendants *all = &watch->guard.descendants;
+    all->is_ancestor = system_adopt_orphans();
+    watch->pause_ms = all->is_ancestor ? watch->guard.settings->lease_ms : SCAN_MS;
+    all->command = fork();
+    if (all->command < 0) {
+        send_news(watch, NEWS_STARTED, -errno);
+        _exit(0);
+    }
+    if (all->command == 0) {
+        setpgid(0, 0);
+        aim_tripwire(&watch->guard, getpid());
+        send_news(watch, NEWS_STARTED, getpid());
+        execute(user);
+    }
+    setpgid(all->command, all->command);
+    send_news(watch, NEWS_STARTED, all->command);
+}
+
+/* The guard has its own process group and its own name, so that it survives a KILL for dlock's
+ * group or for every process named dlock. It stays in dlock's session: the kernel ignores Ctrl-Z
+ * for a group whose parent is in another session. */
+static void become_guard(struct watch *watch, void (*execute)(void *), void *user)
+{
+    const struct settings *settings = watch->guard.settings;
+    bool is_first = execute != NULL;
+    setpgid(0, 0);
+    if (!is_first) {
+        descendants_remember(&watch->guard.descendants);   /* while dlock is their ancestor */
+    }
+    system_set_name(GUARD_NAME);
+    if (is_first) {
+        start_command(watch, execute, user);
+    }
+    watch->is_parent = is_first;
+    watch->settings = *settings;
+    watch->settings.key = allocated(strdup(settings->key));
+    watch->settings.once = settings->once != NULL ? allocated(strdup(settings->once)) : NULL;
+    watch->guard.settings = &watch->settings;
+    set_title(settings, GUARD_NAME);
+    const int own[] = {STDERR_FILENO, watch->guard.socket, watch->guard.tripwire[0],
+                       watch->guard.tripwire[1]};
+    system_close_all_but(own, sizeof own / sizeof own[0]);
+    if (!signals_open_queue()) {
+        _exit(0);   /* dlock handles this like a killed guard */
+    }
+    watch->relay.group = watch->guard.descendants.command;
+    bool is_aimed = aim_tripwire(&watch->guard, watch->relay.group);
+    relay_start_witness(&watch->relay, is_aimed ? -1 : watch->guard.tripwire[0]);
+    system_run_first();   /* to be on time on a busy host, too */
+    send_news(watch, NEWS_DONE, see_job_through(watch));
+    _exit(0);
+}
+
+/* -------------------------------------------------------------------------------- dlock's side */
+
+static bool fork_guard(struct guard *guard, void (*execute)(void *), void *user)
+{
+    int ends[2];
+    struct watch watch = {.guard = *guard, .pause_ms = SPARE_SCAN_MS, .wait_status = -1};
+    if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0) {
+        return false;
+    }
+    set_private(ends, O_NONBLOCK);   /* macOS ignores MSG_DONTWAIT when it sends */
+    guard->pid = fork();
+    if (guard->pid == 0) {
+        close(ends[0]);
+        watch.guard.socket = ends[1];
+        become_guard(&watch, execute, user);
+    }
+    close(ends[1]);
+    guard->socket = ends[0];
+    return guard->pid > 0;
+}
+
+static void reap_guard(struct guard *guard)
+{
+    if (guard->pid > 0) {
+        kill(guard->pid, SIGKILL);   /* it may have been stopped just before its exit */
+        waitpid(guard->pid, NULL, 0);
+    }
+    close(guard->socket);
+    guard->pid = 0;
+    guard->socket = -1;
+}
+
+pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user)
+{
+    struct news news;
+    guard->descendants = (struct descendants){.dlock = getpid(), .started_at = processes_clock()};
+    guard->callers_group = getpgrp();
+    (void)system_adopt_orphans();
+    if (pipe(guard->tripwire) != 0) {
+        return -1;
+    }
+    set_private(guard->tripwire, 0);
+    if (!fork_guard(guard, execute, user)) {
+        return -1;
+    }
+    ssize_t size;
+    while ((size = receive(guard->socket, &news, sizeof news)) < 0 && errno == EAGAIN) {
+        system_wait((const int[]){guard->socket, -1, -1}, NEVER);
+    }
+    bool has_news = size > 0;
+    if (!has_news || news.value < 0) {
+        reap_guard(guard);
+        errno = has_news ? -news.value : ESRCH;
+        return -1;
+    }
+    guard->descendants.command = news.value;
+    return news.value;
+}
+
+bool guard_replace(struct guard *guard)
+{
+    return fork_guard(guard, NULL, NULL);
+}
+
+void guard_send_orders(const struct guard *guard)
+{
+    (void)!write(guard->socket, &guard->orders, sizeof guard->orders);
+}
+
+bool guard_next_news(struct guard *guard, struct news *news)
+{
+    *news = (struct news){.kind = NEWS_KILLED};
+    if (receive(guard->socket, news, sizeof *news) < 0) {
+        return false;
+    }
+    if (news->kind == NEWS_DONE || news->kind == NEWS_KILLED) {
+        reap_guard(guard);
+    }
+    return true;
+}

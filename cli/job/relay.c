@@ -1,0 +1,80 @@
+#include "cli/job/relay.h"
+
+#include "cli/base/command.h"
+
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { GATHER_MS = 100, WITNESSED_MS = 1000 };
+
+/* The witness must be another program than dlock. Otherwise `kill $(pidof dlock)` would reach it,
+ * and the command would never get that TERM. Its input ends when the guard exits. */
+static void become_witness(pid_t group, const int ends[2], int tripwire)
+{
+    char *const no_environment[] = {NULL};
+    const char *script = tripwire >= 0 ? "read line; kill 0" : "read line";
+    sigset_t none;
+    close(ends[1]);
+    close(STDERR_FILENO);
+    dup2(tripwire >= 0 ? tripwire : ends[0], STDIN_FILENO);
+    for (int number = 1; number < NSIG; number++) {
+        signal(number, SIG_IGN);
+    }
+    signal(SIGTERM, SIG_DFL);
+    sigemptyset(&none);
+    if (setpgid(0, group) == 0) {
+        sigprocmask(SIG_SETMASK, &none, NULL);
+        execle("/bin/sh", "sh", "-c", script, "lock-witness", (char *)NULL, no_environment);
+    }
+    _exit(0);
+}
+
+void relay_start_witness(struct relay *relay, int tripwire)
+{
+    int ends[2];
+    if (pipe(ends) != 0) {
+        return;
+    }
+    pid_t child = fork();
+    if (child == 0) {
+        become_witness(relay->group, ends, tripwire);
+    }
+    close(ends[0]);
+    relay->witness = child > 0 ? child : 0;
+}
+
+void relay_reaped(struct relay *relay, pid_t child, int status)
+{
+    if (child == relay->witness) {
+        relay->witness = 0;
+        if (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM) {
+            relay->witnessed_at = relay->delivered_at = clock_ms();
+        }
+    }
+}
+
+void relay_request(struct relay *relay)
+{
+    int64_t now = clock_ms();
+    if (relay->due_at == 0 &&
+        (relay->witnessed_at == 0 || now > relay->witnessed_at + WITNESSED_MS)) {
+        relay->due_at = now + GATHER_MS;
+    }
+}
+
+void relay_flush(struct relay *relay)
+{
+    if (relay->witness != 0) {
+        /* The status names the first fatal signal, even if the witness has not run since. */
+        int status = 0;
+        kill(relay->witness, SIGKILL);
+        waitpid(relay->witness, &status, 0);
+        relay_reaped(relay, relay->witness, status);
+    }
+    if (relay->due_at != 0 && relay->witnessed_at < relay->due_at - GATHER_MS) {
+        kill(-relay->group, SIGTERM);
+        relay->delivered_at = clock_ms();
+    }
+    relay->due_at = 0;
+}

@@ -1,0 +1,578 @@
+/* Runs the user's command as if dlock were not there. The command has its own process group, gets
+ * the terminal when it needs it, receives dlock's signals, and stops together with dlock. */
+#include "cli/base/text.h"
+#include "cli/holder/holder.h"
+#include "cli/holder/launch.h"
+#include "cli/holder/once.h"
+#include "cli/holder/outer.h"
+#include "cli/job/guard.h"
+#include "cli/job/listener.h"
+#include "cli/system/terminal.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { COPY_MS = 100 };
+
+struct run {
+    struct holder holder;
+    struct guard guard;
+    struct listener listener;
+    int attempt;           /* at the job of --once; 0 = there is none                    */
+    int terminal;
+    bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
+    bool lent_terminal;    /* the command has had it                                     */
+    bool is_nested;        /* this dlock is part of another one's job                    */
+    pid_t inner_dlock;     /* 0 = none has announced itself                              */
+    bool typed_stop;       /* the terminal has sent TSTP to dlock's whole group          */
+    int64_t unserved_since;   /* see wait_for_terminal(); 0 = the command is not waiting */
+    pid_t command;         /* the process, and its group                                 */
+    int stop_signal;       /* has stopped the command, and is not handled yet            */
+    bool stopped;          /* stays true until we know whether the lock is still held    */
+    bool ending;           /* the guard ends the command, because of the lock or a limit */
+    int typed;             /* INT or QUIT from the terminal; dlock's whole group has it  */
+    sigset_t received;     /* every signal that dlock has received                       */
+    int64_t copy_until[NSIG][2];   /* see is_copy()                                      */
+    struct request {
+        struct signal signal;
+        int64_t until;
+    } last_request;        /* the same                                                   */
+    int wait_status;       /* of the command, once guard.orders.finished is set          */
+    bool done;             /* no process is left to wait for                             */
+};
+
+static bool is_guarded(const struct run *run)
+{
+    return run->holder.settings->on_lost != ON_LOST_IGNORE;
+}
+
+static bool is_being_ended(const struct run *run)
+{
+    return run->ending || (is_guarded(run) && run->holder.lost);
+}
+
+/* Runs in the guard's child. */
+static void become_command(void *user)
+{
+    const struct run *run = user;
+    listener_await(&run->listener);   /* first, or it could miss a Ctrl-C */
+    if (run->lent_terminal) {
+        terminal_give(run->terminal, getpid());
+    }
+    signals_restore();
+    if (terminal_is_of(run->terminal, run->guard.callers_group)) {
+        signal(SIGTTIN, SIG_DFL);   /* to ask for it; an interactive shell ignores it in $(...) */
+    }
+    if (!outer_add_own()) {
+        complain("%s", dlock_code_text(DLOCK_MEMORY));
+        _exit(STATUS_SYSTEM);
+    }
+    launch(run->holder.settings);
+}
+
+static bool set_environment(const struct holder *holder, int attempt)
+{
+    const dlock_lock *lock = &holder->lock;
+    const struct grant grant = {dlock_owner(lock), dlock_fence(lock), dlock_seat(lock), attempt};
+    return launch_prepare(holder->settings, holder->factory, grant);
+}
+
+static bool is_in_pipeline(void)
+{
+    struct stat input = {.st_mode = 0};
+    struct stat output = {.st_mode = 0};
+    return (fstat(STDIN_FILENO, &input) == 0 && S_ISFIFO(input.st_mode)) ||
+           (fstat(STDOUT_FILENO, &output) == 0 && S_ISFIFO(output.st_mode));
+}
+
+/* A shell without job control gives a background job /dev/null as its input, and turns INT off. */
+static bool is_in_background_of_script(void)
+{
+    struct stat input = {.st_mode = 0};
+    return getpgrp() != getpid() && !isatty(STDIN_FILENO) &&
+           (!signal_ends(SIGINT) || (fstat(STDIN_FILENO, &input) == 0 && S_ISCHR(input.st_mode)));
+}
+
+/* The less of `dlock KEY COMMAND | less`, and a script beside `dlock KEY COMMAND &`, need the
+ * terminal too. There the command gets it only when it tries to use it. That is not good enough
+ * for all commands: top, and the password prompt of openssl, fail if they have to wait for it. */
+static bool offers_terminal(void)
+{
+    return !is_in_pipeline() && !is_in_background_of_script();
+}
+
+/* Tells an outer dlock that this one will pass typed signals on to it: see hear(). */
+static void announce(const struct run *run)
+{
+    if (run->is_nested) {
+        signal_others(SIGWINCH);
+    }
+}
+
+static bool start(struct run *run)
+{
+    const struct settings *settings = run->holder.settings;
+    struct guard *guard = &run->guard;
+    run->offers_terminal = offers_terminal();
+    run->lent_terminal = run->offers_terminal && terminal_is_of(run->terminal, getpgrp());
+    run->is_nested = getenv("DLOCK_OWNER") != NULL;
+    if (run->lent_terminal) {
+        announce(run);
+    }
+    guard->settings = settings;
+    guard->overdue_at = settings->max_hold_ms > 0 ? clock_ms() + settings->max_hold_ms : NEVER;
+    guard->keep_until = run->holder.asked_at + settings->keep_ms;
+    guard->orders.valid_until = holder_valid_until(&run->holder);
+    library_read_tenure(&run->holder.lock, &guard->orders.tenure);
+    sigemptyset(&run->received);
+    if (run->terminal >= 0) {
+        listener_prepare(&run->listener);
+    }
+    if (set_environment(&run->holder, run->attempt)) {
+        run->command = guard_start(guard, become_command, run);
+    }
+    if (run->command > 0) {
+        listener_start(&run->listener, settings, run->command);
+    }
+    return run->command > 0;
+}
+
+/* ------------------------------------------------------------------- the guard and the command */
+
+/* The signal that has caused the command's exit; 0 if it has exited by itself. TERM and INT to
+ * dlock always mean "end". Other signals may mean "reload", so they count only if the exit status
+ * names them. A command that has the terminal may be interactive, so there Ctrl-C counts only if
+ * the command fails, or if --once would otherwise record it as done. */
+static int interrupting_signal(const struct run *run)
+{
+    if (WIFSIGNALED(run->wait_status)) {
+        return WTERMSIG(run->wait_status);
+    }
+    int named = WEXITSTATUS(run->wait_status) - STATUS_SIGNALLED;
+    if (sigismember(&run->received, SIGTERM) == 1) {
+        return SIGTERM;
+    }
+    if (sigismember(&run->received, SIGINT) == 1 && signal_ends(SIGINT)) {
+        return SIGINT;
+    }
+    if ((named > 0 && sigismember(&run->received, named) == 1) ||
+        ((named == SIGINT || named == SIGQUIT) && terminal_is_of(run->terminal, run->command))) {
+        return named;
+    }
+    bool counts = run->wait_status != 0 || run->holder.settings->once != NULL;
+    return counts && signal_ends(run->typed) ? run->typed : 0;
+}
+
+static void read_signals(struct run *run);
+
+static void command_exited(struct run *run, int wait_status)
+{
+    run->wait_status = wait_status;
+    run->guard.orders.finished = true;
+    listener_stop(&run->listener);
+    read_signals(run);
+    run->guard.orders.interrupted_by = interrupting_signal(run);
+    guard_send_orders(&run->guard);
+}
+
+/* Without a guard, nothing would end the command in time if dlock were killed too. */
+static void replace_guard(struct run *run)
+{
+    siginfo_t info;
+    bool can_wait = run->guard.orders.finished || run->ending ||
+                    waitid(P_PID, (id_t)run->command, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+    if (!can_wait || !guard_replace(&run->guard)) {
+        complain("killing the command, because its guard died and cannot be replaced: %s",
+                 can_wait ? strerror(errno) : "this system does not let dlock adopt the command");
+        listener_stop(&run->listener);
+        while (!descendants_kill(&run->guard.descendants) && dlock_is_acquired(&run->holder.lock) &&
+               descendants_running(&run->guard.descendants).count > 0) {
+            dlock_process(run->holder.factory);
+        }
+        run->wait_status = STATUS_SYSTEM << 8;
+        run->guard.orders.finished = true;
+        run->guard.orders.interrupted_by = SIGKILL;
+        run->done = true;
+    }
+}
+
+static void read_news(struct run *run)
+{
+    struct news news;
+    while (!run->done && guard_next_news(&run->guard, &news)) {
+        switch (news.kind) {
+        case NEWS_STARTED:
+            break;
+        case NEWS_STOPPED:
+            run->stop_signal = news.continues == run->guard.orders.continues ? news.value : 0;
+            break;
+        case NEWS_EXITED:
+            command_exited(run, news.value);
+            break;
+        case NEWS_ENDING:
+            run->ending = run->guard.orders.lost = true;
+            holder_tell_unrenewed(&run->holder);
+            break;
+        case NEWS_OVERDUE:
+            if (!run->ending) {
+                complain("ending the command: it has held %s for the %s of --max-hold",
+                         run->holder.settings->key,
+                         text_duration(run->holder.settings->max_hold_ms).text);
+            }
+            run->ending = true;
+            break;
+        case NEWS_DONE:
+            if (news.value != 0) {
+                complain("some processes that the command started could not be killed");
+            }
+            run->done = true;
+            break;
+        case NEWS_KILLED:
+            replace_guard(run);
+            break;
+        }
+    }
+}
+
+/* dlock's children are the guard, the children of a killed guard, and every orphan of the container
+ * if dlock is process 1. */
+static void reap_children(struct run *run)
+{
+    int status;
+    for (pid_t child; (child = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
+        if (child == run->guard.pid && WIFSTOPPED(status)) {
+            kill(child, SIGCONT);   /* a stopped guard would miss its deadline */
+        } else if (child == run->guard.pid) {
+            run->guard.pid = 0;
+        } else if (child == run->listener.pid && !WIFSTOPPED(status)) {
+            run->listener.pid = 0;
+        } else if (child == run->command && WIFSTOPPED(status)) {
+            run->stop_signal = WSTOPSIG(status);
+        } else if (child == run->command) {
+            command_exited(run, status);
+        }
+    }
+}
+
+/* --------------------------------------------------------------------------------- job control */
+
+static void lend_terminal(struct run *run)
+{
+    terminal_give(run->terminal, run->command);
+    run->lent_terminal = true;
+    run->unserved_since = 0;
+    announce(run);
+}
+
+/* The shell that continued dlock may also have given it the terminal. */
+static void let_command_go_on(struct run *run)
+{
+    run->stopped = false;
+    if (run->offers_terminal && terminal_is_of(run->terminal, getpgrp())) {
+        lend_terminal(run);
+    }
+    kill(-run->command, SIGCONT);
+    run->stop_signal = 0;
+    run->guard.orders.continues++;
+    guard_send_orders(&run->guard);
+}
+
+/* The result of asking the server whether the lock is still held. Only a definite no keeps the
+ * command stopped. If the server does not reply, the rest of the lease still protects it. */
+static void confirmed(dlock_lock *lock, bool answer, void *user)
+{
+    struct run *run = user;
+    if (!answer && (dlock_why(lock)->code == DLOCK_LOST || !dlock_is_acquired(lock))) {
+        run->holder.lost = true;
+        holder_tell_lost(&run->holder, dlock_why(lock)->text);
+        if (is_guarded(run)) {
+            return;   /* the guard continues the command after sending TERM */
+        }
+    }
+    let_command_go_on(run);
+}
+
+static void go_on(struct run *run)
+{
+    if (is_being_ended(run)) {
+        return;   /* the guard continues the command */
+    }
+    if (!run->stopped || run->holder.lost) {
+        let_command_go_on(run);
+    } else if (!dlock_is_pending(&run->holder.lock) &&
+               !dlock_extend_start(&run->holder.lock, 0, confirmed, run)) {
+        confirmed(&run->holder.lock, false, run);
+    }
+}
+
+/* The command needs the terminal, and dlock's group is orphaned, so no shell will bring it to the
+ * foreground. Unless another dlock of the group returns the terminal soon, the job is ended.
+ * Without dlock, its read would fail. */
+static void wait_for_terminal(struct run *run)
+{
+    enum { PAUSE_MS = 100, PATIENCE_MS = 1000 };
+    run->unserved_since = run->unserved_since != 0 ? run->unserved_since : clock_ms();
+    int64_t overdue_ms = clock_ms() - run->unserved_since - PATIENCE_MS;
+    if (overdue_ms >= 0 && sigismember(&run->received, SIGTERM) != 1) {
+        complain("ending the command: it needs the terminal, which its caller has given up");
+        sigaddset(&run->received, SIGTERM);
+        kill(-run->command, SIGTERM);
+    } else if (overdue_ms >= run->holder.settings->grace_ms) {
+        kill(-run->command, SIGKILL);
+    } else {
+        signals_wait(-1, -1, clock_ms() + PAUSE_MS);
+    }
+}
+
+/* The command has stopped. dlock stops too, so that the shell sees a stopped job. */
+static void stop(struct run *run, int number)
+{
+    bool had_terminal = terminal_is_of(run->terminal, run->command);
+    if ((number == SIGTTIN || number == SIGTTOU) && terminal_is_of(run->terminal, getpgrp())) {
+        lend_terminal(run);   /* the command needs the terminal, and dlock has it */
+        let_command_go_on(run);
+        return;
+    }
+    if (number == SIGSTOP && !had_terminal) {
+        return;   /* only the command was stopped, not the job: keep renewing the lock */
+    }
+    if (had_terminal) {
+        terminal_give(run->terminal, getpgrp());
+    }
+    run->stopped = true;
+    if (signal_stop(run->typed_stop ? getpid() : 0, number == SIGSTOP ? SIGTSTP : number)) {
+        run->unserved_since = 0;
+    } else if (number == SIGTTIN || number == SIGTTOU) {
+        wait_for_terminal(run);
+    }
+    run->typed_stop = false;
+    read_news(run);
+    go_on(run);
+}
+
+/* ------------------------------------------------------------------------------- the main loop */
+
+/* `kill -INT $(pidof dlock)` also reaches the guard, which forwards its signals to dlock. A signal
+ * that arrives both ways within a moment counts once. So does a request to end that one process
+ * sends twice: timeout(1) signals dlock, and then dlock's group. */
+static bool is_copy(struct run *run, const struct signal *signal)
+{
+    int64_t *until = run->copy_until[signal->number];
+    bool is_forwarded = signal->sender != 0 && signal->sender == run->guard.pid;
+    if (clock_ms() < until[is_forwarded]) {
+        until[is_forwarded] = 0;
+        return true;
+    }
+    struct request *last = &run->last_request;
+    if (signal->origin == FROM_PROCESS && signal->number != SIGTERM &&
+        signal_ends(signal->number)) {
+        if (signal->number == last->signal.number && signal->sender == last->signal.sender &&
+            clock_ms() < last->until) {
+            return true;
+        }
+        *last = (struct request){*signal, clock_ms() + COPY_MS};
+    }
+    until[!is_forwarded] = clock_ms() + COPY_MS;
+    return false;
+}
+
+static void pass_on(struct run *run, const struct signal *signal)
+{
+    int number = signal->number;
+    if (signal->origin == FROM_KERNEL && (number == SIGINT || number == SIGQUIT)) {
+        run->typed = number;
+    }
+    if (number == SIGTSTP || number == SIGCONT) {
+        run->typed_stop = number == SIGTSTP && signal->origin == FROM_KERNEL;
+    }
+    sigaddset(&run->received, number);
+    switch (number) {
+    case SIGCHLD:
+        break;
+    case SIGCONT:
+        go_on(run);
+        break;
+    case SIGTTIN:
+    case SIGTTOU:
+        /* Another program in dlock's group needs the terminal. */
+        if (terminal_is_of(run->terminal, run->command)) {
+            terminal_give(run->terminal, getpgrp());
+            signal_take(0, SIGCONT);
+            break;
+        }
+        kill(-run->command, number);
+        break;
+    case SIGTERM:
+        /* The guard passes TERM on after a moment (relay.h). A stopped job must get it before it
+         * continues, or it may stop again first. */
+        kill(run->guard.pid > 0 && !run->stopped ? run->guard.pid : -run->command, number);
+        break;
+    case SIGHUP:
+    case SIGINT:
+    case SIGQUIT:
+    case SIGTSTP:
+    case SIGWINCH:
+        kill(-run->command, number);
+        break;
+    default:
+        if (signal->origin != FROM_KERNEL && !run->guard.orders.finished) {
+            kill(run->command, number);
+        }
+    }
+}
+
+/* A signal that the command's group has got. If it was typed, it would also have reached dlock's
+ * group, had the command stayed there. A shell with job control would have left that group anyway.
+ * An inner dlock announces itself with WINCH, and what it sends after that was typed. */
+static void hear(struct run *run, const struct signal *signal)
+{
+    int number = signal->number;
+    bool has_terminal = terminal_is_of(run->terminal, getpgrp());
+    if (number == SIGTTIN || number == SIGTTOU) {
+        /* The command itself need not have stopped: timeout(1) ignores these signals. */
+        if (has_terminal && !run->stopped && !run->guard.orders.finished && !is_being_ended(run)) {
+            lend_terminal(run);
+            let_command_go_on(run);
+        }
+    } else if (signal->sender != 0 && signal->sender != run->inner_dlock) {
+        run->inner_dlock = number == SIGWINCH ? signal->sender : run->inner_dlock;
+    } else if (!has_terminal && run->lent_terminal && !terminal_controls_jobs(run->command)) {
+        run->typed = number == SIGWINCH ? run->typed : number;
+        signal_others(number);
+    }
+}
+
+static void read_signals(struct run *run)
+{
+    struct signal signal;
+    while (signals_next(&signal)) {
+        if (signal.origin == FROM_LISTENER) {
+            hear(run, &signal);
+        } else if (!is_copy(run, &signal)) {
+            pass_on(run, &signal);
+        }
+    }
+}
+
+static void update_lock(struct run *run)
+{
+    struct orders *orders = &run->guard.orders;
+    struct tenure tenure;
+    dlock_process(run->holder.factory);
+    library_read_tenure(&run->holder.lock, &tenure);
+    int64_t valid_until = holder_valid_until(&run->holder);
+    bool is_renewed = valid_until > orders->valid_until + 5;   /* less is rounding */
+    if (is_renewed || (run->holder.lost && !orders->lost) ||
+        memcmp(&tenure, &orders->tenure, sizeof tenure) != 0) {
+        orders->valid_until = is_renewed ? valid_until : orders->valid_until;
+        orders->lost = orders->lost || run->holder.lost;
+        memcpy(&orders->tenure, &tenure, sizeof tenure);
+        guard_send_orders(&run->guard);
+    }
+}
+
+/* The guard ends the command before the lease ends. So a short lease needs an earlier renewal than
+ * the library's, or the pause for a planned failover could end the command. NEVER: it does not, or
+ * that would take more than ten renewals in a lease. */
+static int64_t early_renewal_due(const struct run *run)
+{
+    int64_t lease_ms = run->holder.settings->lease_ms;
+    int64_t pause_ms = library_longest_pause_ms(run->holder.factory);
+    int64_t due = guard_ends_command_at(&run->guard) - pause_ms;
+    int64_t after_ms = due - (run->guard.orders.valid_until - lease_ms);
+    return pause_ms > 0 && after_ms >= lease_ms / 10 && after_ms < lease_ms / 3 ? due : NEVER;
+}
+
+static void wait_for_end(struct run *run)
+{
+    int64_t renewed_for = 0;   /* the library repeats a renewal that fails */
+    while (!run->done) {
+        int64_t due = early_renewal_due(run);
+        signals_wait(dlock_fd(run->holder.factory), run->guard.socket,
+                     due != renewed_for ? due : NEVER);
+        read_signals(run);
+        if (due != renewed_for && clock_ms() >= due) {
+            library_renew(&run->holder.lock);
+            renewed_for = due;
+        }
+        update_lock(run);
+        read_news(run);
+        reap_children(run);
+        if (run->stop_signal != 0 && !run->stopped && !run->guard.orders.finished &&
+            !is_being_ended(run)) {
+            stop(run, run->stop_signal);
+        }
+        run->stop_signal = 0;
+    }
+}
+
+/* dlock's exit status. If Ctrl-C or an INT to dlock ended the command, dlock dies of it too: a
+ * shell goes on with its loop or script unless it sees that. */
+static int status_of_end(const struct run *run, bool had_terminal)
+{
+    if (is_being_ended(run)) {
+        return STATUS_LOST;
+    }
+    if (WIFEXITED(run->wait_status)) {
+        return WEXITSTATUS(run->wait_status);
+    }
+    int number = WTERMSIG(run->wait_status);
+    if ((number == SIGINT || number == SIGQUIT) &&
+        (had_terminal || run->typed == number || sigismember(&run->received, number) == 1)) {
+        signal_take(getpid(), number);
+    }
+    return STATUS_SIGNALLED + number;
+}
+
+/* After the command has exited. A shell that was killed may have left the terminal to one of its
+ * jobs. A program in dlock's group may just have been stopped because it needed the terminal. */
+static bool take_terminal_back(const struct run *run)
+{
+    struct signal signal;
+    bool had_terminal = terminal_is_of(run->terminal, run->command);
+    bool was_ended = run->ending || run->guard.orders.interrupted_by != 0;
+    if (had_terminal || (was_ended && run->lent_terminal && terminal_is_abandoned(run->terminal))) {
+        terminal_give(run->terminal, getpgrp());
+    }
+    signals_wait(-1, -1, 0);
+    while (signals_next(&signal)) {
+        if (had_terminal && (signal.number == SIGTTIN || signal.number == SIGTTOU)) {
+            signal_take(0, SIGCONT);
+        }
+    }
+    return had_terminal;
+}
+
+int run_command(const struct settings *settings)
+{
+    struct run run = {.command = 0};
+    int status;
+    if (!holder_open(&run.holder, settings, &status)) {
+        return status;
+    }
+    if (settings->once != NULL && (run.attempt = once_begin(&run.holder, &status)) == 0) {
+        return status;
+    }
+    run.terminal = terminal_open();
+    if (!start(&run)) {
+        complain("cannot start the command: %s", strerror(errno));
+        holder_close(&run.holder, false);
+        return STATUS_SYSTEM;
+    }
+    wait_for_end(&run);
+    listener_stop(&run.listener);
+    bool had_terminal = take_terminal_back(&run);
+    bool is_success = run.wait_status == 0 && !run.ending;
+    if (is_success && settings->once != NULL) {
+        return once_finish(&run.holder, run.guard.orders.interrupted_by);
+    }
+    run.holder.lost = !holder_close(&run.holder, is_success) || run.holder.lost;
+    if (run.holder.ended_by.number != 0) {
+        return signal_status(&run.holder.ended_by);
+    }
+    return status_of_end(&run, had_terminal);
+}

@@ -1,0 +1,667 @@
+/* Reads the arguments and the environment. */
+#include "cli/base/command.h"
+
+#include "cli/base/url_file.h"
+
+#include <ctype.h>
+#include <getopt.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MS_MAX INT64_C(1000000000000)
+enum { LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS = 5000, REMEMBER_MS = 86400000 };
+
+/* Long options without a letter. */
+enum {
+    OPTION_LEASE = 256,
+    OPTION_GRACE,
+    OPTION_ON_LOST,
+    OPTION_JSON,
+    OPTION_KEEP,
+    OPTION_ONCE,
+    OPTION_REMEMBER,
+    OPTION_HOLDERS,
+    OPTION_NO_SCRIPTS,
+    OPTION_INSECURE,
+    OPTION_MATCH,
+    OPTION_WATCH,
+    OPTION_PROMETHEUS,
+    OPTION_MAX_LOCKS,
+    OPTION_FORCE,
+    OPTION_MAX_HOLD,
+    OPTION_REENTER,
+    OPTION_LABEL,
+    OPTION_URL_FILE,
+    OPTION_PASSWORD_FILE
+};
+
+/* '+' stops at the first word that is not an option. ':' reports a missing value differently from
+ * an unknown option. */
+static const char letters[] = "+:nw:E:c:u:vhVexosF";
+static const struct option names[] = {
+    {"nonblock", no_argument, NULL, 'n'},
+    {"nb", no_argument, NULL, 'n'},
+    {"wait", required_argument, NULL, 'w'},
+    {"w", required_argument, NULL, 'w'},   /* these two abbreviations are older than --watch */
+    {"wa", required_argument, NULL, 'w'},
+    {"timeout", required_argument, NULL, 'w'},
+    {"conflict-exit-code", required_argument, NULL, 'E'},
+    {"command", required_argument, NULL, 'c'},
+    {"url", required_argument, NULL, 'u'},
+    {"u", required_argument, NULL, 'u'},   /* these two are older than --url-file */
+    {"ur", required_argument, NULL, 'u'},
+    {"url-file", required_argument, NULL, OPTION_URL_FILE},
+    {"password-file", required_argument, NULL, OPTION_PASSWORD_FILE},
+    {"label", required_argument, NULL, OPTION_LABEL},
+    {"verbose", no_argument, NULL, 'v'},
+    {"help", no_argument, NULL, 'h'},
+    {"h", no_argument, NULL, 'h'},   /* this abbreviation is older than --holders */
+    {"version", no_argument, NULL, 'V'},
+    {"exclusive", no_argument, NULL, 'x'},
+    {"close", no_argument, NULL, 'o'},
+    {"shared", no_argument, NULL, 's'},
+    {"no-fork", no_argument, NULL, 'F'},
+    {"holders", required_argument, NULL, OPTION_HOLDERS},
+    {"lease", required_argument, NULL, OPTION_LEASE},
+    {"l", required_argument, NULL, OPTION_LEASE},   /* older than --label */
+    {"ttl", required_argument, NULL, OPTION_LEASE},
+    {"keep", required_argument, NULL, OPTION_KEEP},
+    {"grace", required_argument, NULL, OPTION_GRACE},
+    {"max-hold", required_argument, NULL, OPTION_MAX_HOLD},
+    {"on-lost", required_argument, NULL, OPTION_ON_LOST},
+    {"o", required_argument, NULL, OPTION_ON_LOST},   /* these two are older than --once */
+    {"on", required_argument, NULL, OPTION_ON_LOST},
+    {"once", required_argument, NULL, OPTION_ONCE},
+    {"remember", required_argument, NULL, OPTION_REMEMBER},
+    {"no-scripts", no_argument, NULL, OPTION_NO_SCRIPTS},
+    {"insecure", no_argument, NULL, OPTION_INSECURE},
+    {"json", no_argument, NULL, OPTION_JSON},
+    {"match", required_argument, NULL, OPTION_MATCH},
+    {"watch", no_argument, NULL, OPTION_WATCH},
+    {"prometheus", no_argument, NULL, OPTION_PROMETHEUS},
+    {"p", no_argument, NULL, OPTION_PROMETHEUS},   /* older than --password-file */
+    {"max-locks", required_argument, NULL, OPTION_MAX_LOCKS},
+    {"max", required_argument, NULL, OPTION_MAX_LOCKS},   /* these two are older than --max-hold */
+    {"max-", required_argument, NULL, OPTION_MAX_LOCKS},
+    {"reenter", no_argument, NULL, OPTION_REENTER},
+    {"force", no_argument, NULL, OPTION_FORCE},
+    {NULL, 0, NULL, 0},
+};
+
+static const char digits[] = "0123456789";
+
+static void usage(const char *format, ...) __attribute__((format(printf, 1, 2), noreturn));
+
+static void usage(const char *format, ...)
+{
+    char text[512];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    complain("%s; see dlock --help", text);
+    exit(STATUS_USAGE);
+}
+
+static bool is_number(const char *word)
+{
+    return word != NULL && *word != '\0' && word[strspn(word, digits)] == '\0';
+}
+
+/* For `flock 9` and `flock -u 9`, which lock and unlock a file that the shell has opened. */
+static void refuse_descriptor(void)
+{
+    usage("dlock cannot lock or unlock a file descriptor; to lock several steps of a script, use "
+          "dlock hold KEY, as in the example of man dlock");
+}
+
+/* Names the option without its value, which may be a URL with a password. */
+static void refuse_option(int problem, char **argv)
+{
+    const char *word = argv[optind - 1];
+    char letter[] = {'-', (char)optopt, '\0'};
+    bool is_letter = optopt > 0 && optopt < OPTION_LEASE;
+    if (!is_letter && strcmp(word, "--unlock") == 0) {
+        refuse_descriptor();
+    }
+    usage("%.*s %s", is_letter ? 2 : (int)strcspn(word, "="), is_letter ? letter : word,
+          problem == ':'             ? "needs a value"
+          : optopt == 0 || is_letter ? "is not an option"
+                                     : "takes no value");
+}
+
+/* Returns 0 if the text is not a unit. */
+static int64_t unit_ms(const char *text)
+{
+    static const char units[] = "smhd";
+    static const int64_t lengths[] = {1000, 60000, 3600000, 86400000};
+    const char *unit = strchr(units, *text != '\0' ? *text : 's');
+    return unit != NULL && strlen(text) <= 1 ? lengths[unit - units] : 0;
+}
+
+/* Returns milliseconds, rounded up. A double would make 2008 ms of "2.007". */
+static int64_t read_time(const char *option, const char *text, int64_t least_ms)
+{
+    size_t whole = strspn(text, digits);
+    const char *fraction = text + whole + (text[whole] == '.');
+    size_t decimals = strspn(fraction, digits);
+    int64_t unit = unit_ms(fraction + decimals);
+    if (whole + decimals == 0 || unit == 0) {
+        usage("%s needs a time, such as 10, 0.5, 90s, 5m, 2h or 1d", option);
+    }
+    int64_t ms = 0;
+    for (size_t i = 0; i < whole && ms <= MS_MAX; i++) {
+        ms = 10 * ms + (text[i] - '0') * unit;
+    }
+    int64_t fraction_ms = 0;
+    bool has_rest = false;
+    for (size_t i = decimals; i > 0; i--) {
+        fraction_ms += (fraction[i - 1] - '0') * unit;
+        has_rest = has_rest || fraction_ms % 10 != 0;
+        fraction_ms /= 10;
+    }
+    ms += fraction_ms;
+    if (ms + has_rest > MS_MAX) {
+        usage("the time of %s is too long", option);
+    }
+    if (ms < least_ms) {
+        usage("%s must be at least %g seconds", option, (double)least_ms / 1000);
+    }
+    return ms + has_rest;
+}
+
+static int read_number(const char *demand, const char *text, int least, int most)
+{
+    char *end;
+    long number = strtol(text, &end, 10);
+    if (*text < '0' || *text > '9' || *end != '\0' || number < least || number > most) {
+        usage("%s from %d to %d", demand, least, most);
+    }
+    return (int)number;
+}
+
+static enum on_lost read_on_lost(const char *text)
+{
+    static const char *const words[] = {
+        [ON_LOST_TERM] = "term", [ON_LOST_KILL] = "kill", [ON_LOST_IGNORE] = "ignore"};
+    for (int i = 0; i < (int)(sizeof words / sizeof words[0]); i++) {
+        if (strcmp(text, words[i]) == 0) {
+            return (enum on_lost)i;
+        }
+    }
+    usage("--on-lost must be term, kill or ignore");
+}
+
+/* Every user of this host can read our arguments, so copy the URL and erase it there. */
+static char *move_secret(char *argument)
+{
+    char *copy = allocated(strdup(argument));
+    for (volatile char *c = argument; *c != '\0'; c++) {
+        *c = c == argument ? '*' : '\0';
+    }
+    return copy;
+}
+
+static void read_once_option(struct settings *settings, int option, char **argv)
+{
+    switch (option) {
+    case OPTION_ONCE:
+        settings->once = optarg;
+        break;
+    case OPTION_REMEMBER:
+        settings->remember_ms = read_time("--remember", optarg, 0);
+        break;
+    default:
+        refuse_option(option, argv);
+    }
+}
+
+static void read_file_option(struct settings *settings, int option, char **argv)
+{
+    switch (option) {
+    case OPTION_URL_FILE:
+        settings->url_file = optarg;
+        break;
+    case OPTION_PASSWORD_FILE:
+        settings->password_file = optarg;
+        break;
+    default:
+        read_once_option(settings, option, argv);
+    }
+}
+
+static void read_long_option(struct settings *settings, int option, char **argv)
+{
+    switch (option) {
+    case OPTION_HOLDERS:
+        settings->seats = read_number("--holders needs a number", optarg, 1, DLOCK_HOLDERS_MAX);
+        break;
+    case OPTION_LEASE:
+        settings->lease_ms = read_time("--lease", optarg, LEASE_MIN_MS);
+        break;
+    case OPTION_KEEP:
+        settings->keep_ms = read_time("--keep", optarg, 1);
+        break;
+    case OPTION_GRACE:
+        settings->grace_ms = read_time("--grace", optarg, 0);
+        break;
+    case OPTION_MAX_HOLD:
+        settings->max_hold_ms = read_time("--max-hold", optarg, 1);
+        break;
+    case OPTION_LABEL:
+        settings->label = *optarg != '\0' ? optarg : NULL;
+        break;
+    case OPTION_ON_LOST:
+        settings->on_lost = read_on_lost(optarg);
+        break;
+    case OPTION_NO_SCRIPTS:
+        settings->no_scripts = true;
+        break;
+    case OPTION_INSECURE:
+        settings->insecure = true;
+        break;
+    case OPTION_JSON:
+        settings->json = true;
+        break;
+    case OPTION_MATCH:
+        settings->match = optarg;
+        break;
+    case OPTION_WATCH:
+        settings->watch = true;
+        break;
+    case OPTION_PROMETHEUS:
+        settings->prometheus = true;
+        break;
+    case OPTION_MAX_LOCKS:
+        settings->max_locks = read_number("--max-locks needs a number", optarg, 0, 1000000);
+        break;
+    case OPTION_REENTER:
+        settings->reenter = true;
+        break;
+    case OPTION_FORCE:
+        settings->force = true;
+        break;
+    default:
+        read_file_option(settings, option, argv);
+    }
+}
+
+static void read_option(struct settings *settings, int option, char **argv, char **line)
+{
+    switch (option) {
+    case 'n':
+        settings->wait_ms = 0;
+        break;
+    case 'w':
+        settings->wait_ms = read_time("-w", optarg, 0);
+        break;
+    case 'E':
+        settings->busy_status = read_number("-E needs an exit status", optarg, 0, 255);
+        break;
+    case 'c':
+        *line = optarg;
+        break;
+    case 'u':
+        free(settings->url);
+        settings->url = move_secret(optarg);
+        settings->url_file = NULL;
+        break;
+    case 'v':
+        settings->verbose = true;
+        break;
+    case 'h':
+        show_help();
+    case 'V':
+        printf("dlock %d.%d.%d\n", DLOCK_VERSION_MAJOR, DLOCK_VERSION_MINOR, DLOCK_VERSION_PATCH);
+        exit(STATUS_FINE);
+    case 's':
+        settings->mode = MODE_SHARED;
+        break;
+    case 'e':
+    case 'x':
+        settings->mode = MODE_EXCLUSIVE;
+        break;
+    case 'o':
+        settings->may_leave = true;
+        break;
+    case 'F':
+        usage("--no-fork is not supported: dlock must keep running to renew the lock");
+    default:
+        read_long_option(settings, option, argv);
+    }
+}
+
+/* Reads options, and returns the word after them. is_plain: that word follows "--". */
+static const char *next_word(struct settings *settings, int argc, char **argv, char **line,
+                             bool *is_plain)
+{
+    int option;
+    while ((option = getopt_long(argc, argv, letters, names, NULL)) != -1) {
+        read_option(settings, option, argv, line);
+    }
+    *is_plain = optind > 1 && strcmp(argv[optind - 1], "--") == 0;
+    return optind < argc ? argv[optind++] : NULL;
+}
+
+/* Do both words have the same letters, in any order and case? */
+static bool has_same_letters(const char *word, const char *action)
+{
+    char unused[16];
+    snprintf(unused, sizeof unused, "%s", action);
+    for (const char *c = word; *c != '\0'; c++) {
+        char *letter = strchr(unused, tolower((unsigned char)*c));
+        if (letter == NULL) {
+            return false;
+        }
+        memmove(letter, letter + 1, strlen(letter));
+    }
+    return unused[0] == '\0';
+}
+
+/* False: the word is a key. A mistyped action is refused, because `dlock statsu backup` would
+ * otherwise run the program backup. */
+static bool read_action(struct settings *settings, const char *word)
+{
+    static const char *const words[] = {
+        [ACTION_HOLD] = "hold",
+        [ACTION_STATUS] = "status",
+        [ACTION_BREAK] = "break",
+        [ACTION_DOCTOR] = "doctor",
+    };
+    for (int i = ACTION_HOLD; i <= ACTION_DOCTOR; i++) {
+        if (strcmp(word, words[i]) == 0) {
+            settings->action = (enum action)i;
+            return true;
+        }
+        if (has_same_letters(word, words[i])) {
+            usage("did you mean %s? To use a lock named %s, write: dlock -- %s COMMAND", words[i],
+                  word, word);
+        }
+    }
+    return false;
+}
+
+/* Do these words after a key name a command? Options there have always been an error. */
+static bool has_command(char **rest, const char *line)
+{
+    return line != NULL ||
+           (*rest != NULL && (**rest != '-' || strcmp(*rest, "--") == 0 ||
+                              strcmp(*rest, "-c") == 0 || strcmp(*rest, "--command") == 0));
+}
+
+/* "help" and "list" are keys, unless there is no command to run. False: the word is a key. */
+static bool read_alias(struct settings *settings, int argc, char **argv, char **line)
+{
+    const char *word = argv[optind - 1];
+    bool is_plain;
+    if (has_command(argv + optind, *line)) {
+        return false;
+    }
+    if (strcmp(word, "help") == 0 && optind == argc) {
+        show_help();
+    }
+    if (strcmp(word, "list") != 0) {
+        return false;
+    }
+    if (next_word(settings, argc, argv, line, &is_plain) != NULL || *line != NULL) {
+        usage("list takes only options; to use it as a key, put the options before it");
+    }
+    settings->action = ACTION_STATUS;
+    return true;
+}
+
+/* What follows the key: a command, or -c and a line for the shell. */
+static void read_command(struct settings *settings, char **rest, char *line)
+{
+    static char *shell[] = {NULL, "-c", NULL, NULL};
+    if (line == NULL && *rest != NULL &&
+        (strcmp(*rest, "-c") == 0 || strcmp(*rest, "--command") == 0)) {
+        line = rest[1];
+        if (line == NULL) {
+            usage("-c needs a value");
+        }
+        rest += 2;
+    }
+    if (line != NULL) {
+        if (*rest != NULL) {
+            usage("-c takes one argument, the whole line in quotes");
+        }
+        shell[0] = getenv("SHELL");
+        if (shell[0] == NULL || shell[0][0] == '\0') {
+            shell[0] = "/bin/sh";
+        }
+        shell[2] = line;
+        settings->command = shell;
+        return;
+    }
+    if (*rest != NULL && strcmp(*rest, "--") == 0) {
+        rest++;
+    } else if (*rest != NULL && **rest == '-') {
+        usage("put options before the key, and put -- before a command that begins with -");
+    }
+    if (*rest == NULL && is_number(settings->key)) {
+        refuse_descriptor();
+    }
+    if (*rest == NULL) {
+        usage("the command to run is missing");
+    }
+    settings->command = rest;
+}
+
+static void check_holders(const struct settings *settings)
+{
+    bool is_about_all = settings->action == ACTION_STATUS || settings->action == ACTION_BREAK;
+    if (settings->no_scripts && (is_about_all || wants_sharing(settings))) {
+        usage("status, break and several holders need scripts, so --no-scripts is not possible");
+    }
+    if (settings->seats > 0 && settings->mode != MODE_NOT_GIVEN) {
+        usage("--holders cannot be combined with -s or -x");
+    }
+    if ((settings->seats > 0 || settings->mode == MODE_SHARED) && is_about_all) {
+        usage("status and break apply to all holders, so they take neither -s nor --holders");
+    }
+}
+
+static void check_status(const struct settings *settings)
+{
+    if (settings->action != ACTION_STATUS &&
+        (settings->match != NULL || settings->watch || settings->prometheus)) {
+        usage("--match, --watch and --prometheus work only with status");
+    }
+    if (settings->action != ACTION_BREAK && settings->force) {
+        usage("--force works only with break");
+    }
+    if (settings->match != NULL && settings->key != NULL) {
+        usage("status takes a key or --match, not both; put a pattern in quotes");
+    }
+    if (settings->match != NULL && settings->match[0] == '\0') {
+        usage("--match needs a pattern, such as 'lock:*'");
+    }
+    if (settings->prometheus && (settings->json || settings->watch)) {
+        usage("--prometheus cannot be combined with --json or --watch");
+    }
+    if (settings->max_locks >= 0 && !settings->prometheus) {
+        usage("--max-locks works only with --prometheus");
+    }
+}
+
+const char *reenter_conflict(const struct settings *settings)
+{
+    if (settings->action != ACTION_RUN) {
+        return "works only with a command";
+    }
+    if (settings->no_scripts) {
+        return "needs scripts to inspect the lock, so --no-scripts is not possible";
+    }
+    if (settings->keep_ms > 0 || settings->max_hold_ms > 0) {
+        return "cannot be combined with --keep or --max-hold, because the enclosing dlock decides "
+               "when the lock ends";
+    }
+    if (settings->once != NULL) {
+        return "cannot be combined with --once, because only the holder can record a job";
+    }
+    return NULL;
+}
+
+static void check_job(const struct settings *settings)
+{
+    if (settings->reenter && reenter_conflict(settings) != NULL) {
+        usage("--reenter %s", reenter_conflict(settings));
+    }
+    if (settings->action != ACTION_RUN && (settings->keep_ms > 0 || settings->max_hold_ms > 0)) {
+        usage("%s works only with a command", settings->keep_ms > 0 ? "--keep" : "--max-hold");
+    }
+    if (settings->keep_ms > DLOCK_EXPIRY_MAX_MS) {
+        usage("--keep must be at most 30 days");
+    }
+    if (settings->label != NULL && settings->action != ACTION_RUN &&
+        settings->action != ACTION_HOLD) {
+        usage("--label works only with a command, or with hold");
+    }
+}
+
+/* An empty id is an error: it is usually a variable that is not set. */
+static void check_once(const struct settings *settings)
+{
+    if (settings->once == NULL) {
+        if (settings->remember_ms >= 0) {
+            usage("--remember works only with --once");
+        }
+        return;
+    }
+    if (settings->once[0] == '\0' || strlen(settings->once) > DLOCK_ONCE_ID_MAX) {
+        usage("--once needs an id of 1 to %d bytes", DLOCK_ONCE_ID_MAX);
+    }
+    if (settings->remember_ms > DLOCK_EXPIRY_MAX_MS) {
+        usage("--remember must be at most 30 days");
+    }
+    if (settings->action != ACTION_RUN) {
+        usage("--once works only with a command");
+    }
+    if (settings->keep_ms > 0) {
+        usage("--once cannot be combined with --keep, which would not let another host take over");
+    }
+    if (wants_sharing(settings)) {
+        usage("--once needs an exclusive lock, or two holders could run the job at the same time");
+    }
+    if (settings->no_scripts) {
+        usage("--once needs scripts, so --no-scripts is not possible");
+    }
+}
+
+/* The error does not name the file, because that argument may be the URL itself. */
+static void read_url_file(struct settings *settings)
+{
+    static char url[URL_FILE_MAX + 1];
+    const char *error = url_file_read(settings->url_file, url);
+    if (error != NULL) {
+        usage("the file of --url-file %s", error);
+    }
+    free(settings->url);
+    settings->url = move_secret(url);
+}
+
+/* An empty variable is an error. Falling back to the next one could make this host use a different
+ * server than the other hosts, and so a different lock. */
+static void find_url(struct settings *settings)
+{
+    static const char *const variables[] = {"DLOCK_URL", "REDIS_URL"};
+    if (settings->url_file != NULL) {
+        read_url_file(settings);
+    }
+    settings->is_url_variable = settings->url == NULL;
+    for (size_t i = 0; settings->url == NULL && i < 2; i++) {
+        const char *value = getenv(variables[i]);
+        if (value != NULL && *value == '\0') {
+            usage("$%s is empty", variables[i]);
+        }
+        settings->url = value != NULL ? strdup(value) : NULL;
+    }
+    if (settings->url == NULL) {
+        usage("which server? Name it with -u URL, $DLOCK_URL or $REDIS_URL");
+    }
+}
+
+/* A URL cannot name this file, or its author could have any local file sent to a server. */
+static void find_password_file(struct settings *settings)
+{
+    const char *variable = getenv("DLOCK_PASSWORD_FILE");
+    if (settings->password_file != NULL || variable == NULL) {
+        return;
+    }
+    if (*variable == '\0') {
+        usage("$DLOCK_PASSWORD_FILE is empty");
+    }
+
+    settings->password_file = variable;
+    settings->is_password_file_variable = true;
+}
+
+static void check_key(const char *key)
+{
+    static const char *const schemes[] = {
+        "redis://",         "rediss://",         "valkey://",       "unix://",
+        "redis+cluster://", "rediss+cluster://", "redis-cluster://"};
+    if (key == NULL || *key == '\0') {
+        usage("the key is missing");
+    }
+    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
+        if (strncmp(key, schemes[i], strlen(schemes[i])) == 0) {
+            usage("the key looks like a server URL; pass the URL with -u, and several URLs in "
+                  "quotes");
+        }
+    }
+}
+
+void read_arguments(struct settings *settings, int argc, char **argv)
+{
+    char *line = NULL;
+    bool is_plain;
+    *settings = (struct settings){.wait_ms = DLOCK_FOREVER,
+                                  .lease_ms = LEASE_MS,
+                                  .grace_ms = -1,
+                                  .remember_ms = -1,
+                                  .max_locks = -1,
+                                  .busy_status = STATUS_BUSY,
+                                  .title = argv[0],
+                                  .title_size = strlen(argv[0]) + 1};
+    for (int i = 1; i < argc; i++) {
+        settings->title_size += strlen(argv[i]) + 1;
+    }
+    const char *word = next_word(settings, argc, argv, &line, &is_plain);
+    if (word == NULL && is_number(settings->url)) {
+        refuse_descriptor();
+    }
+    if (word != NULL && !is_plain && read_action(settings, word)) {
+        settings->key = next_word(settings, argc, argv, &line, &is_plain);
+        /* After "--", getopt would go back to the key. */
+        if ((is_plain ? argv[optind] : next_word(settings, argc, argv, &line, &is_plain)) != NULL ||
+            line != NULL) {
+            usage("%s takes no command; to use it as a key, put -- before it", word);
+        }
+    } else if (word == NULL || is_plain || !read_alias(settings, argc, argv, &line)) {
+        settings->key = word;
+        settings->is_two_words = !is_plain && line == NULL && optind == argc - 1;
+    }
+    if ((settings->action != ACTION_DOCTOR && settings->action != ACTION_STATUS) ||
+        settings->key != NULL) {
+        check_key(settings->key);
+    }
+    if (settings->action == ACTION_RUN) {
+        read_command(settings, argv + optind, line);
+    }
+    check_holders(settings);
+    check_status(settings);
+    check_job(settings);
+    check_once(settings);
+    settings->remember_ms = settings->remember_ms >= 0 ? settings->remember_ms : REMEMBER_MS;
+    if (settings->grace_ms < 0) {
+        settings->grace_ms = settings->lease_ms / 4 < GRACE_MS ? settings->lease_ms / 4 : GRACE_MS;
+    } else if (settings->grace_ms > settings->lease_ms / 2) {
+        usage("--grace must be at most half of --lease");
+    }
+    find_url(settings);
+    find_password_file(settings);
+}

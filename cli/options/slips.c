@@ -1,0 +1,61 @@
+/* Refuses a guessed action. `dlock unlock backup` would run the program backup under the key
+ * "unlock", while another host runs it under the key "backup". */
+#include "cli/base/command.h"
+#include "cli/base/login.h"
+
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+/* The action that a user who types this word is looking for. NULL: the word is no such guess. */
+static const char *meant_by(const char *word)
+{
+    static const char *const guesses[][2] = {
+        {"unlock", "break"},         {"release", "break"},
+        {"free", "break"},           {"clear", "break"},
+        {"delete", "break"},         {"del", "break"},
+        {"remove", "break"},         {"rm", "break"},
+        {"kill", "break"},           {"show", "status"},
+        {"list", "status"},          {"ls", "status"},
+        {"info", "status"},          {"inspect", "status"},
+        {"describe", "status"},      {"get", "status"},
+        {"check", "status"},         {"stat", "status"},
+        {"state", "status"},         {"who", "status"},
+        {"watch", "status --watch"}, {"monitor", "status --watch"},
+    };
+    for (size_t i = 0; i < sizeof guesses / sizeof guesses[0]; i++) {
+        if (strcasecmp(word, guesses[i][0]) == 0) {
+            return guesses[i][1];
+        }
+    }
+    return NULL;
+}
+
+/* False after any error, which the acquire then reports or survives in its own way. Another
+ * program's value without an expiry is data, not a lock. */
+static bool is_held(const struct settings *settings, const char *key)
+{
+    dlock_config config = {.tls_insecure = settings->insecure};
+    dlock_factory *factory = login_open(settings->url, config, NULL);
+    dlock_info info;
+    if (factory == NULL) {
+        return false;
+    }
+    bool held = dlock_inspect(factory, key, 0, &info, NULL);
+    dlock_close(factory);
+    return held && (!info.foreign || info.remaining_ms >= 0);
+}
+
+void refuse_slip(const struct settings *settings)
+{
+    const char *meant = settings->is_two_words ? meant_by(settings->key) : NULL;
+    if (meant == NULL || !isatty(STDIN_FILENO) || !is_held(settings, settings->command[0])) {
+        return;
+    }
+    const char *word = settings->command[0];
+    complain("%s is not an action, and %s is a lock that is held; did you mean: dlock %s %s",
+             settings->key, word, meant, word);
+    complain("to run the program %s under a lock named %s, write: dlock -- %s %s", word,
+             settings->key, settings->key, word);
+    exit(STATUS_USAGE);
+}
