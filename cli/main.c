@@ -5,6 +5,13 @@
  */
 #include "cli/base/command.h"
 #include "cli/base/login.h"
+#include "cli/doctor/examine.h"
+#include "cli/holder/break.h"
+#include "cli/holder/hold.h"
+#include "cli/job/run.h"
+#include "cli/options/arguments.h"
+#include "cli/options/slips.h"
+#include "cli/status/overview.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,29 +1,5 @@
-/* What the files of the dlock command share. Each file has one job:
- *   main         picks the action               arguments  reads arguments and environment
- *   holder       acquires, renews, releases     run        runs the command under the lock
- *   guard        ends the command in time       relay      passes TERM on once
- *   descendants  finds the command's processes  terminal   sets the foreground group
- *   signals      blocks and reads signals       tools      break, hold
- *   doctor       checks the servers             server     reads INFO, settings and clocks
- *   processes    lists all processes            system     what differs between systems
- *   library      compiles dlock.h               status     shows one lock
- *   command      messages and exit statuses     clock      reads the time
- *   words        shows a server's own errors    overview   picks the form of status
- *   snapshot     copies the library's listing   describe   words and JSON for a lock
- *   table        prints locks as a table        metrics    prints them for Prometheus
- *   watch        repeats status                 changes    prints what has changed
- *   screen       draws on a terminal            text       escapes keys, formats times
- *   listener     hears the command's terminal   takeover   releases if dlock is killed
- *   waiting      says why nothing happens       look       reads a busy lock's holder
- *   line         draws one line of progress     label      describes this holder
- *   url_file     reads the file of --url-file   url_text   finds the URL in that file
- *   help         has the text of --help         launch     sets variables, and executes
- *   outer        finds an enclosing dlock       outer_text parses $DLOCK_OUTER
- *   reenter      runs under that dlock's lock
- *   once         begins and records a job       once_record  reads the records of jobs
- *   slips        refuses a guessed action       proc_text  parses the files of /proc
- *   login        follows logins that change     password_text  parses --password-file
- *   text_file    reads a secret file            reread     reads it again, without blocking */
+/* What all files of the dlock command share: settings, exit statuses, messages and the clock.
+ * docs/internals.md shows the layers. */
 #ifndef COMMAND_H
 #define COMMAND_H
 
@@ -132,25 +108,5 @@ void set_private(const int ends[2], int flags);
 
 /* In a child process: replaces the arguments, which ps shows, with "NAME of PARENT". */
 void set_title(const struct settings *settings, const char *name);
-
-/* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
-void read_arguments(struct settings *settings, int argc, char **argv);
-
-/* Why these settings do not allow --reenter, or NULL. */
-const char *reenter_conflict(const struct settings *settings);
-
-/* Prints the help, and exits. */
-void show_help(void) __attribute__((noreturn));
-
-/* Exits if a user at a terminal has mistaken a key for an action, as in `dlock unlock backup`. */
-void refuse_slip(const struct settings *settings);
-
-/* Each of these performs one action and returns the exit status. */
-int run_command(const struct settings *settings);
-int hold_lock(const struct settings *settings);
-int show_status(const struct settings *settings);
-int watch_status(const struct settings *settings);
-int break_lock(const struct settings *settings);
-int examine_server(const struct settings *settings);
 
 #endif /* COMMAND_H */

@@ -1,5 +1,6 @@
 #include "cli/base/words.h"
 #include "cli/doctor/doctor.h"
+#include "cli/doctor/examine.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,7 @@
 /* Runs the user's command as if dlock were not there. The command has its own process group, gets
  * the terminal when it needs it, receives dlock's signals, and stops together with dlock. */
+#include "cli/job/run.h"
+
 #include "cli/base/text.h"
 #include "cli/holder/holder.h"
 #include "cli/holder/launch.h"

@@ -1,7 +1,8 @@
 /* Reads the arguments and the environment. */
-#include "cli/base/command.h"
+#include "cli/options/arguments.h"
 
 #include "cli/base/url_file.h"
+#include "cli/options/help.h"
 
 #include <ctype.h>
 #include <getopt.h>

@@ -1,4 +1,6 @@
 /* The text of --help. */
+#include "cli/options/help.h"
+
 #include "cli/base/command.h"
 
 #include <stdio.h>

@@ -1,6 +1,7 @@
 /* Refuses a guessed action. `dlock unlock backup` would run the program backup under the key
  * "unlock", while another host runs it under the key "backup". */
-#include "cli/base/command.h"
+#include "cli/options/slips.h"
+
 #include "cli/base/login.h"
 
 #include <stdlib.h>

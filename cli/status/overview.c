@@ -1,4 +1,6 @@
 /* The action status: picks its form, and prints the forms that can cover many locks. */
+#include "cli/status/overview.h"
+
 #include "cli/base/login.h"
 #include "cli/base/words.h"
 #include "cli/locks/describe.h"
@@ -6,6 +8,7 @@
 #include "cli/status/screen.h"
 #include "cli/status/status.h"
 #include "cli/status/table.h"
+#include "cli/status/watch.h"
 
 enum { METRICS_LOCKS_MAX = 500 };
 

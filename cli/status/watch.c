@@ -1,4 +1,6 @@
 /* status --watch: reads the locks again and again, until a signal ends dlock. */
+#include "cli/status/watch.h"
+
 #include "cli/base/login.h"
 #include "cli/base/text.h"
 #include "cli/base/words.h"

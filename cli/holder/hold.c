@@ -1,6 +1,5 @@
-/* The actions break and hold. */
-#include "cli/base/login.h"
-#include "cli/base/words.h"
+#include "cli/holder/hold.h"
+
 #include "cli/holder/holder.h"
 
 #include <errno.h>
@@ -8,20 +7,6 @@
 #include <stdio.h>
 #include <sys/select.h>
 #include <unistd.h>
-
-int break_lock(const struct settings *settings)
-{
-    dlock_factory *factory = open_factory(settings);
-    dlock_error error;
-    bool broken =
-        (settings->force ? dlock_break_force : dlock_break)(factory, settings->key, 0, &error);
-    if (!broken) {
-        complain("%s", error.code == DLOCK_OK ? "the lock is not held" : error.text);
-        words_tell(settings, factory);
-    }
-    dlock_close(factory);
-    return !broken && error.code == DLOCK_OK ? STATUS_FREE : status_of(settings, error.code);
-}
 
 /* Discards what standard input has ready, without waiting. True: the input has ended. */
 static bool input_ended(bool *had_input)

@@ -1,0 +1,13 @@
+/* Turns the arguments and the environment into settings. */
+#ifndef ARGUMENTS_H
+#define ARGUMENTS_H
+
+#include "cli/base/command.h"
+
+/* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
+void read_arguments(struct settings *settings, int argc, char **argv);
+
+/* Why these settings do not allow --reenter, or NULL. */
+const char *reenter_conflict(const struct settings *settings);
+
+#endif /* ARGUMENTS_H */

@@ -1,0 +1,10 @@
+/* Refuses a guessed action. */
+#ifndef SLIPS_H
+#define SLIPS_H
+
+#include "cli/base/command.h"
+
+/* Exits if a user at a terminal has mistaken a key for an action, as in `dlock unlock backup`. */
+void refuse_slip(const struct settings *settings);
+
+#endif /* SLIPS_H */
