@@ -109,7 +109,9 @@ static int world_gethostname(char *name, size_t size)
 #include "cli/locks/describe.c"
 #include "cli/locks/once_record.c"
 #include "cli/options/arguments.c"
+#include "cli/options/combinations.c"
 #include "cli/options/help.c"
+#include "cli/options/usage.c"
 #include "cli/status/metrics.c"
 #include "cli/system/proc_text.c"
 /* NOLINTEND(bugprone-suspicious-include) */

@@ -2,7 +2,7 @@
 #include "cli/holder/reenter.h"
 
 #include "cli/holder/launch.h"
-#include "cli/options/arguments.h"
+#include "cli/options/combinations.h"
 #include "cli/system/signals.h"
 
 #include <inttypes.h>

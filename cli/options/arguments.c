@@ -2,11 +2,12 @@
 #include "cli/options/arguments.h"
 
 #include "cli/base/url_file.h"
+#include "cli/options/combinations.h"
 #include "cli/options/help.h"
+#include "cli/options/usage.h"
 
 #include <ctype.h>
 #include <getopt.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,20 +93,6 @@ static const struct option names[] = {
 };
 
 static const char digits[] = "0123456789";
-
-static void usage(const char *format, ...) __attribute__((format(printf, 1, 2), noreturn));
-
-static void usage(const char *format, ...)
-{
-    char text[512];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-
-    complain("%s; see dlock --help", text);
-    exit(STATUS_USAGE);
-}
 
 static bool is_number(const char *word)
 {
@@ -532,125 +519,6 @@ static void read_command(struct settings *settings, char **rest, char *line)
         usage("the command to run is missing");
     }
     settings->command = rest;
-}
-
-static void check_holders(const struct settings *settings)
-{
-    bool is_about_all = settings->action == ACTION_STATUS || settings->action == ACTION_BREAK;
-    if (settings->no_scripts && (is_about_all || wants_sharing(settings))) {
-        usage("status, break and several holders need scripts, so --no-scripts is not possible");
-    }
-    if (settings->seats > 0 && settings->mode != MODE_NOT_GIVEN) {
-        usage("--holders cannot be combined with -s or -x");
-    }
-    if ((settings->seats > 0 || settings->mode == MODE_SHARED) && is_about_all) {
-        usage("status and break apply to all holders, so they take neither -s nor --holders");
-    }
-}
-
-static void check_status(const struct settings *settings)
-{
-    bool has_status_option = settings->match != NULL || settings->watch || settings->prometheus;
-    if (settings->action != ACTION_STATUS && has_status_option) {
-        usage("--match, --watch and --prometheus work only with status");
-    }
-    if (settings->action != ACTION_BREAK && settings->force) {
-        usage("--force works only with break");
-    }
-
-    if (settings->match != NULL && settings->key != NULL) {
-        usage("status takes a key or --match, not both; put a pattern in quotes");
-    }
-    if (settings->match != NULL && settings->match[0] == '\0') {
-        usage("--match needs a pattern, such as 'lock:*'");
-    }
-
-    if (settings->prometheus && (settings->json || settings->watch)) {
-        usage("--prometheus cannot be combined with --json or --watch");
-    }
-    if (settings->max_locks >= 0 && !settings->prometheus) {
-        usage("--max-locks works only with --prometheus");
-    }
-}
-
-const char *reenter_conflict(const struct settings *settings)
-{
-    if (settings->action != ACTION_RUN) {
-        return "works only with a command";
-    }
-    if (settings->no_scripts) {
-        return "needs scripts to inspect the lock, so --no-scripts is not possible";
-    }
-    if (settings->keep_ms > 0 || settings->max_hold_ms > 0) {
-        return "cannot be combined with --keep or --max-hold, because the enclosing dlock decides "
-               "when the lock ends";
-    }
-    if (settings->once != NULL) {
-        return "cannot be combined with --once, because only the holder can record a job";
-    }
-    return NULL;
-}
-
-static void check_job(const struct settings *settings)
-{
-    if (settings->reenter && reenter_conflict(settings) != NULL) {
-        usage("--reenter %s", reenter_conflict(settings));
-    }
-
-    if (settings->action != ACTION_RUN && (settings->keep_ms > 0 || settings->max_hold_ms > 0)) {
-        usage("%s works only with a command", settings->keep_ms > 0 ? "--keep" : "--max-hold");
-    }
-    if (settings->keep_ms > DLOCK_EXPIRY_MAX_MS) {
-        usage("--keep must be at most 30 days");
-    }
-
-    bool acquires = settings->action == ACTION_RUN || settings->action == ACTION_HOLD;
-    if (settings->label != NULL && !acquires) {
-        usage("--label works only with a command, or with hold");
-    }
-}
-
-/* An empty id is an error: it is usually a variable that is not set. */
-static void check_once(const struct settings *settings)
-{
-    if (settings->once == NULL) {
-        if (settings->remember_ms >= 0) {
-            usage("--remember works only with --once");
-        }
-        return;
-    }
-
-    if (settings->once[0] == '\0' || strlen(settings->once) > DLOCK_ONCE_ID_MAX) {
-        usage("--once needs an id of 1 to %d bytes", DLOCK_ONCE_ID_MAX);
-    }
-    if (settings->remember_ms > DLOCK_EXPIRY_MAX_MS) {
-        usage("--remember must be at most 30 days");
-    }
-
-    if (settings->action != ACTION_RUN) {
-        usage("--once works only with a command");
-    }
-    if (settings->keep_ms > 0) {
-        usage("--once cannot be combined with --keep, which would not let another host take over");
-    }
-    if (wants_sharing(settings)) {
-        usage("--once needs an exclusive lock, or two holders could run the job at the same time");
-    }
-    if (settings->no_scripts) {
-        usage("--once needs scripts, so --no-scripts is not possible");
-    }
-}
-
-static void check_combinations(const struct settings *settings)
-{
-    check_holders(settings);
-    check_status(settings);
-    check_job(settings);
-    check_once(settings);
-
-    if (settings->grace_ms > settings->lease_ms / 2) {
-        usage("--grace must be at most half of --lease");
-    }
 }
 
 /* The error does not name the file, because that argument may be the URL itself. */

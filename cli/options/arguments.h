@@ -7,7 +7,4 @@
 /* Reads the arguments and the environment. Exits after a usage error, --help or --version. */
 void read_arguments(struct settings *settings, int argc, char **argv);
 
-/* Why these settings do not allow --reenter, or NULL. */
-const char *reenter_conflict(const struct settings *settings);
-
 #endif /* ARGUMENTS_H */
