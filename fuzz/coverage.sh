@@ -52,7 +52,8 @@ function count(source,    file, line, text, part) {
 }
 /^SF:/ {
     source = $0
-    sub(/.*\//, $0 ~ /\/cli\/[^\/]*$/ ? "cli/" : "", source)
+    if (match(source, /\/cli\/[^\/]*\/[^\/]*\.c$/)) source = substr(source, RSTART + 1)
+    else sub(/.*\//, "", source)
     if (source == "dlock.h" || source ~ /^cli\//) sources[source] = 1
 }
 /^DA:/ {

@@ -1,15 +1,26 @@
 #!/bin/sh
 # Each file of src/ uses only those before it. The generator sees to that for includes, and C for
-# functions, as long as none is declared ahead; this sees to the rest.
+# functions, as long as none is declared ahead; this sees to the rest, and to the includes of
+# cli/. tests/cli/test_command_layers.sh checks the calls in cli/.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
+. tests/support/layers.sh
 
 # none WHAT LINES: there are no such lines.
 none() {
     [ -z "$2" ]
     verdict $? "$1" "$2"
 }
+
+# includes ROOT: prints "FILE INCLUDED_FILE" for each include that names a folder.
+includes() (
+    cd "$1" && grep '^#include ".*/.*"' -- */*.[ch] | sed "s|:#include \"| |; s| $1/| |; s|\".*||"
+)
+
+for root in src cli; do
+    none "no file of $root/ includes a higher layer" "$(includes $root | against_layers $root)"
+done
 
 sed -n '/ IMPLEMENTATION \*\//,/supported configuration \*\//p' dlock.h >"$work/code"
 none 'every file of src/ is in dlock.h' "$(

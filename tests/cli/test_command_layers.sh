@@ -4,20 +4,23 @@
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
+. tests/support/layers.sh
 
 # compiles FLAG: library.c is left out, because it is slow to compile and calls only dlock.h.
 compiles() {
-    for source in cli/*.c; do
+    for source in cli/*.c cli/*/*.c; do
         [ "$source" != cli/base/library.c ] || continue
+        object=$work/${source#cli/}.o
+        mkdir -p "${object%/*}"
         # shellcheck disable=SC2086 # flags are words
-        ${CC:-cc} -std=gnu11 -I. ${HIREDIS_CFLAGS:-} "$1" -c -o "$work/${source#cli/}.o" \
+        ${CC:-cc} -std=gnu11 -I. ${HIREDIS_CFLAGS:-} "$1" -c -o "$object" \
             "$source" >"$out" 2>&1 || return 1
     done
 }
 
 # Prints "CALLER CALLEE" for each name that one object takes from another.
 calls() {
-    (cd "$work" && nm -A -P -g -- *.o) | awk '
+    (cd "$work" && nm -A -P -g -- *.o */*.o) | sed 's/\.o:/ /' | awk '
         $3 == "U" { user[NR] = $1; name[NR] = $2; next }
         { home[$2] = $1 }
         END { for (i in user) if (name[i] in home) print user[i], home[name[i]] }'
@@ -28,9 +31,15 @@ has_no_cycle() {
     [ -s "$work/calls" ] && tsort "$work/calls" >/dev/null 2>"$out"
 }
 
+keeps_layers() {
+    calls | against_layers cli >"$out"
+    [ ! -s "$out" ]
+}
+
 for flag in -UPORTABLE_ONLY -DPORTABLE_ONLY; do
     check "$flag: each file compiles" compiles "$flag"
     check "$flag: no files call each other in a cycle" has_no_cycle
+    check "$flag: no file calls a higher layer" keeps_layers
 done
 
 echo "$passed passed, $failed failed"

@@ -67,8 +67,8 @@ place() {
 read_checks() (
     cd "$1" || exit 1
     # shellcheck disable=SC2046 # the names have no blanks
-    LC_ALL=C awk -v mode="$2" -v only="$3" -f tools/mutants.awk $(find src -name '*.h') cli/*/*.c \
-        fuzz/checks.txt
+    LC_ALL=C awk -v mode="$2" -v only="$3" -f tools/mutants.awk $(find src -name '*.h') \
+        cli/*.c cli/*/*.c fuzz/checks.txt
 )
 
 compile() {
