@@ -54,9 +54,13 @@ void holder_tell_lost(struct holder *holder, const char *why)
 void holder_tell_unrenewed(struct holder *holder)
 {
     dlock_error error = library_renewal_error(&holder->lock);
-    holder_tell_lost(holder, error.code != DLOCK_OK       ? error.text
-                             : holder->trouble[0] != '\0' ? holder->trouble
-                                                          : "The lock was not renewed in time.");
+    if (error.code != DLOCK_OK) {
+        holder_tell_lost(holder, error.text);
+    } else if (holder->trouble[0] != '\0') {
+        holder_tell_lost(holder, holder->trouble);
+    } else {
+        holder_tell_lost(holder, "The lock was not renewed in time.");
+    }
 }
 
 static void on_lost(dlock_lock *lock, void *user)
@@ -119,22 +123,34 @@ static const dlock_error *attempt(struct holder *holder, int64_t until, struct s
     if (may_reenter(holder) && !waiting_find_outer(&holder->waiting, until, signal)) {
         return NULL;
     }
-    if (!may_reenter(holder)) {
-        return acquire(holder, 0, until, signal) ? dlock_why(&holder->lock) : NULL;
+
+    if (may_reenter(holder)) {   /* the look may have ruled that out */
+        return look_why(&holder->waiting.look);
     }
-    return look_why(&holder->waiting.look);
+
+    if (!acquire(holder, 0, until, signal)) {
+        return NULL;
+    }
+    return dlock_why(&holder->lock);
 }
 
 /* For -v. Prints nothing if the server does not tell, or if the lock has become free. */
 static void tell_holders(const struct holder *holder)
 {
     const struct look *look = &holder->waiting.look;
-    if (look->info.held) {
-        const dlock_listing lock = {.info = look->info, .holders = &look->first, .holder_count = 1};
-        struct holders_text holders = describe_holders(&lock);
-        int64_t held_ms = look_held_ms(look);
-        complain("%s is held by %s%s%s%s", holder->settings->key, holders.first, holders.note,
-                 held_ms >= 0 ? ", for " : "", held_ms >= 0 ? text_duration(held_ms).text : "");
+    if (!look->info.held) {
+        return;
+    }
+
+    const dlock_listing lock = {.info = look->info, .holders = &look->first, .holder_count = 1};
+    struct holders_text holders = describe_holders(&lock);
+    int64_t held_ms = look_held_ms(look);
+
+    if (held_ms >= 0) {
+        complain("%s is held by %s%s, for %s", holder->settings->key, holders.first, holders.note,
+                 text_duration(held_ms).text);
+    } else {
+        complain("%s is held by %s%s", holder->settings->key, holders.first, holders.note);
     }
 }
 
@@ -145,12 +161,14 @@ static bool tell_waiting(struct holder *holder, const dlock_error *error, int64_
     const struct settings *settings = holder->settings;
     complain("waiting for %s: %s", settings->key, error->text);
     words_tell(settings, holder->factory);
+
     if (error->code == DLOCK_BUSY) {
         if (!waiting_find_holder(&holder->waiting, until, signal)) {
             return false;
         }
         tell_holders(holder);
     }
+
     if (settings->wait_ms == DLOCK_FOREVER) {
         complain("there is no time limit; -w TIME sets one, and -n does not wait");
     }
@@ -181,7 +199,8 @@ static int64_t patience_ms(const struct holder *holder, const dlock_error *error
         return 0;
     }
     if (settings->wait_ms > 0) {
-        return settings->keep_ms > 0 || may_reenter(holder) ? settings->wait_ms : 0;
+        bool waits_here = settings->keep_ms > 0 || may_reenter(holder);
+        return waits_here ? settings->wait_ms : 0;
     }
 
     bool may_wait = settings->wait_ms == DLOCK_FOREVER;
@@ -206,6 +225,7 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
     *error = (dlock_error){.code = DLOCK_UNREACHABLE,
                            .node = -1,
                            .text = "The server did not reply in time: -w has passed."};
+
     for (int64_t until = NEVER; until == NEVER || clock_ms() < until;) {
         const dlock_error *why = attempt(holder, until != NEVER ? until : first_ends, signal);
         if (why == NULL) {
@@ -217,16 +237,19 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
             }
             return true;
         }
+
         *error = *why;
         if (settings->wait_ms != 0 && is_late(holder, error)) {
             library_allow_late_replies(holder->factory,
                                        earlier(LATE_REPLY_MS, settings->lease_ms / 4));
         }
+
         int64_t limit_ms = patience_ms(holder, error);
         if (limit_ms > 0 && until == NEVER && settings->verbose) {
             complain("waiting up to %s for the server: %s", text_duration(limit_ms).text,
                      error->text);
         }
+
         until = began + limit_ms;
         if (!waiting_pause(&holder->waiting, earlier(until, clock_ms() + RETRY_MS), signal)) {
             return false;
@@ -245,6 +268,7 @@ static bool outlast_refusals(struct holder *holder, int64_t until, struct signal
         if (!waiting_pause(&holder->waiting, earlier(until, clock_ms() + LOGIN_RETRY_MS), signal)) {
             return false;
         }
+
         int64_t left_ms = until - clock_ms();
         if (left_ms <= 0) {
             return true;
@@ -254,6 +278,7 @@ static bool outlast_refusals(struct holder *holder, int64_t until, struct signal
         if (!acquire(holder, until == NEVER ? DLOCK_FOREVER : left_ms, NEVER, signal)) {
             return false;
         }
+
         bool was_too_short = why->code == DLOCK_UNREACHABLE && why->node < 0 &&
                              left_ms < DLOCK_DEFAULT_COMMAND_TIMEOUT_MS;
         if (!was_too_short) {
@@ -319,6 +344,7 @@ static void tell_gave_up(const struct holder *holder)
 {
     const struct settings *settings = holder->settings;
     tell_holders(holder);
+
     if (settings->keep_ms > 0) {
         complain("--keep does not wait for the lock");
     } else if (settings->wait_ms == 0) {
@@ -344,9 +370,11 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
     if (settings->verbose && is_held) {
         tell_gave_up(holder);
     }
+
+    bool may_drop_scripts = !settings->no_scripts && !wants_sharing(settings) &&
+                            settings->once == NULL && !settings->reenter;
     if ((library_lacks_scripts(error, holder->cause) || library_lacks_time(holder->cause)) &&
-        !settings->no_scripts && !wants_sharing(settings) && settings->once == NULL &&
-        !settings->reenter) {
+        may_drop_scripts) {
         complain("if you need neither a fence nor a queue, try --no-scripts");
     }
 }
@@ -364,15 +392,18 @@ static bool prepare_factory(struct holder *holder, int *status)
         *status = status_of(settings, error.code);
         return false;
     }
+
     if (settings->once != NULL && library_setup(holder->factory).quorum > 0) {
         complain("--once does not work with a quorum: its servers could disagree on what is done");
         dlock_close(holder->factory);
         *status = STATUS_USAGE;
         return false;
     }
+
     library_rename(holder->factory, job_name(settings));   /* readers and waiters have no label */
     library_omit_advice(holder->factory);
     tell_ignored(settings, holder->factory);
+
     if (dlock_fd(holder->factory) < 0 || !signals_open()) {
         complain("cannot wait for events: %s", strerror(errno));
         dlock_close(holder->factory);
@@ -450,23 +481,27 @@ static bool pause_to_retry(struct holder *holder, const char *verb, struct signa
 static bool keep(struct holder *holder, int64_t until)
 {
     int64_t lease_ends = holder_valid_until(holder);
-    int64_t gives_up_at = lease_ends < until ? lease_ends : until;
+    int64_t gives_up_at = earlier(lease_ends, until);
+
     if (!holder->settings->no_scripts) {
         char label[LABEL_MAX + 1];
         write_label(label, holder->settings, FINISHED_SUFFIX);
         library_relabel(&holder->lock, label);
     }
+
     for (;;) {
         struct signal signal;
         int64_t left_ms = until - clock_ms();
         if (dlock_release_after(&holder->lock, left_ms > 0 ? left_ms : 1)) {
             return true;
         }
+
         const dlock_error *why = dlock_why(&holder->lock);
         bool is_denied = why->code == DLOCK_REFUSED && !login_may_be_late(holder->factory, why);
         if (why->code == DLOCK_LOST || is_denied || clock_ms() + RETRY_MS >= gives_up_at) {
             return false;
         }
+
         if (!pause_to_retry(holder, "keep", &signal)) {
             holder->ended_by = signal;
             return false;
@@ -484,7 +519,10 @@ static int64_t release_limit(const struct holder *holder, int64_t began)
     if (login_may_be_late(holder->factory, why)) {
         return NEVER;
     }
-    return why->code == DLOCK_UNREACHABLE ? began + MAINTENANCE_MS - CLOSE_MS : 0;
+    if (why->code == DLOCK_UNREACHABLE) {
+        return began + MAINTENANCE_MS - CLOSE_MS;
+    }
+    return 0;
 }
 
 /* Without retries, a finished job would keep its lock for the whole lease. A signal ends them, but
@@ -493,6 +531,7 @@ static bool release(struct holder *holder)
 {
     int64_t lease_ends = holder_valid_until(holder);
     int64_t began = clock_ms();
+
     for (int64_t tried_at = began; !dlock_release(&holder->lock); tried_at = clock_ms()) {
         struct signal signal;
         int64_t next_ends = clock_ms() + RETRY_MS + (clock_ms() - tried_at);

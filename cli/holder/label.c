@@ -12,6 +12,7 @@ const char *job_name(const struct settings *settings)
     if (settings->label != NULL) {
         return settings->label;
     }
+
     const char *command = settings->command != NULL ? settings->command[0] : "dlock hold";
     const char *slash = strrchr(command, '/');
     return slash != NULL ? slash + 1 : command;
@@ -25,19 +26,24 @@ void write_label(char label[LABEL_MAX + 1], const struct settings *settings, con
     enum { HOST_LEAST = 32 };
     static const char dots[] = "...";
     int room = LABEL_MAX - (int)strlen(suffix);
+
     char host[257] = "";
     char rest[LABEL_MAX + 2];
     gethostname(host, sizeof host - 1);
     snprintf(rest, sizeof rest, ":%ld %s", (long)getpid(), job_name(settings));
+
     int host_room = room - (int)strlen(rest);
     if ((int)strlen(host) > host_room && settings->label != NULL) {
         host[strcspn(host, ".")] = '\0';
     }
     library_shorten_host(host, host_room > HOST_LEAST ? (size_t)host_room : HOST_LEAST);
-    if (snprintf(label, (size_t)room + 1, "%s%s", host, rest) > room && settings->label != NULL) {
+
+    bool is_cut = snprintf(label, (size_t)room + 1, "%s%s", host, rest) > room;
+    if (is_cut && settings->label != NULL) {
         memcpy(label + room - strlen(dots), dots, sizeof dots);
     }
     memcpy(label + strlen(label), suffix, strlen(suffix) + 1);
+
     for (char *c = label; *c != '\0'; c++) {
         if (*c < ' ' || *c > '~') {
             *c = '?';

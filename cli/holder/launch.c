@@ -15,7 +15,10 @@
  * dlock. */
 static bool set_text(const char *variable, const char *text)
 {
-    return (text != NULL ? setenv(variable, text, 1) : unsetenv(variable)) == 0;
+    if (text == NULL) {
+        return unsetenv(variable) == 0;
+    }
+    return setenv(variable, text, 1) == 0;
 }
 
 /* A number below `least` counts as NULL. */
@@ -42,8 +45,10 @@ void launch(const struct settings *settings)
 {
     char **words = settings->command;
     execvp(words[0], words);
+
     bool is_missing = errno == ENOENT;
+    bool is_shell_line = is_missing && strchr(words[0], ' ') != NULL;
     complain("%s: %s%s", words[0], strerror(errno),
-             is_missing && strchr(words[0], ' ') != NULL ? "; use -c to run a shell line" : "");
+             is_shell_line ? "; use -c to run a shell line" : "");
     _exit(is_missing ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN);
 }

@@ -26,6 +26,7 @@ void look_start(struct look *look, bool wants_holder)
     if (look->step != LOOK_IDLE || look->is_refused) {
         return;
     }
+
     if (look->settings->no_scripts) {
         look->server = 0;
         look->without_expiry = 0;
@@ -40,9 +41,13 @@ void look_start(struct look *look, bool wants_holder)
 static void note_expiry(struct look *look, bool has_reply)
 {
     int quorum = library_setup(look->factory).quorum;
-    look->without_expiry += has_reply && strcmp(reply_text, "-1") == 0;
+    if (has_reply && strcmp(reply_text, "-1") == 0) {
+        look->without_expiry++;
+    }
     look->never_expires = look->without_expiry > 0 && 2 * look->without_expiry >= quorum;
-    if (++look->server < quorum && !look->never_expires) {
+
+    look->server++;
+    if (look->server < quorum && !look->never_expires) {
         ask(look, LOOK_EXPIRY, QUESTION_EXPIRY);
     } else if (look->seeks_outer) {
         look->server = 0;
@@ -57,13 +62,19 @@ static void note_only_holder(struct look *look, const char *value, bool finished
         memcpy(holder.owner, value, strlen(value));
         outer_consider(&look->outer, &holder);
     }
+
     look->seeks_outer = false;
 }
 
 static void note_value(struct look *look, bool has_reply)
 {
     note_only_holder(look, has_reply ? reply_text : "", false);
-    if (!look->outer.is_found && ++look->server < library_setup(look->factory).quorum) {
+    if (look->outer.is_found) {
+        return;
+    }
+
+    look->server++;
+    if (look->server < library_setup(look->factory).quorum) {
         ask(look, LOOK_VALUE, QUESTION_VALUE);
     }
 }
@@ -77,20 +88,30 @@ static void note_sharers(struct look *look)
     look->seeks_outer = false;
 }
 
+static bool has_same_holder(const dlock_info *one, const dlock_info *other)
+{
+    return one->fence == other->fence && one->holders == other->holders &&
+           strcmp(one->owner, other->owner) == 0 && strcmp(one->label, other->label) == 0;
+}
+
 static void note_lock(struct look *look)
 {
     const dlock_info *now = &look->reply;
-    if (now->fence != look->info.fence || now->holders != look->info.holders ||
-        strcmp(now->owner, look->info.owner) != 0 || strcmp(now->label, look->info.label) != 0) {
+    if (!has_same_holder(now, &look->info)) {
         memset(&look->first, 0, sizeof look->first);
         memcpy(look->first.label, now->label, sizeof now->label);
         look->first.finished = now->finished;
-        memcpy(look->first.owner, now->owner, now->foreign ? 0 : sizeof look->first.owner - 1);
+        if (!now->foreign) {
+            memcpy(look->first.owner, now->owner, sizeof look->first.owner - 1);
+        }
+
         look->has_read_clients = now->owner[0] != '\0' && look->offset_ms != 0;
         look->has_read_names = false;
     }
+
     look->info = *now;
     look->never_expires = now->held && now->remaining_ms < 0;
+
     bool is_shared = now->held && !now->foreign && now->owner[0] == '\0';
     if (look->seeks_outer && !is_shared) {
         note_only_holder(look, now->owner, now->finished);
@@ -101,8 +122,21 @@ static void note_clients(struct look *look)
 {
     struct clients clients = library_read_clients(reply_text, &look->first);
     look->offset_ms = clients.now_us > 0 ? clients.now_us / 1000 - clock_ms() : 0;
-    look->names_due_at = clients.has_names ? look->names_due_at : NEVER;
+    if (!clients.has_names) {
+        look->names_due_at = NEVER;
+    }
     look->has_read_clients = true;
+}
+
+static void note_holders(struct look *look, enum look_step step)
+{
+    if (step == LOOK_LOCK) {
+        note_lock(look);
+    } else if (step == LOOK_SHARERS) {
+        note_sharers(look);
+    } else {
+        note_clients(look);
+    }
 }
 
 static void ask_about_holder(struct look *look)
@@ -114,10 +148,11 @@ static void ask_about_holder(struct look *look)
     if (!look->wants_holder || !look->info.held || look->info.foreign) {
         return;
     }
+
+    bool lacks_name = look->first.label[0] == '\0' && !look->has_read_names;
     if (!look->has_read_clients) {
         ask(look, LOOK_CLIENTS, QUESTION_CLIENTS);
-    } else if (look->first.label[0] == '\0' && !look->has_read_names &&
-               clock_ms() >= look->names_due_at) {
+    } else if (lacks_name && clock_ms() >= look->names_due_at) {
         look->has_read_names = true;
         look->names_due_at = clock_ms() + NAMES_PAUSE_MS;
         ask(look, LOOK_NAMES, QUESTION_NAMES);
@@ -140,11 +175,13 @@ bool look_continue(struct look *look)
     if (step == LOOK_IDLE || dlock_is_pending(&look->request)) {
         return step != LOOK_IDLE;
     }
+
     int code = dlock_why(&look->request)->code;
     look->step = LOOK_IDLE;
     if (code != DLOCK_OK) {
         (void)words_take(look->factory);   /* they explain no later failure */
     }
+
     if (step == LOOK_EXPIRY) {
         look->is_refused = code == DLOCK_REFUSED;
         note_expiry(look, code == DLOCK_OK);
@@ -155,7 +192,7 @@ bool look_continue(struct look *look)
     } else if (step == LOOK_NAMES) {
         library_read_name(reply_text, &look->first);
     } else {
-        (step == LOOK_LOCK ? note_lock : step == LOOK_SHARERS ? note_sharers : note_clients)(look);
+        note_holders(look, step);
         ask_about_holder(look);
     }
     return look->step != LOOK_IDLE;
@@ -178,6 +215,7 @@ int64_t look_held_ms(const struct look *look)
     if (granted_us == 0 || look->offset_ms == 0) {
         return -1;
     }
+
     int64_t held_ms = clock_ms() + look->offset_ms - granted_us / 1000;
     return held_ms > 0 ? held_ms : 0;
 }

@@ -20,14 +20,17 @@ static bool tries_again(struct holder *holder, int64_t until, dlock_error *why)
     if (why->code == DLOCK_LOST) {
         holder_tell_lost(holder, why->text);
     }
+
     bool may_pass = status_of(settings, why->code) == STATUS_NO_SERVER ||
                     login_may_be_late(holder->factory, why);
     if (!may_pass || clock_ms() + RETRY_MS >= until) {
         return false;
     }
+
     if (settings->verbose && is_first) {
         complain("trying again to record job %s: %s", settings->once, why->text);
     }
+
     holder->waiting.draws_at = NEVER;   /* that line is about the wait for the lock */
     if (!waiting_pause(&holder->waiting, clock_ms() + RETRY_MS, &signal)) {
         holder->ended_by = signal;
@@ -40,7 +43,11 @@ static bool tries_again(struct holder *holder, int64_t until, dlock_error *why)
 static int close_with(struct holder *holder, int status)
 {
     (void)holder_close(holder, false);
-    return holder->ended_by.number != 0 ? signal_status(&holder->ended_by) : status;
+
+    if (holder->ended_by.number != 0) {
+        return signal_status(&holder->ended_by);
+    }
+    return status;
 }
 
 /* The server remembers an unfinished attempt for as long as it can, whatever --remember says: the
@@ -52,8 +59,11 @@ static int count_attempt(const struct settings *settings, dlock_lock *lock)
     if (attempt != 0 || settings->remember_ms > 0) {
         return attempt;
     }
-    return dlock_once_finish(lock, settings->once, 0) ? dlock_once_begin(lock, settings->once, 0)
-                                                      : -1;
+
+    if (!dlock_once_finish(lock, settings->once, 0)) {
+        return -1;
+    }
+    return dlock_once_begin(lock, settings->once, 0);
 }
 
 /* The start of a job is part of the wait, so -n and -w limit it as they limit the acquire. */
@@ -73,22 +83,27 @@ int once_begin(struct holder *holder, int *status)
     int64_t until = holder_valid_until(holder);
     dlock_error why = {.code = DLOCK_OK};
     int attempt;
+
     do {
         attempt = count_attempt(settings, &holder->lock);
     } while (attempt < 0 && tries_again(holder, earlier(until, wait_ends(holder)), &why));
+
     if (attempt > 0) {
         if (settings->verbose) {
             complain("starting attempt %d of job %s", attempt, settings->once);
         }
         return attempt;
     }
+
     if (attempt == 0) {
         once_tell_done(settings);
-    } else {
-        complain("job %s was not started: %s", settings->once, why.text);
-        words_tell(settings, holder->factory);
+        *status = close_with(holder, STATUS_FINE);
+        return 0;
     }
-    *status = close_with(holder, attempt == 0 ? STATUS_FINE : status_of(settings, why.code));
+
+    complain("job %s was not started: %s", settings->once, why.text);
+    words_tell(settings, holder->factory);
+    *status = close_with(holder, status_of(settings, why.code));
     return 0;
 }
 
@@ -105,6 +120,7 @@ int once_finish(struct holder *holder, int interrupted_by)
         holder->ended_by = (struct signal){.number = interrupted_by};
         return close_with(holder, STATUS_LOST);
     }
+
     holder_await_call(holder);
     int64_t until = holder_valid_until(holder);
     while (!dlock_once_finish(&holder->lock, settings->once, settings->remember_ms)) {
@@ -114,6 +130,7 @@ int once_finish(struct holder *holder, int interrupted_by)
             return close_with(holder, STATUS_LOST);
         }
     }
+
     if (settings->verbose) {
         complain("job %s is done", settings->once);
     }

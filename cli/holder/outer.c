@@ -19,8 +19,9 @@ static bool has_ended(const struct outer *outer)
 
 static void read_running(struct outers *outers)
 {
-    int running = 0;
     outers_parse(outers, getenv("DLOCK_OUTER"), getenv("DLOCK_OWNER"), getenv("DLOCK_FENCE"));
+
+    int running = 0;
     for (int i = 0; i < outers->count; i++) {
         if (!has_ended(&outers->each[i])) {
             outers->each[running++] = outers->each[i];
@@ -40,9 +41,12 @@ void outer_consider(struct outer_holder *outer, const dlock_client *holder)
 {
     struct outers outers;
     read_running(&outers);
+
     int i = outers_find(&outers, holder->owner);
-    if (i >= 0 && !holder->finished && (!outer->is_found || i < outer->distance)) {
-        *outer = (struct outer_holder){true, i, *holder, outers.each[i].fence};
+    bool is_nearest = !outer->is_found || i < outer->distance;
+    if (i >= 0 && !holder->finished && is_nearest) {
+        *outer = (struct outer_holder){
+            .is_found = true, .distance = i, .client = *holder, .fence = outers.each[i].fence};
     }
 }
 
@@ -76,6 +80,7 @@ bool outer_add_own(void)
 {
     struct outers outers;
     read_running(&outers);   /* puts $DLOCK_OWNER first */
+
     outers.each[0].pid = (uint64_t)getpid();
     outers.each[0].pid_namespace = system_pid_namespace();
     return export_outers(&outers);

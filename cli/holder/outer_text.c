@@ -18,8 +18,10 @@ static const char *factory_of(const char *owner)
     if (owner == NULL || strncmp(owner, prefix, strlen(prefix)) != 0) {
         return NULL;
     }
+
     owner += strlen(prefix);
-    return strspn(owner, hex_digits) == length && owner[length] == '\0' ? owner : NULL;
+    bool is_owner = strspn(owner, hex_digits) == length && owner[length] == '\0';
+    return is_owner ? owner : NULL;
 }
 
 /* Returns the text after the number, or NULL if there is no number. */
@@ -29,6 +31,7 @@ static const char *read_decimal(const char *text, uint64_t *number)
     if (length == 0 || length > NUMBER_DIGITS_MAX) {
         return NULL;
     }
+
     *number = strtoull(text, NULL, 10);
     return text + length;
 }
@@ -39,27 +42,38 @@ static bool read_entry(const char *text, struct outer *outer)
     if (strspn(text, hex_digits) != FACTORY_DIGITS) {
         return false;
     }
+
     snprintf(outer->factory, sizeof outer->factory, "%.*s", FACTORY_DIGITS, text);
     text += FACTORY_DIGITS;
+
     for (size_t i = 0; text != NULL && i < sizeof fields / sizeof fields[0]; i++) {
-        text = *text == ':' ? read_decimal(text + 1, fields[i]) : NULL;
+        if (*text != ':') {
+            return false;
+        }
+        text = read_decimal(text + 1, fields[i]);
     }
     return text != NULL && outer->pid <= INT32_MAX;
 }
 
 void outers_parse(struct outers *outers, const char *list, const char *owner, const char *fence)
 {
-    const char *factory = factory_of(owner);
     outers->count = 0;
     while (list != NULL && *list != '\0' && outers->count < OUTERS_MAX) {
-        outers->count += read_entry(list, &outers->each[outers->count]);
+        if (read_entry(list, &outers->each[outers->count])) {
+            outers->count++;
+        }
         list += strcspn(list, " ");
         list += strspn(list, " ");
     }
+
+    const char *factory = factory_of(owner);
     if (factory != NULL && outers_find(outers, owner) < 0) {
         struct outer *nearest = outers->each;
-        outers->count += outers->count < OUTERS_MAX;
+        if (outers->count < OUTERS_MAX) {
+            outers->count++;
+        }
         memmove(nearest + 1, nearest, (size_t)(outers->count - 1) * sizeof *nearest);
+
         *nearest = (struct outer){.fence = 0};
         memcpy(nearest->factory, factory, FACTORY_DIGITS);
         (void)read_decimal(fence, &nearest->fence);
@@ -70,6 +84,7 @@ void outers_print(const struct outers *outers, char text[OUTER_TEXT_MAX])
 {
     size_t used = 0;
     text[0] = '\0';
+
     for (int i = 0; i < outers->count && used < OUTER_TEXT_MAX; i++) {
         const struct outer *outer = &outers->each[i];
         used += (size_t)snprintf(text + used, OUTER_TEXT_MAX - used,
@@ -81,7 +96,11 @@ void outers_print(const struct outers *outers, char text[OUTER_TEXT_MAX])
 int outers_find(const struct outers *outers, const char *owner)
 {
     const char *factory = factory_of(owner);
-    for (int i = 0; factory != NULL && i < outers->count; i++) {
+    if (factory == NULL) {
+        return -1;
+    }
+
+    for (int i = 0; i < outers->count; i++) {
         if (memcmp(outers->each[i].factory, factory, FACTORY_DIGITS) == 0) {
             return i;
         }

@@ -22,9 +22,11 @@ static int tell_uncovered(const struct settings *settings, const dlock_client *h
 int reenter(const struct settings *settings, dlock_factory *factory,
             const struct outer_holder *outer)
 {
-    const struct grant grant = {outer->client.owner, outer->fence, outer->client.seat, 0};
+    const struct grant grant = {
+        .owner = outer->client.owner, .fence = outer->fence, .seat = outer->client.seat};
     bool is_prepared = launch_prepare(settings, factory, grant);
     dlock_close(factory);
+
     if (!outer_covers(outer, settings)) {
         return tell_uncovered(settings, &outer->client);
     }
@@ -32,6 +34,7 @@ int reenter(const struct settings *settings, dlock_factory *factory,
         complain("%s", dlock_code_text(DLOCK_MEMORY));
         return STATUS_SYSTEM;
     }
+
     if (settings->verbose) {
         complain("reentered %s, which an enclosing dlock holds", settings->key);
     }

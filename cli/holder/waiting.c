@@ -28,6 +28,7 @@ void waiting_open(struct waiting *waiting, const struct settings *settings, dloc
     *waiting = (struct waiting){.look = {.settings = settings, .factory = factory},
                                 .is_at_terminal = isatty(STDERR_FILENO),
                                 .began = clock_ms()};
+
     waiting->look.seeks_outer = (may_wait || settings->reenter) && outer_exists();
     waiting->draws_at = waiting->is_at_terminal ? waiting->began + QUIET_MS : NEVER;
     waiting->looks_at = waiting->began + QUIET_MS - DRAW_MS;
@@ -44,6 +45,7 @@ static struct phrase holder_phrase(const struct look *look)
         memcpy(name, label.shown, sizeof name);
         memcpy(name + strlen(name), label.mark, strlen(label.mark) + 1);
     }
+
     if (look->info.foreign) {
         snprintf(phrase.text, sizeof phrase.text, "another program");
     } else if (look->info.holders > 1 && name[0] != '\0') {
@@ -94,16 +96,22 @@ static void print_lock_line(FILE *out, const struct waiting *waiting, size_t col
     struct phrase holder = holder_phrase(&waiting->look);
     struct phrase age = age_phrase(&waiting->look);
     struct phrase place = place_phrase(waiting);
+
     size_t fixed = strlen("waiting for : held by ") + strlen(age.text) + strlen(place.text);
     size_t room = columns > fixed + NAMES_MIN ? columns - fixed : NAMES_MIN;
     size_t holder_width = strlen(holder.text);
-    size_t key_room = holder_width < room - room / 3 ? room - holder_width : room / 3;
+    size_t key_room = room / 3;
+    if (holder_width < room - key_room) {
+        key_room = room - holder_width;
+    }
     bool all_fits = strlen(program) + text_width(key) + holder_width <= room;
+
     fprintf(out, "%swaiting for ", all_fits ? program : "");
     room -= text_print_within(out, key, key_room);
     fputs(": held by ", out);
     (void)text_print_within(out, holder.text, room);
     fprintf(out, "%s%s", age.text, place.text);
+
     free(key);
 }
 
@@ -117,6 +125,7 @@ static void draw(const struct waiting *waiting)
     char whole[2 * LINE_BYTES] = "";
     char fitted[LINE_BYTES + 1] = "";
     size_t columns = line_columns();
+
     FILE *out = allocated(fmemopen(whole, sizeof whole - 1, "w"));
     if (waiting->is_paused) {
         fputs("dlock: waiting for a planned failover to end", out);
@@ -128,9 +137,11 @@ static void draw(const struct waiting *waiting)
                 waiting->why.code != DLOCK_OK ? ": " : "", waiting->why.text);
     }
     fclose(out);
+
     out = allocated(fmemopen(fitted, sizeof fitted - 1, "w"));
     (void)text_print_within(out, whole, columns);
     fclose(out);
+
     line_draw(fitted);
 }
 
@@ -138,17 +149,20 @@ static void draw(const struct waiting *waiting)
 static void tell_no_expiry(struct waiting *waiting)
 {
     const struct settings *settings = waiting->look.settings;
-    if (!waiting->has_told_expiry) {
-        waiting->has_told_expiry = true;
-        complain("%s has no expiry, so it may never become free%s%s", settings->key,
-                 settings->no_scripts ? "" : "; see dlock status ",
-                 settings->no_scripts ? "" : settings->key);
+    if (waiting->has_told_expiry) {
+        return;
     }
+
+    waiting->has_told_expiry = true;
+    complain("%s has no expiry, so it may never become free%s%s", settings->key,
+             settings->no_scripts ? "" : "; see dlock status ",
+             settings->no_scripts ? "" : settings->key);
 }
 
 void waiting_note_failure(struct waiting *waiting, const dlock_error *why, struct cause cause)
 {
     waiting->why = *why;
+
     if (is_held(why) || library_is_rejected_for_now(why, cause)) {
         waiting->has_logged_in = true;
     }
@@ -163,6 +177,7 @@ void waiting_note_pause(struct waiting *waiting)
     if (is_paused && !waiting->is_paused && waiting->look.settings->verbose) {
         complain("waiting for a planned failover to end");
     }
+
     waiting->is_paused = is_paused;
 }
 
@@ -188,10 +203,12 @@ static bool take_turn(struct waiting *waiting, int64_t until, struct signal *sig
         waiting->draws_at = clock_ms() + DRAW_MS;
         draw(waiting);
     }
+
     signals_wait(dlock_fd(waiting->look.factory), -1, earlier(until, waiting->draws_at));
     if (is_ended(signal)) {
         return false;
     }
+
     dlock_process(waiting->look.factory);
     return true;
 }
@@ -203,6 +220,7 @@ static bool continue_look(struct waiting *waiting)
     if (waiting->look.never_expires) {
         tell_no_expiry(waiting);
     }
+
     const struct look *look = &waiting->look;
     if (look->outer.is_found && !look->settings->reenter && !waiting->has_told_outer) {
         waiting->has_told_outer = true;
@@ -218,6 +236,7 @@ static int64_t follow_holder(struct waiting *waiting)
     if (!is_held(&waiting->why)) {
         return NEVER;
     }
+
     if (clock_ms() >= waiting->looks_at) {
         waiting->looks_at = waiting->is_at_terminal ? clock_ms() + LOOK_MS : NEVER;
         look_start(&waiting->look, waiting->is_at_terminal);
@@ -235,10 +254,12 @@ bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t unti
             waiting_note_failure(waiting, &progress.why, progress.cause);
         }
         waiting_note_pause(waiting);
+
         if (clock_ms() >= until) {
             dlock_cancel(lock);
             until = NEVER;
         }
+
         if (!take_turn(waiting, earlier(until, follow_holder(waiting)), signal)) {
             return false;
         }
@@ -261,6 +282,7 @@ static void tell_skipped(const struct waiting *waiting)
     const struct settings *settings = waiting->look.settings;
     struct phrase holder = holder_phrase(&waiting->look);
     struct phrase age = age_phrase(&waiting->look);
+
     if (settings->keep_ms > 0 || settings->wait_ms == 0) {
         complain("%s: %s is held by %s%s", settings->action == ACTION_RUN ? "skipped" : "gave up",
                  settings->key, holder.text, age.text);
@@ -299,12 +321,16 @@ bool waiting_explain_skip(struct waiting *waiting, struct signal *signal)
     bool is_verbose = waiting->look.settings->verbose;
     bool names_holder = waiting->is_at_terminal && !is_verbose;
     waiting->draws_at = NEVER;
+
     if (names_holder || is_verbose || !waiting->has_told_expiry) {
         look_start(&waiting->look, names_holder || is_verbose);
     }
-    if (!await_look(waiting, is_verbose ? NEVER : clock_ms() + LAST_LOOK_MS, signal)) {
+
+    int64_t until = is_verbose ? NEVER : clock_ms() + LAST_LOOK_MS;
+    if (!await_look(waiting, until, signal)) {
         return false;
     }
+
     if (names_holder) {
         tell_skipped(waiting);
     }

@@ -73,6 +73,7 @@ static void return_terminal(const struct guard *guard)
     if (terminal_is_of(terminal, guard->descendants.command)) {
         terminal_give(terminal, guard->callers_group);
     }
+
     if (terminal >= 0) {
         close(terminal);
     }
@@ -183,9 +184,13 @@ static int64_t end_due(const struct watch *watch)
 /* With --on-lost ignore, the command outlives dlock. Has it exited since? */
 static bool has_exited_alone(struct watch *watch)
 {
-    return watch->alone &&
-           (watch->wait_status >= 0 ||
-            (!watch->is_parent && !descendants_has_command(&watch->guard.descendants)));
+    if (!watch->alone) {
+        return false;
+    }
+    if (watch->wait_status >= 0) {
+        return true;
+    }
+    return !watch->is_parent && !descendants_has_command(&watch->guard.descendants);
 }
 
 /* True: the descendants must be ended. False: the command has exited by itself. */
@@ -256,6 +261,7 @@ static struct some_text name_some(struct some some)
     if (some.count > 1) {
         snprintf(others, sizeof others, " and %d more", some.count - 1);
     }
+
     if (some.pid != 0) {
         snprintf(name.text, sizeof name.text, "process %d (%s)%s", (int)some.pid, some.name,
                  others);
@@ -265,9 +271,12 @@ static struct some_text name_some(struct some some)
 
 static bool is_lock_held(const struct watch *watch)
 {
+    if (watch->alone) {
+        return watch->takeover.count > 0;
+    }
+
     const struct orders *orders = &watch->guard.orders;
-    return watch->alone ? watch->takeover.count > 0
-                        : orders->tenure.is_held && clock_ms() < orders->valid_until;
+    return orders->tenure.is_held && clock_ms() < orders->valid_until;
 }
 
 /* A process that KILL cannot end is still part of the job. False: the lock was lost first. */
@@ -280,6 +289,7 @@ static bool await_survivors(struct watch *watch)
         if (survivors.count == 0 || !is_lock_held(watch)) {
             return survivors.count == 0;
         }
+
         if (!is_told) {
             complain("cannot end %s of the command, so %s stays held until it has exited",
                      name_some(survivors).text, watch->settings.key);
@@ -306,18 +316,25 @@ static struct some find_leftovers(struct watch *watch)
  * descendants have survived. */
 static bool see_job_through(struct watch *watch)
 {
-    struct some left = {.count = 0};
     bool must_end = watch_command(watch);
     bool has_succeeded = watch->wait_status == 0;
-    bool survivors = must_end && !end_descendants(watch) && !await_survivors(watch);
-    if (!must_end) {
+
+    struct some left = {.count = 0};
+    bool survivors = false;
+    if (must_end) {
+        survivors = !end_descendants(watch) && !await_survivors(watch);
+    } else {
         relay_flush(&watch->relay);
-        left = watch->settings.may_leave ? left : find_leftovers(watch);
+        if (!watch->settings.may_leave) {
+            left = find_leftovers(watch);
+        }
     }
+
     aim_tripwire(&watch->guard, 0);
     read_orders(watch);
     takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0,
                     has_succeeded && !must_end);
+
     if (must_end && !survivors && watch->detached.count > 0) {
         complain("the command was interrupted, so dlock has also ended its detached %s",
                  name_some(watch->detached).text);

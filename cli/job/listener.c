@@ -35,6 +35,7 @@ void listener_start(struct listener *listener, const struct settings *settings, 
     if (!is_prepared(listener)) {
         return;
     }
+
     if (pipe(ends) == 0) {
         pid_t child = fork();
         if (child == 0) {
@@ -43,10 +44,12 @@ void listener_start(struct listener *listener, const struct settings *settings, 
             set_title(settings, "lock-listener");
             signals_listen(ends[0]);
         }
+
         close(ends[0]);
         listener->lifeline = ends[1];
         listener->pid = child > 0 ? child : 0;
     }
+
     close(listener->gate[0]);
     close(listener->gate[1]);
 }

@@ -94,9 +94,15 @@ static bool is_in_pipeline(void)
 /* A shell without job control gives a background job /dev/null as its input, and turns INT off. */
 static bool is_in_background_of_script(void)
 {
+    if (getpgrp() == getpid() || isatty(STDIN_FILENO)) {
+        return false;
+    }
+    if (!signal_ends(SIGINT)) {
+        return true;
+    }
+
     struct stat input = {.st_mode = 0};
-    return getpgrp() != getpid() && !isatty(STDIN_FILENO) &&
-           (!signal_ends(SIGINT) || (fstat(STDIN_FILENO, &input) == 0 && S_ISCHR(input.st_mode)));
+    return fstat(STDIN_FILENO, &input) == 0 && S_ISCHR(input.st_mode);
 }
 
 /* The less of `dlock KEY COMMAND | less`, and a script beside `dlock KEY COMMAND &`, need the
@@ -154,17 +160,21 @@ static int interrupting_signal(const struct run *run)
     if (WIFSIGNALED(run->wait_status)) {
         return WTERMSIG(run->wait_status);
     }
-    int named = WEXITSTATUS(run->wait_status) - STATUS_SIGNALLED;
+
     if (sigismember(&run->received, SIGTERM) == 1) {
         return SIGTERM;
     }
     if (sigismember(&run->received, SIGINT) == 1 && signal_ends(SIGINT)) {
         return SIGINT;
     }
-    if ((named > 0 && sigismember(&run->received, named) == 1) ||
-        ((named == SIGINT || named == SIGQUIT) && terminal_is_of(run->terminal, run->command))) {
+
+    int named = WEXITSTATUS(run->wait_status) - STATUS_SIGNALLED;
+    bool was_received = named > 0 && sigismember(&run->received, named) == 1;
+    bool can_be_typed = named == SIGINT || named == SIGQUIT;
+    if (was_received || (can_be_typed && terminal_is_of(run->terminal, run->command))) {
         return named;
     }
+
     bool counts = run->wait_status != 0 || run->holder.settings->once != NULL;
     return counts && signal_ends(run->typed) ? run->typed : 0;
 }
@@ -317,7 +327,10 @@ static void go_on(struct run *run)
 static void wait_for_terminal(struct run *run)
 {
     enum { PAUSE_MS = 100, PATIENCE_MS = 1000 };
-    run->unserved_since = run->unserved_since != 0 ? run->unserved_since : clock_ms();
+    if (run->unserved_since == 0) {
+        run->unserved_since = clock_ms();
+    }
+
     int64_t overdue_ms = clock_ms() - run->unserved_since - PATIENCE_MS;
     if (overdue_ms >= 0 && sigismember(&run->received, SIGTERM) != 1) {
         complain("ending the command: it needs the terminal, which its caller has given up");
@@ -434,16 +447,22 @@ static void hear(struct run *run, const struct signal *signal)
 {
     int number = signal->number;
     bool has_terminal = terminal_is_of(run->terminal, getpgrp());
+
     if (number == SIGTTIN || number == SIGTTOU) {
         /* The command itself need not have stopped: timeout(1) ignores these signals. */
-        if (has_terminal && !run->stopped && !run->guard.orders.finished && !is_being_ended(run)) {
+        bool goes_on = !run->stopped && !run->guard.orders.finished && !is_being_ended(run);
+        if (has_terminal && goes_on) {
             lend_terminal(run);
             let_command_go_on(run);
         }
     } else if (signal->sender != 0 && signal->sender != run->inner_dlock) {
-        run->inner_dlock = number == SIGWINCH ? signal->sender : run->inner_dlock;
+        if (number == SIGWINCH) {
+            run->inner_dlock = signal->sender;
+        }
     } else if (!has_terminal && run->lent_terminal && !terminal_controls_jobs(run->command)) {
-        run->typed = number == SIGWINCH ? run->typed : number;
+        if (number != SIGWINCH) {
+            run->typed = number;
+        }
         signal_others(number);
     }
 }
@@ -486,7 +505,9 @@ static int64_t early_renewal_due(const struct run *run)
     int64_t pause_ms = library_longest_pause_ms(run->holder.factory);
     int64_t due = guard_ends_command_at(&run->guard) - pause_ms;
     int64_t after_ms = due - (run->guard.orders.valid_until - lease_ms);
-    return pause_ms > 0 && after_ms >= lease_ms / 10 && after_ms < lease_ms / 3 ? due : NEVER;
+
+    bool helps = pause_ms > 0 && after_ms >= lease_ms / 10 && after_ms < lease_ms / 3;
+    return helps ? due : NEVER;
 }
 
 static void wait_for_end(struct run *run)

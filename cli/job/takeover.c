@@ -22,6 +22,7 @@ static dlock_factory *open_server(const struct takeover *takeover, int server, d
         dlock_config config = {.tls_insecure = settings->insecure};
         return login_open(settings->url, config, error);
     }
+
     struct quorum_server member = library_quorum_server(takeover->whole, settings->url, server);
     char *url = strndup(member.url, member.url_length);
     dlock_factory *factory = login_open(url, member.config, error);
@@ -37,12 +38,16 @@ static void renew(const struct takeover *takeover, dlock_factory *factory, dlock
     int64_t lease_ms = takeover->settings->lease_ms;
     int64_t due_at = takeover->valid_until - lease_ms + lease_ms / RENEWALS_PER_LEASE;
     char byte;
+
     while (read(takeover->ending[0], &byte, 1) != 0 && dlock_is_acquired(lock)) {
         int64_t now = clock_ms();
         if (now >= due_at) {
             int64_t pause_ms = lease_ms / RENEWALS_PER_LEASE;
             login_update_sentinels(factory);
-            due_at = now + (dlock_extend(lock, 0) ? pause_ms : earlier(pause_ms, RETRY_MS));
+            if (!dlock_extend(lock, 0)) {
+                pause_ms = earlier(pause_ms, RETRY_MS);
+            }
+            due_at = now + pause_ms;
         }
         system_wait(fds, due_at);
     }
@@ -57,26 +62,37 @@ static void record(const struct settings *settings, dlock_factory *factory, dloc
 {
     const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
     int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
+
     while (!dlock_once_finish(lock, settings->once, settings->remember_ms)) {
         if (!may_pass(factory, dlock_why(lock)) || clock_ms() >= gives_up_at) {
             complain(UNRECORDED_FORMAT, settings->once, dlock_why(lock)->text);
             return;
         }
+
         system_wait(no_fds, clock_ms() + RETRY_MS);
         login_update_sentinels(factory);
     }
+}
+
+static bool try_release(const struct takeover *takeover, dlock_lock *lock)
+{
+    int64_t keep_ms = takeover->keep_until - clock_ms();
+    if (keep_ms > 0) {
+        return dlock_release_after(lock, keep_ms);
+    }
+    return dlock_release(lock);
 }
 
 static void release(const struct takeover *takeover, dlock_factory *factory, dlock_lock *lock)
 {
     const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
     int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
-    while (true) {
-        int64_t keep_ms = takeover->keep_until - clock_ms();
-        if ((keep_ms > 0 ? dlock_release_after(lock, keep_ms) : dlock_release(lock)) ||
-            !may_pass(factory, dlock_why(lock)) || clock_ms() >= gives_up_at) {
+
+    while (!try_release(takeover, lock)) {
+        if (!may_pass(factory, dlock_why(lock)) || clock_ms() >= gives_up_at) {
             return;
         }
+
         system_wait(no_fds, clock_ms() + RETRY_MS);
         login_update_sentinels(factory);
     }
@@ -92,10 +108,12 @@ static void *hold_on(void *user)
                                    .no_fence = settings->no_scripts,
                                    .holders = holders_of(settings)};
     dlock_lock lock = DLOCK_INIT;
+
     dlock_factory *factory = open_server(takeover, taken->server, &taken->error);
     if (factory == NULL) {
         return NULL;
     }
+
     if (library_take_over(factory, &lock, settings->key, &options, &takeover->tenure, taken->server,
                           takeover->valid_until - clock_ms())) {
         renew(takeover, factory, &lock);
@@ -105,6 +123,7 @@ static void *hold_on(void *user)
         release(takeover, factory, &lock);
     }
     taken->error = *dlock_why(&lock);
+
     if (takeover->keep_until > clock_ms()) {
         dlock_forget(&lock);   /* as in holder_close() */
     }
@@ -118,11 +137,17 @@ void takeover_start(struct takeover *takeover, const struct settings *settings,
     dlock_config config = {.tls_insecure = settings->insecure};
     *takeover =
         (struct takeover){.settings = settings, .tenure = *tenure, .valid_until = valid_until};
-    if (!tenure->is_held || clock_ms() >= valid_until || pipe(takeover->ending) != 0 ||
-        (takeover->whole = login_open(settings->url, config, NULL)) == NULL) {
+
+    if (!tenure->is_held || clock_ms() >= valid_until || pipe(takeover->ending) != 0) {
+        return;
+    }
+
+    takeover->whole = login_open(settings->url, config, NULL);
+    if (takeover->whole == NULL) {
         return;
     }
     set_private(takeover->ending, O_NONBLOCK);
+
     for (int server = 0; server < QUORUM_MAX; server++) {
         if (tenure->servers[server].owner[0] != '\0') {
             struct taken_lock *taken = &takeover->locks[takeover->count++];
@@ -134,26 +159,30 @@ void takeover_start(struct takeover *takeover, const struct settings *settings,
 
 void takeover_finish(struct takeover *takeover, int64_t keep_until, bool is_done)
 {
-    const dlock_error *failure = NULL;
-    int failures = 0;
     if (takeover->whole == NULL) {
         return;
     }
+
     takeover->keep_until = keep_until;
     takeover->is_done = is_done && takeover->settings->once != NULL;
     close(takeover->ending[1]);
-    for (struct taken_lock *taken = takeover->locks; taken < takeover->locks + takeover->count;
-         taken++) {
+
+    const dlock_error *failure = NULL;
+    int failures = 0;
+    for (int i = 0; i < takeover->count; i++) {
+        struct taken_lock *taken = &takeover->locks[i];
         if (taken->has_thread) {
             pthread_join(taken->thread, NULL);
         } else {
             (void)hold_on(taken);
         }
+
         if (taken->error.code != DLOCK_OK && taken->error.code != DLOCK_LOST) {
             failure = &taken->error;
             failures++;
         }
     }
+
     if (failure != NULL && 2 * failures >= takeover->count) {
         complain("dlock was killed, and its guard cannot release %s: %s", takeover->settings->key,
                  failure->text);

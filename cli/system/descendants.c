@@ -136,12 +136,14 @@ struct some descendants_running(struct descendants *all)
     if (all->is_ancestor && !descendants_remain(all)) {
         return some;
     }
+
     scan(all, true);
     for (size_t i = 0; i < all->count; i++) {
         if (is_running(&all->table[i])) {
             add(&some, &all->table[i]);
         }
     }
+
     /* With a list, the command's group proves nothing: it may have only unreaped members. */
     if (some.count == 0 && (all->is_ancestor || (all->count == 0 && descendants_remain(all)))) {
         some.count = 1;
@@ -168,15 +170,25 @@ struct some descendants_detached(struct descendants *all, int fatal)
 {
     struct some some = {.count = 0};
     scan(all, true);
+
     /* A signal that the whole job ignores says nothing about one of its processes. */
     const struct process *command = find_command(all);
-    unsigned telling = (bit_of(SIGHUP) | bit_of(fatal)) & ~(command != NULL ? command->ignores : 0);
+    unsigned telling = bit_of(SIGHUP) | bit_of(fatal);
+    if (command != NULL) {
+        telling &= ~command->ignores;
+    }
+
     for (size_t i = 0; i < all->count; i++) {
         const struct process *process = &all->table[i];
         /* Only a witness (relay.h) ignores ILL. An inner dlock has one too. */
         bool is_witness = (process->ignores & SIGNAL_BIT(SIGILL)) != 0;
-        pid_t session = is_running(process) && !is_witness ? getsid(process->pid) : -1;
-        if (session >= 0 && (session != getsid(0) || (process->ignores & telling) != 0)) {
+        if (!is_running(process) || is_witness) {
+            continue;
+        }
+
+        pid_t session = getsid(process->pid);
+        bool ignores_end = (process->ignores & telling) != 0;
+        if (session >= 0 && (session != getsid(0) || ignores_end)) {
             add(&some, process);
         }
     }
@@ -186,7 +198,11 @@ struct some descendants_detached(struct descendants *all, int fatal)
 bool descendants_has_command(struct descendants *all)
 {
     scan(all, false);
-    return all->count > 0 ? find_command(all) != NULL : kill(all->command, 0) == 0;
+
+    if (all->count == 0) {   /* there is no list of processes */
+        return kill(all->command, 0) == 0;
+    }
+    return find_command(all) != NULL;
 }
 
 /* --------------------------------------------------------------------------------- ending them */

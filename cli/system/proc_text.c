@@ -19,10 +19,11 @@ static void read_name_and_signals(const char *line, const char *name_end, struct
 {
     enum { IGNORED_FIELD = 31 };   /* counted from the name's end */
     const char *name = strchr(line, '(');
-    const char *field = name_end;
     if (name != NULL && name < name_end) {
         snprintf(process->name, sizeof process->name, "%.*s", (int)(name_end - name - 1), name + 1);
     }
+
+    const char *field = name_end;
     for (int i = 0; field != NULL && i < IGNORED_FIELD; i++) {
         field = strchr(field + 1, ' ');
     }

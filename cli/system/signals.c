@@ -95,12 +95,15 @@ void signals_listen(int lifeline)
 {
     static const int heard[] = {SIGINT, SIGQUIT, SIGWINCH, SIGTTIN, SIGTTOU};
     struct pollfd end = {lifeline, POLLIN, 0};
+
     is_listener = true;
     system_close_all_but((const int[]){lifeline, queue[1]}, 2);
+
     signals_exclude(SIGTERM);
     for (size_t i = 0; i < sizeof heard / sizeof heard[0]; i++) {
         mask_one(SIG_UNBLOCK, heard[i]);
     }
+
     while (poll(&end, 1, -1) < 0 && errno == EINTR) {
     }
     _exit(0);

@@ -44,11 +44,15 @@ bool terminal_controls_jobs(pid_t pid)
 {
     struct process *table;
     size_t count = processes_list(&table);
+
     unsigned ignores = 0;
     for (size_t i = 0; i < count; i++) {
-        ignores |= table[i].pid == pid ? table[i].ignores : 0;
+        if (table[i].pid == pid) {
+            ignores |= table[i].ignores;
+        }
     }
     free(table);
+
     return (ignores & SIGNAL_BIT(SIGTSTP)) != 0 && (ignores & SIGNAL_BIT(SIGTTOU)) != 0;
 }
 
