@@ -103,11 +103,128 @@ struct court {
     int64_t longest_hold;
 };
 
+static inline bool shares(const struct hold *hold)
+{
+    return hold->holders != 0;
+}
+
+static inline enum group rivals_of(const struct hold *hold)
+{
+    return shares(hold) ? WRITERS : ALL;
+}
+
+/* A hold belongs to the groups below this number. */
+static inline int groups_of(const struct hold *hold)
+{
+    return shares(hold) ? WRITERS : GROUPS;
+}
+
+static inline int64_t smaller(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline int64_t larger(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+#define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
+
+static inline void find(struct court *court, const struct finding *finding)
+{
+    verdict_add(court->verdict, finding);
+}
+
+/* --- faults.c */
+
+/* Those that overlap or touch become one. */
+void windows_merge(struct windows *windows);
+
+/* The first that has an instant in common with these two and what is between. */
+const struct window *windows_meet(const struct windows *windows, int64_t from, int64_t to);
+
+bool fault_outside(const struct history *history, const struct fault_note *note);
+void make_all_windows(struct court *court, int64_t settle);
+bool was_disturbed(const struct court *court, int process, int64_t from, int64_t to);
+
+/* The longest part of these that no fault disturbs. */
+struct window quiet_part(const struct windows *disturbed, int64_t from, int64_t to);
+
 /* The earliest fault that may have lost this key between these two instants; NULL if none. */
 const struct fault_note *loss_of(const struct court *court, int key, int64_t from, int64_t to);
 
 /* Adds the finding to the verdict. With a `loss`, it is excused by that. */
 void find_unless_lost(struct court *court, const struct fault_note *loss, struct finding finding);
+
+/* --- reading.c */
+
+bool read_tapes(struct court *court);
+
+/* False: it is no note of ours. */
+bool read_fault(struct court *court, const struct fault_note *note);
+
+/* --- holds.c */
+
+void settle_holds(struct court *court);
+void hear_charge(struct court *court, const struct charge *charge);
+
+/* --- exclusion.c */
+
+int compare_holds(const void *left, const void *right);
+
+/* Do they overlap while the server had its data? `first` may be NULL, and did not start later. */
+bool overlap(const struct hold *first, const struct hold *second);
+
+/* Reports two holds as `kind` if they overlap, or as excused if a server had lost one of them. */
+void find_overlap(struct court *court, int kind, const struct hold *first,
+                  const struct hold *second);
+
+size_t judge_overlaps(struct court *court, struct hold *holds, size_t count);
+
+/* How many of the solid holds began before this instant. */
+size_t begun_before(const struct court *court, size_t solid, int64_t instant);
+
+struct grant grant_of(struct court *court, const struct hold *hold, size_t solid);
+
+/* How many of these are of the key of the first, and how many of them were entered. */
+size_t holds_of_key(const struct hold *holds, size_t left, size_t *entered);
+
+/* --- sharing.c */
+
+/* The holds of one key, in order of `start`. */
+void judge_sharing(struct court *court, const struct hold *holds, size_t count);
+
+/* --- fences.c */
+
+void judge_fences(struct court *court, const struct hold *holds, size_t count, size_t solid);
+
+/* --- order.c */
+
+/* Does the line promise it an order? */
+bool in_line(const struct hold *hold);
+
+void judge_order(struct court *court, const struct hold *holds, size_t count);
+void judge_wait(struct court *court, const struct hold *hold);
+bool reached_dead_waiter(const struct court *court, const struct hold *dead, size_t solid);
+
+/* --- measures.c */
+
+void measure(struct court *court, const struct hold *holds, size_t count);
+void spread_out(struct spread *spread, int64_t *spans);
+void measure_stall(struct court *court);
+
+/* --- idle.c */
+
+/* The holds of one key, of which so many were entered: these come first, in order. */
+void judge_gaps(struct court *court, const struct hold *holds, size_t count, size_t entered,
+                struct idleness *idleness);
+
+/* --- ledgers.c */
+
+void judge_ledgers(struct court *court);
+
+/* --- guarded.c */
 
 /* Judges a NOTE_GUARDED. Call it before the holds are sorted. */
 void hear_guarded(struct court *court, const struct charge *charge);
