@@ -1,4 +1,9 @@
 /* dlock_adopt: one client forgets a lock, and a client that blocks continues with it. */
+#include "stress/sim/adoption.h"
+#include "stress/sim/client.h"
+#include "stress/sim/holders.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
 #include "stress/sim/world.h"
 
 void adoption_offer(const struct hand *hand)

@@ -2,6 +2,17 @@
  * dlock.h has. Each client has a stack of its own, so that blocking calls can be what they are: its
  * kernel lets the world go on while it waits. */
 #undef _FORTIFY_SOURCE   /* it forbids a jump to another stack */
+#include "stress/sim/adoption.h"
+#include "stress/sim/client.h"
+#include "stress/sim/cluster.h"
+#include "stress/sim/handles.h"
+#include "stress/sim/jobs.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/quorum.h"
+#include "stress/sim/several.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 #include <setjmp.h>

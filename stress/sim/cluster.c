@@ -1,6 +1,11 @@
 /* A Redis Cluster of three shards. Each shard is one server of the world, which two nodes lead to:
  * its master and its replica. A lock's slot moves in three stages: it is opened for migration, its
  * keys move, and the shards learn of its new owner one after the other. */
+#include "stress/sim/cluster.h"
+#include "stress/sim/net.h"
+#include "stress/sim/server.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 #include <errno.h>

@@ -1,6 +1,11 @@
 /* A fleet: a master, two replicas that follow it at a distance, and three sentinels that say which
  * of them is the master. Server 0 is the master, on whatever host. When a replica takes its place
  * with what it has, the old one goes on as server OLD_MASTER, for as long as nobody tells it. */
+#include "stress/sim/fleet.h"
+#include "stress/sim/follower.h"
+#include "stress/sim/net.h"
+#include "stress/sim/server.h"
+#include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
 #include <errno.h>

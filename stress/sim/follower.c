@@ -2,6 +2,8 @@
  * - a sentinel has just announced to it that this master was replaced;
  * - enough sentinels have named the new master to it: one with an epoch, else a majority;
  * - it begins to use this master, and the sentinels that it could have asked know better. */
+#include "stress/sim/follower.h"
+#include "stress/sim/net.h"
 #include "stress/sim/world.h"
 
 #include <string.h>

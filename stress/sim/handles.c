@@ -1,4 +1,8 @@
 /* What programs do to their handles: move them, drop them, and use copies that are stale. */
+#include "stress/sim/client.h"
+#include "stress/sim/handles.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 #include <string.h>

@@ -1,5 +1,8 @@
 /* Reads from a server's keys who holds a lock and who waits for it. docs/protocol.md describes the
  * keys. Nothing here uses the library's own reading of them. */
+#include "stress/sim/holders.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/server.h"
 #include "stress/sim/world.h"
 
 #include <stdlib.h>

@@ -4,6 +4,8 @@
  *   - A job that was recorded as done does not start again, unless the server has lost data.
  *   - A job is not skipped unless a holder has tried to finish it.
  *   - Each holder's attempt is larger than those before it, unless the server has lost data. */
+#include "stress/sim/jobs.h"
+#include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
 #include <string.h>

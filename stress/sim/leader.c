@@ -2,6 +2,7 @@
  * its reply to SENTINEL MASTER. It takes one step at each tick of its timer, and promotes a replica
  * at the third. Only a later INFO tells it that this has worked. It publishes nothing that a client
  * subscribes to when it aborts. */
+#include "stress/sim/fleet.h"
 #include "stress/sim/world.h"
 
 enum {

@@ -1,4 +1,6 @@
 /* Decides in which lives an operator does maintenance, and keeps its schedule. */
+#include "stress/sim/nemesis.h"
+#include "stress/sim/stranger.h"
 #include "stress/sim/world.h"
 
 /* These leave the network and the servers alone. */

@@ -1,4 +1,10 @@
 /* The table from names to addresses, its cache, and the faults that change it. */
+#include "stress/sim/cluster.h"
+#include "stress/sim/fleet.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/net.h"
+#include "stress/sim/server.h"
+#include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
 #include <errno.h>

@@ -1,5 +1,9 @@
 /* The rules on names. The other rules hold too, and a name with several addresses, a name that
  * rotates and a name that moves away from a live server excuse nothing in them. */
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/net.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 enum {

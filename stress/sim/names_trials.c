@@ -1,4 +1,8 @@
 /* Tests of the rules in names_judge.c. trials.c explains how they work. */
+#include "stress/sim/follower.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/trials.h"
 #include "stress/sim/world.h"
 
 static struct socket *socket_to(struct world *world, int pod)

@@ -1,4 +1,17 @@
 /* What goes wrong. Each kind of fault strikes at a pace of its own, until the calm. */
+#include "stress/sim/client.h"
+#include "stress/sim/cluster.h"
+#include "stress/sim/fleet.h"
+#include "stress/sim/holders.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/nemesis.h"
+#include "stress/sim/net.h"
+#include "stress/sim/partial_break.h"
+#include "stress/sim/rolling.h"
+#include "stress/sim/server.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/stranger.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 #include <string.h>

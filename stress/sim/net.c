@@ -1,4 +1,8 @@
 /* Connections: two directions each, in order; what is on its way may be late, cut or lost. */
+#include "stress/sim/follower.h"
+#include "stress/sim/net.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/stranger.h"
 #include "stress/sim/world.h"
 
 #include <errno.h>

@@ -1,6 +1,8 @@
 /* A break that shares only one server with the holder's majority. The holder is first cut off from
  * the last servers until its lease has ended there. The break then misses the first servers, and
  * the holder does not hear of it from the middle one. quorum.c has the rule. */
+#include "stress/sim/nemesis.h"
+#include "stress/sim/partial_break.h"
 #include "stress/sim/world.h"
 
 enum { BREAK_US = 500000 };   /* for an inspect and a break that each wait for a silent server */

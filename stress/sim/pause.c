@@ -1,6 +1,8 @@
 /* A client may pause for 2 s when it reads that a failover has begun, and maintenance may delay it
  * in other ways. That excuses a late command. It does not excuse the loss of a renewed lock whose
  * lease is 4 s or more, even if the failover is stuck or aborted. */
+#include "stress/sim/rolling.h"
+#include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
 enum {

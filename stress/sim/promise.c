@@ -6,6 +6,9 @@
  * - the leader announces the promotion within 2 s.
  * They do not depend on the channels that the client has subscribed to, or on the other clients.
  * They also hold for a client that stands still, is idle, or starts during the failover. */
+#include "stress/sim/net.h"
+#include "stress/sim/rolling.h"
+#include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
 enum { ANNOUNCES_US = 1950000 };   /* clocks drift, and the announcement has to travel */

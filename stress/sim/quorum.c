@@ -1,5 +1,13 @@
 /* Independent servers, of which a majority keeps each lock, and the rules for them. Each server by
  * itself is judged by usher.c. */
+#include "stress/sim/holders.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/quorum.h"
+#include "stress/sim/rolling.h"
+#include "stress/sim/server.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 enum {

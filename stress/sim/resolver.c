@@ -1,6 +1,7 @@
 /* The fault "lookup": some of a client's host names are slow, or cannot be found. The client must
  * not block, and has one lookup at a time for a name. A slow name excuses only its own server, and
  * a name that was found before and now fails at once excuses no holder. */
+#include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
 #include <stdlib.h>

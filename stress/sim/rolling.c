@@ -1,5 +1,8 @@
 /* The rolling restart of a quorum: each server in turn restarts without its data, as soon as the
  * last one abstains no more. A renewed lock must survive that. */
+#include "stress/sim/rolling.h"
+#include "stress/sim/server.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 /* Half of the lives with this fault have no other, because only then is every loss an error. */

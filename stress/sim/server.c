@@ -1,5 +1,17 @@
 /* Servers: they read their connections in rounds, as Redis does, and execute what has arrived
  * whole. Their data can be lost, or be that of a replica that lags behind. */
+#include "stress/sim/cluster.h"
+#include "stress/sim/fleet.h"
+#include "stress/sim/follower.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/nemesis.h"
+#include "stress/sim/net.h"
+#include "stress/sim/quorum.h"
+#include "stress/sim/server.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/stranger.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 #include <stdlib.h>

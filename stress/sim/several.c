@@ -1,5 +1,8 @@
 /* dlock_acquire_all: a client that blocks uses one hand for each key. Afterwards each hand extends
  * and releases its lock by itself. */
+#include "stress/sim/client.h"
+#include "stress/sim/handles.h"
+#include "stress/sim/several.h"
 #include "stress/sim/world.h"
 
 /* The first hand is prepared. The others get the same options, and keys in any order. */

@@ -4,6 +4,7 @@
  * scripts, virtual time, and faults (world.h). A life that breaks a rule can be lived again, and
  * tells then what happened in it. */
 #include "stress/shared/program/program.h"
+#include "stress/sim/trials.h"
 #include "stress/sim/world.h"
 
 #include <inttypes.h>

@@ -1,5 +1,8 @@
 /* What answers at an address that is not our server's: an empty Redis that would grant any lock, a
  * sentinel of another set with a higher epoch, a node of another cluster, or a useless pod. */
+#include "stress/sim/kernel.h"
+#include "stress/sim/net.h"
+#include "stress/sim/server.h"
 #include "stress/sim/world.h"
 
 #define ID "eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee"

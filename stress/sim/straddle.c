@@ -1,6 +1,9 @@
 /* Commands that straddle the warning of a planned failover. Chance alone rarely makes them. One
  * client's hands act just before the warning, and their commands arrive around the promotion. The
  * client may also stand still, and then finds the warning and the replies together. */
+#include "stress/sim/client.h"
+#include "stress/sim/net.h"
+#include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
 struct client *straddle_begin(struct world *world)

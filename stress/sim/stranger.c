@@ -1,6 +1,10 @@
 /* A stranger at an address: for a while, one client's new connections to a host that a cluster or
  * the sentinels announce lead to an unrelated server. That server would grant any lock, so no
  * command about a lock may reach it. */
+#include "stress/sim/kernel.h"
+#include "stress/sim/net.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/stranger.h"
 #include "stress/sim/world.h"
 
 #define ID "ffffffffffffffffffffffffffffffffffffffff"

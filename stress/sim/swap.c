@@ -1,6 +1,8 @@
 /* CLUSTER FAILOVER. The master holds back its clients' commands until its replica has all writes.
  * The two then swap roles, and the commands are redirected. So the judge excuses no lock that the
  * new master lacks. If the replica does not catch up, the master goes on after 5 s. */
+#include "stress/sim/cluster.h"
+#include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
 enum {

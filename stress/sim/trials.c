@@ -1,6 +1,20 @@
 /* Tests of the judge itself. Each trial sets up one rare situation, without running the library, in
  * two variants: the judge must excuse the client in one, and blame it in the other. A seed cannot
  * keep such a situation, because every change of the library changes its life. */
+#include "stress/sim/adoption.h"
+#include "stress/sim/cluster.h"
+#include "stress/sim/fleet.h"
+#include "stress/sim/follower.h"
+#include "stress/sim/holders.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/nemesis.h"
+#include "stress/sim/net.h"
+#include "stress/sim/server.h"
+#include "stress/sim/several.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/trials.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 #include <string.h>

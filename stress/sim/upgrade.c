@@ -1,5 +1,8 @@
 /* The rolling restart of a fleet or a cluster. The operator restarts one process at a time: first
  * the replicas, then the sentinels, and each master after a planned failover. */
+#include "stress/sim/cluster.h"
+#include "stress/sim/fleet.h"
+#include "stress/sim/server.h"
 #include "stress/sim/world.h"
 
 enum {

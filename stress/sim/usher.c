@@ -1,5 +1,9 @@
 /* Whom may a command admit to a lock, and to which seat? These rules compare the holders before and
  * after one command, and need to know nothing about the clients. */
+#include "stress/sim/holders.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/usher.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
 /* Tests of usher.c. Each trial has one command with two outcomes: a right one and a wrong one. */
+#include "stress/sim/kernel.h"
+#include "stress/sim/trials.h"
+#include "stress/sim/usher.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 /* A holder is a letter and its seat, a waiter a letter and its limit. A reader has * for both, and

@@ -1,5 +1,14 @@
 /* What the judge sees on servers: who held a lock and who stood in line, before and after each
  * command. The rules here are those of the queue, and that what was undone is not done. */
+#include "stress/sim/cluster.h"
+#include "stress/sim/holders.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/quorum.h"
+#include "stress/sim/server.h"
+#include "stress/sim/sleeper.h"
+#include "stress/sim/usher.h"
+#include "stress/sim/witness.h"
 #include "stress/sim/world.h"
 
 #include <string.h>

@@ -1,4 +1,13 @@
 /* Time, chance, and the life from its beginning to its end. */
+#include "stress/sim/client.h"
+#include "stress/sim/cluster.h"
+#include "stress/sim/fleet.h"
+#include "stress/sim/jobs.h"
+#include "stress/sim/judge.h"
+#include "stress/sim/kernel.h"
+#include "stress/sim/nemesis.h"
+#include "stress/sim/quorum.h"
+#include "stress/sim/server.h"
 #include "stress/sim/world.h"
 #include "tests/support/random.h"
 
