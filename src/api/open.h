@@ -27,8 +27,8 @@ static void dlocki_factory_free(dlock_factory *factory)
     dlocki_records_free(factory);
     dlocki_list_free(factory, &factory->callbacks.news, sizeof(dlocki_news));
     dlocki_list_free(factory, &factory->callbacks.news_spare, sizeof(dlocki_news));
-    dlocki_deallocate(factory, factory->node.sentinels, dlocki_sentinels_size(&factory->url));
-    dlocki_deallocate(factory, factory->cluster, sizeof *factory->cluster);
+    dlocki_sentinels_free(factory);
+    dlocki_cluster_free(factory);
     dlocki_quorums_free(factory);
     while (factory->node_count > 0) {
         dlocki_node_free(factory, factory->nodes[--factory->node_count]);

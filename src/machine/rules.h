@@ -127,8 +127,9 @@ static int64_t dlocki_lease_covering(const dlocki_record *lock, int64_t now, int
     if (now >= lock->_valid_until) {
         return wanted_ms;
     }
-    return dlocki_most(wanted_ms,
-                       dlocki_lease_for(lock->_valid_until - now + lock->_options.margin_ms));
+
+    int64_t covered_ms = lock->_valid_until - now + lock->_options.margin_ms;
+    return dlocki_most(wanted_ms, dlocki_lease_for(covered_ms));
 }
 
 /* A lease, cut to a limit; 0 is no limit. */

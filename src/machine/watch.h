@@ -23,9 +23,13 @@ static uint64_t dlocki_text_sum(uint64_t sum, const char *text, size_t most)
  * quorum has its own owner. */
 static uint64_t dlocki_holder_sum(const dlock_info *info)
 {
+    if (!info->held) {
+        return 0;
+    }
+
     uint64_t sum = (info->fence * DLOCKI_MIXER + (uint64_t)info->holders) * DLOCKI_MIXER;
     sum = dlocki_text_sum(sum, info->owner, info->foreign ? 64 : DLOCKI_OWNER_LENGTH - 16);
-    return info->held ? dlocki_text_sum(sum, info->label, 64) * 2 + 1 : 0;
+    return dlocki_text_sum(sum, info->label, 64) * 2 + 1;
 }
 
 static int64_t dlocki_watch_ends(const dlocki_record *lock, const dlocki_event *in)
@@ -44,7 +48,6 @@ static unsigned dlocki_look_begin(dlocki_record *lock, const dlocki_event *in)
 static unsigned dlocki_watch_pause(dlocki_record *lock, const dlocki_event *in)
 {
     int64_t ends = dlocki_watch_ends(lock, in);
-    int64_t final_at;
     if (in->now >= ends) {
         if (lock->_why.code == DLOCK_OK) {
             dlocki_say(&lock->_why, DLOCK_TIMEOUT, 0, "The holder did not change within %lld ms.",
@@ -52,7 +55,9 @@ static unsigned dlocki_watch_pause(dlocki_record *lock, const dlocki_event *in)
         }
         return DLOCKI_GO(UNUSED) | dlocki_finish(lock, false);
     }
-    final_at = ends - DLOCKI_QUIET_MS - 2 * dlocki_least(in->now - lock->_sent_at, in->bound_ms);
+
+    int64_t trip_ms = dlocki_least(in->now - lock->_sent_at, in->bound_ms);
+    int64_t final_at = ends - DLOCKI_QUIET_MS - 2 * trip_ms;
     lock->_heard = lock->_why.code == DLOCK_OK;
     lock->_deadline = in->now < final_at ? final_at : ends;
     lock->_wake_at = dlocki_plus(in->now, DLOCKI_WATCH_MS);
@@ -76,6 +81,9 @@ static unsigned dlocki_in_watch(dlocki_record *lock, const dlocki_event *in)
     if (in->kind != DLOCKI_EVENT_TIME) {
         return DLOCKI_STAY;
     }
-    return in->now < dlocki_watch_ends(lock, in) ? dlocki_look_begin(lock, in)
-                                                 : dlocki_watch_pause(lock, in);
+
+    if (in->now < dlocki_watch_ends(lock, in)) {
+        return dlocki_look_begin(lock, in);
+    }
+    return dlocki_watch_pause(lock, in);
 }

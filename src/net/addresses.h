@@ -73,6 +73,7 @@ static void dlocki_addresses_sort(dlocki_link *link)
     for (i = 0; i < node->useless_count; i++) {
         (void)dlocki_address_defer(link->addresses, link->address_count, &node->useless[i]);
     }
+
     i = dlocki_address_find(link->addresses, link->address_count, &node->good);
     if (i < link->address_count) {
         memmove(link->addresses + 1, link->addresses, (size_t)i * sizeof *link->addresses);
@@ -106,6 +107,7 @@ static bool dlocki_replica_note(dlocki_node *node)
 {
     const dlocki_link *link = &node->link;
     dlocki_useless_note(node);
+
     if (!dlocki_address_append(node->replicas, &node->replica_count, dlocki_link_address(link))) {
         return false;
     }
@@ -119,8 +121,8 @@ static bool dlocki_link_has_alternative(const dlocki_link *link)
     const dlocki_node *node = link->node;
     for (int i = link->address_next; i < link->address_count; i++) {
         const dlocki_address *other = &link->addresses[i];
-        if (other->at.ss_family == dlocki_link_address(link)->at.ss_family &&
-            !dlocki_address_is_in(node->useless, node->useless_count, other)) {
+        bool is_same_family = other->at.ss_family == dlocki_link_address(link)->at.ss_family;
+        if (is_same_family && !dlocki_address_is_in(node->useless, node->useless_count, other)) {
             return true;
         }
     }

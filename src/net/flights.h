@@ -16,7 +16,8 @@
 static dlocki_flight *dlocki_put_request(dlocki_link *link, int kind, const char *name,
                                          const char *argument)
 {
-    dlocki_put_query(&link->out, name, argument, argument != NULL ? strlen(argument) : 0);
+    size_t length = argument != NULL ? strlen(argument) : 0;
+    dlocki_put_query(&link->out, name, argument, length);
     return dlocki_flight_add(link, kind);
 }
 
@@ -116,8 +117,8 @@ static void dlocki_put_id_question(dlocki_link *link)
 static void dlocki_link_ask_id(dlocki_link *link)
 {
     dlocki_node *node = link->node;
-    if (link->id[0] != 0 || node->factory->closing || !dlocki_link_may_move(link) ||
-        !dlocki_link_has_room(link)) {
+    bool needs_id = link->id[0] == 0 && !node->factory->closing && dlocki_link_may_move(link);
+    if (!needs_id || !dlocki_link_has_room(link)) {
         return;
     }
 
@@ -133,14 +134,15 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *lin
 {
     dlocki_node *node = link->node;
     node->refuses_login = node->refuses_login && link->refused;
-    if (dlocki_link_has_room(link)) {
-        link->is_named = true;
-        if (node->factory->own_name[0] != 0 && !node->name_unsafe && !node->factory->closing) {
-            dlocki_put_request(link, DLOCKI_COMMAND_SETNAME, "CLIENT SETNAME",
-                               node->factory->own_name);
-        }
-        dlocki_link_ask_id(link);
+    if (!dlocki_link_has_room(link)) {
+        return;
     }
+
+    link->is_named = true;
+    if (node->factory->own_name[0] != 0 && !node->name_unsafe && !node->factory->closing) {
+        dlocki_put_request(link, DLOCKI_COMMAND_SETNAME, "CLIENT SETNAME", node->factory->own_name);
+    }
+    dlocki_link_ask_id(link);
 }
 
 static void dlocki_commands_greet(dlocki_link *link)
@@ -151,6 +153,7 @@ static void dlocki_commands_greet(dlocki_link *link)
         link->node->trusted_until = 0;
         return;
     }
+
     dlocki_put_handshake(link);
     if (link->node->topology->greeted == NULL) {   /* only its replies can show a replica */
         link->node->stranger.is_there = false;
@@ -158,12 +161,14 @@ static void dlocki_commands_greet(dlocki_link *link)
     if (dlocki_is_unconfirmed(link) && link->node->id[0] != 0) {
         dlocki_put_id_question(link);
     }
+
+    bool may_have_several = link->address_count > 1 || link->naming == DLOCKI_NAMING_ASKED;
     if (link->node->topology->greet != NULL) {
         link->node->topology->greet(link);
-    } else if ((link->address_count > 1 || link->naming == DLOCKI_NAMING_ASKED) &&
-               !link->info_unsafe) {
+    } else if (may_have_several && !link->info_unsafe) {
         dlocki_put_role(link);   /* a replica answers reads without an error, from old data */
     }
+
     if (link->barrier) {
         dlocki_put_ping(link);
     }
@@ -173,6 +178,7 @@ static void dlocki_inbox_greet(dlocki_link *inbox)
 {
     char channel[sizeof "dlock:" + 16];
     (void)snprintf(channel, sizeof channel, "dlock:%s", inbox->node->factory->id);
+
     dlocki_put_handshake(inbox);
     dlocki_put_request(inbox, DLOCKI_COMMAND_SUBSCRIBE, "SUBSCRIBE", channel);
 }

@@ -29,6 +29,7 @@ static bool dlocki_hang_up_is_unclear(dlocki_node *node)
         node->name_unsafe = true;
         return true;
     }
+
     if (!node->spoke && !node->probes && node->link.sent > 0 && dlocki_asks_more(node)) {
         node->probes = true;
         return true;
@@ -43,6 +44,7 @@ static int dlocki_hang_up_cause(const dlocki_link *link)
     if (link->proven || link->refused || link->is_inbox || link->reader == NULL) {
         return DLOCKI_CAUSE_NONE;
     }
+
     if (link->reply.type == REDIS_REPLY_ERROR) {
         dlocki_classify(link->reply.text, &last);
     }
@@ -50,7 +52,9 @@ static int dlocki_hang_up_cause(const dlocki_link *link)
         memcpy(link->node->factory->strange_error, link->reply.text, sizeof link->reply.text);
         return DLOCKI_CAUSE_OTHER_ERROR;
     }
-    return link->probed && last.kind != DLOCKI_VERDICT_LATER && dlocki_asks_more(link->node)
-               ? DLOCKI_CAUSE_HANGS_UP
-               : DLOCKI_CAUSE_NONE;
+
+    if (link->probed && last.kind != DLOCKI_VERDICT_LATER && dlocki_asks_more(link->node)) {
+        return DLOCKI_CAUSE_HANGS_UP;
+    }
+    return DLOCKI_CAUSE_NONE;
 }

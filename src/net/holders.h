@@ -70,5 +70,6 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_recheck_plan(dlocki_link *
     } else {
         link->recheck_at = dlocki_least(link->recheck_at, dlocki_plus(now, pause_ms));
     }
+
     dlocki_feed_holders(node, DLOCKI_EVENT_DISCONNECTED, link->recheck_at - now);
 }

@@ -95,7 +95,10 @@ static bool dlocki_may_be_forgotten(const dlocki_link *link)
 static int64_t dlocki_prompt_ms(const dlocki_node *node)
 {
     int64_t trip_ms = node->link.trip_ms;
-    return (trip_ms < node->factory->reply_timeout_ms ? 2 * trip_ms : 0) + DLOCKI_QUIET_MS;
+    if (trip_ms < node->factory->reply_timeout_ms) {
+        return 2 * trip_ms + DLOCKI_QUIET_MS;
+    }
+    return DLOCKI_QUIET_MS;
 }
 
 /* The invariants of a link. */

@@ -6,19 +6,30 @@
 #include "net/replies.h"
 #include "net/inbox.h"
 
-static const dlocki_purpose dlocki_for_commands = {"server", dlocki_commands_greet, dlocki_on_reply,
-                                                   dlocki_commands_fail};
-static const dlocki_purpose dlocki_for_inbox = {"server", dlocki_inbox_greet, dlocki_on_inbox_reply,
-                                                dlocki_inbox_fail};
+static const dlocki_purpose dlocki_for_commands = {
+    "server",               /* noun  */
+    dlocki_commands_greet,  /* greet */
+    dlocki_on_reply,        /* hear  */
+    dlocki_commands_fail,   /* lose  */
+};
+
+static const dlocki_purpose dlocki_for_inbox = {
+    "server",               /* noun  */
+    dlocki_inbox_greet,     /* greet */
+    dlocki_on_inbox_reply,  /* hear  */
+    dlocki_inbox_fail,      /* lose  */
+};
 
 static void dlocki_link_start(dlocki_node *node, dlocki_link *link, const dlocki_purpose *purpose)
 {
     link->purpose = purpose;
     link->place = &node->place;
     link->node = node;
+
     link->index = node->factory->link_count++;
     node->factory->links[link->index] = link;
     node->links[node->link_count++] = link;
+
     link->fd = -1;
     link->generation = 1;
     dlocki_names_grow(node->factory, &link->name_room);
@@ -28,17 +39,22 @@ static void dlocki_link_start(dlocki_node *node, dlocki_link *link, const dlocki
 static dlocki_node *dlocki_node_add(dlock_factory *factory, const dlocki_topology *topology)
 {
     dlocki_acks *acks = NULL;
+    if (factory->replicas > 0) {
+        acks = (dlocki_acks *)dlocki_allocate(factory, sizeof *acks);
+        if (acks == NULL) {
+            return NULL;
+        }
+    }
+
     dlocki_node *node = &factory->node;
-    int i;
-    if (factory->replicas > 0 &&
-        (acks = (dlocki_acks *)dlocki_allocate(factory, sizeof *acks)) == NULL) {
-        return NULL;
+    if (factory->node_count > 0) {
+        node = (dlocki_node *)dlocki_allocate(factory, sizeof *node);
+        if (node == NULL) {
+            dlocki_deallocate(factory, acks, sizeof *acks);
+            return NULL;
+        }
     }
-    if (factory->node_count > 0 &&
-        (node = (dlocki_node *)dlocki_allocate(factory, sizeof *node)) == NULL) {
-        dlocki_deallocate(factory, acks, sizeof *acks);
-        return NULL;
-    }
+
     node->acks = acks;
     node->factory = factory;
     node->index = factory->node_count;
@@ -47,12 +63,15 @@ static dlocki_node *dlocki_node_add(dlock_factory *factory, const dlocki_topolog
     node->is_found = true;
     node->identity.bytes = node->identity_bytes;
     node->identity.size = sizeof node->identity_bytes;
+
     dlocki_link_start(node, &node->link, &dlocki_for_commands);
     dlocki_link_start(node, &node->inbox, &dlocki_for_inbox);
     node->inbox.is_inbox = true;
-    for (i = 0; i < DLOCK_DEBT_MAX; i++) {
+
+    for (int i = 0; i < DLOCK_DEBT_MAX; i++) {
         dlocki_list_append(&node->debts.spare, &node->debts.own[i].item);
     }
+
     factory->nodes[node->index] = node;
     dlocki_store(&factory->node_count, node->index + 1);   /* last, because of fork() */
     return node;
@@ -75,6 +94,7 @@ static void dlocki_node_free(dlock_factory *factory, dlocki_node *node)
     }
     dlocki_list_free(factory, &node->debts.owed, sizeof(dlocki_debt));
     dlocki_list_free(factory, &node->debts.spare, sizeof(dlocki_debt));
+
     dlocki_deallocate(factory, node->greeting.bytes, node->greeting.size);
     dlocki_deallocate(factory, node->acks, sizeof *node->acks);
     if (node != &factory->node) {

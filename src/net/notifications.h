@@ -16,14 +16,14 @@
 /* Reports once that notifications do not work, until they have worked again. */
 static void dlocki_mute_note(dlocki_node *node, dlock_error *why)
 {
-    dlock_event *event;
     if (node->is_mute) {
         return;
     }
     node->is_mute = true;
+
     why->code = DLOCK_REFUSED;
     dlocki_append(why, " Waiters poll, and a holder notices a break late.");
-    event = dlocki_note(node->factory, NULL, DLOCK_EVENT_MUTE, why);
+    dlock_event *event = dlocki_note(node->factory, NULL, DLOCK_EVENT_MUTE, why);
     if (event != NULL) {
         event->node = node->index;
     }
@@ -36,23 +36,30 @@ static void dlocki_inbox_rebuff(dlocki_link *inbox, const dlock_error *said)
 {
     dlocki_node *node = inbox->node;
     dlock_error why = inbox->refusal;
-    int beyond;
+    bool server_replies =
+        node->link.proven && node->factory->now - node->link.used_at <= DLOCKI_LOOK_MS;
+
     if (inbox->refused) {
         inbox->rebuffs = (int)dlocki_most(inbox->rebuffs, DLOCKI_REBUFFS - 1);
-    } else if (inbox->state == DLOCKI_LINK_UP && !inbox->stale && node->link.proven &&
-               node->factory->now - node->link.used_at <= DLOCKI_LOOK_MS) {
+    } else if (inbox->state == DLOCKI_LINK_UP && !inbox->stale && server_replies) {
         dlocki_say_cause(node, &why, DLOCKI_CAUSE_NO_SUBSCRIPTION);
     } else {
         return;
     }
+
     inbox->rebuffs += inbox->rebuffs < INT_MAX;
-    beyond = inbox->rebuffs - DLOCKI_REBUFFS;
-    if (beyond >= 0) {
-        int64_t pause = dlocki_backoff_ms(DLOCKI_PAUSE_MAX_MS, DLOCKI_REASK_MAX_MS, beyond + 1);
-        dlocki_backoff_prolong(inbox, pause);
-        why = said != NULL ? *said : why;
-        dlocki_mute_note(node, &why);
+    int beyond = inbox->rebuffs - DLOCKI_REBUFFS;
+    if (beyond < 0) {
+        return;
     }
+
+    int64_t pause = dlocki_backoff_ms(DLOCKI_PAUSE_MAX_MS, DLOCKI_REASK_MAX_MS, beyond + 1);
+    dlocki_backoff_prolong(inbox, pause);
+
+    if (said != NULL) {
+        why = *said;
+    }
+    dlocki_mute_note(node, &why);
 }
 
 /* The command connection has failed too, so the next server gets a new chance. */
@@ -74,16 +81,16 @@ static void dlocki_inbox_locate(dlocki_node *node, const dlocki_flight *flight, 
     if (flight->subscription == 0 || flight->subscription != node->subscription) {
         return;   /* the ask was not sent under the current subscription */
     }
+
     if (!unheard) {
         inbox->doubts = 0;
         inbox->strays = 0;
         inbox->stray_until = 0;
         node->is_mute = false;
     } else if (factory->now >= inbox->stray_until) {
+        int64_t pause = dlocki_backoff_ms(DLOCKI_STRAY_MS, 64 * DLOCKI_STRAY_MS, inbox->strays + 1);
         inbox->stale = true;
-        inbox->stray_until =
-            dlocki_plus(factory->now, dlocki_backoff_ms(DLOCKI_STRAY_MS, 64 * DLOCKI_STRAY_MS,
-                                                        inbox->strays + 1));
+        inbox->stray_until = dlocki_plus(factory->now, pause);
         inbox->strays += inbox->strays < 6;
     } else if (!inbox->stale) {   /* the replacement is no better */
         dlock_error why;

@@ -47,12 +47,14 @@ static void dlocki_acks_request(dlocki_node *node)
 {
     dlocki_acks *acks = node->acks;
     dlocki_link *link = &node->link;
-    if (!acks->needed || acks->asked || link->state != DLOCKI_LINK_UP ||
-        link->flight_count == DLOCKI_FLIGHT_MAX || DLOCKI_OUT_MAX - link->out.to < 64) {
+    bool is_full = link->flight_count == DLOCKI_FLIGHT_MAX || DLOCKI_OUT_MAX - link->out.to < 64;
+    if (!acks->needed || acks->asked || link->state != DLOCKI_LINK_UP || is_full) {
         return;
     }
+
     acks->needed = false;
     acks->asked = true;
+
     dlocki_put_frame(&link->out, '*', 3);
     dlocki_put_text(&link->out, "WAIT");
     dlocki_put_number(&link->out, node->factory->replicas);
@@ -70,6 +72,7 @@ static bool dlocki_acks_await(dlocki_node *node, const dlocki_flight *flight,
     if (verdict->kind != DLOCKI_VERDICT_GRANTED && !extended) {
         return false;
     }
+
     DLOCK_ASSERT(acks->count < DLOCKI_FLIGHT_MAX);
     acks->kept[acks->count].flight = *flight;
     acks->kept[acks->count].verdict = *verdict;
@@ -112,6 +115,7 @@ static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
     dlocki_acks *acks = node->acks;
     bool enough =
         waited->kind == DLOCKI_VERDICT_FINE && waited->replicas >= node->factory->replicas;
+
     dlocki_verdict doubt = DLOCK_INIT;
     int i;
     doubt.kind = DLOCKI_VERDICT_DOUBT;
@@ -128,6 +132,7 @@ static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
             deliver(node, &kept->flight, is_kept ? &kept->verdict : &doubt);
         }
     }
+
     acks->count = 0;
     acks->asked = false;
 }
@@ -137,6 +142,7 @@ static bool dlocki_acks_cut(dlocki_node *node, const dlock_error *why)
 {
     dlocki_acks *acks = node->acks;
     bool told = false;
+
     while (acks != NULL && acks->count > 0) {
         dlocki_record *lock = acks->kept[--acks->count].flight.lock;
         if (lock != NULL) {

@@ -22,6 +22,7 @@ static void dlocki_label_write(char *stored, const char *label)
 {
     size_t length = strlen(label);
     memcpy(stored, label, length + 1);
+
     if (dlocki_label_ends(label, length, ' ')) {
         stored[length - sizeof dlocki_finished] = DLOCKI_PLAIN_BLANK;
     }
@@ -32,23 +33,27 @@ static void dlocki_label_write(char *stored, const char *label)
 static bool dlocki_label_read(char *label, dlocki_part part)
 {
     const char *stored = part.from;
-    const char *colon;
     dlocki_part_print(part, label, DLOCKI_LUA_TEXT_MAX + 1);
     const size_t length = strlen(label);
     if (dlocki_label_ends(stored, length, DLOCKI_PLAIN_BLANK)) {
         label[length - sizeof dlocki_finished] = ' ';
     }
-    colon = label + strcspn(label, ": ");
-    return dlocki_label_ends(stored, length, ' ') && *colon == ':' && colon[1] != ' ' &&
-           colon[1 + strspn(colon + 1, "0123456789")] == ' ';
+
+    const char *colon = label + strcspn(label, ": ");
+    bool has_pid =
+        *colon == ':' && colon[1] != ' ' && colon[1 + strspn(colon + 1, "0123456789")] == ' ';
+    return dlocki_label_ends(stored, length, ' ') && has_pid;
 }
 
 /* Shortens a host's name to `most` bytes, at least 3. The domain goes first, and then the middle:
  * the pods of one job differ only at the end. */
 static void dlocki_host_shorten(char *host, size_t most)
 {
-    size_t length = strlen(host) > most ? strcspn(host, ".") : strlen(host);
-    host[length] = 0;
+    if (strlen(host) > most) {
+        host[strcspn(host, ".")] = 0;
+    }
+
+    size_t length = strlen(host);
     if (length > most) {
         memmove(host + most / 2, host + length - (most - most / 2), most - most / 2 + 1);
         memset(host + most / 2 - 1, '.', 3);
@@ -61,27 +66,49 @@ static void dlocki_name_write(char *name, const char *id, char *host, long pid, 
     dlocki_host_shorten(host, 44);
     (void)snprintf(name, DLOCKI_OWN_NAME_MAX + 1, "dlock:%.16s:%.44s:%d:%.24s", id, host, (int)pid,
                    program);
+
     for (char *c = name; *c != 0; c++) {
-        *c = (char)(*c <= ' ' || *c > '~' ? '_' : *c);
+        if (*c <= ' ' || *c > '~') {
+            *c = '_';
+        }
     }
 }
 
 /* Finds the name of the client's factory among `names`, which has one on each line. */
 static void dlocki_client_name(const char *names, dlock_client *client)
 {
+    if (client->owner[0] == 0) {
+        return;
+    }
+
     char prefix[24];
-    const char *found;
-    char *colon;
     (void)snprintf(prefix, sizeof prefix, "dlock:%.16s:", client->owner + 4);
-    found = client->owner[0] != 0 ? strstr(names, prefix) : NULL;
-    if (found != NULL) {
-        const dlocki_part name = {found + strlen(prefix), found + strcspn(found, "\n")};
-        dlocki_part_print(name, client->name, sizeof client->name);
-        colon = strchr(client->name, ':');
-        colon = colon != NULL ? strchr(colon + 1, ':') : NULL;
-        if (colon != NULL) {
-            *colon = ' ';
-        }
+    const char *found = strstr(names, prefix);
+    if (found == NULL) {
+        return;
+    }
+
+    const dlocki_part name = {found + strlen(prefix), found + strcspn(found, "\n")};
+    dlocki_part_print(name, client->name, sizeof client->name);
+
+    /* HOST:PID:PROGRAM becomes "HOST:PID PROGRAM". */
+    char *colon = strchr(client->name, ':');
+    if (colon != NULL) {
+        colon = strchr(colon + 1, ':');
+    }
+    if (colon != NULL) {
+        *colon = ' ';
+    }
+}
+
+static void dlocki_waiter_mode_read(dlocki_part kind, dlock_client *client)
+{
+    if (!dlocki_begins(kind, "s")) {
+        client->mode = DLOCK_MODE_EXCLUSIVE;
+    } else if (dlocki_length(kind) > 1) {
+        client->mode = DLOCK_MODE_SEAT;
+    } else {
+        client->mode = DLOCK_MODE_READER;
     }
 }
 
@@ -97,17 +124,19 @@ static bool dlocki_client_read(dlocki_part line, bool waits, dlock_client *clien
         (!waits && !dlocki_number(kind, DLOCKI_SEATS, &seat))) {
         return false;
     }
+
     memset(client, 0, sizeof *client);
     dlocki_part_print(owner, client->owner, sizeof client->owner);
     client->seat = (int32_t)seat - 1;
-    client->remaining_ms = waits ? -1 : ms;
-    client->waited_ms = waits ? ms : -1;
+
     if (waits) {
+        client->remaining_ms = -1;
+        client->waited_ms = ms;
         client->dead = dlocki_begins(line, "1");
-        client->mode = !dlocki_begins(kind, "s") ? DLOCK_MODE_EXCLUSIVE
-                       : dlocki_length(kind) > 1 ? DLOCK_MODE_SEAT
-                                                 : DLOCK_MODE_READER;
+        dlocki_waiter_mode_read(kind, client);
     } else {
+        client->remaining_ms = ms;
+        client->waited_ms = -1;
         client->mode = seat > 0 ? DLOCK_MODE_SEAT : DLOCK_MODE_READER;
         client->finished = dlocki_label_read(client->label, line);
     }
@@ -127,23 +156,26 @@ static bool dlocki_heading_read(dlocki_part *reply, dlocki_heading *heading)
     dlocki_part line = dlocki_part_next(reply, '\n');
     dlock_info *info = &heading->info;
     int64_t numbers[6];
-    dlocki_part owner;
     memset(heading, 0, sizeof *heading);
+
     for (int i = 0; i < 6; i++) {
         if (!dlocki_number(dlocki_part_next(&line, ' '), DLOCKI_NUMBER_MAX, &numbers[i])) {
             return false;
         }
     }
-    owner = dlocki_part_next(&line, ' ');
+
     info->held = numbers[0] > 0;
     info->remaining_ms = info->held ? numbers[0] - 2 : 0;
     info->fence = (uint64_t)numbers[1];
     info->waiters = numbers[2];
     info->holders = numbers[3];
     info->seat = -1;
+
+    const dlocki_part owner = dlocki_part_next(&line, ' ');
     info->foreign = owner.from < owner.to && !dlocki_is_owner(owner.from, dlocki_length(owner));
     dlocki_part_print(owner, info->owner, info->foreign ? 1 : sizeof info->owner);
     info->finished = dlocki_label_read(info->label, line);
+
     heading->now_us = numbers[4];
     heading->has_names = numbers[5] != 0;
     return true;

@@ -270,6 +270,7 @@ static void dlocki_put_once(dlocki_out *out, const dlocki_command *command, cons
     const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
     char record[DLOCK_ONCE_ID_MAX + 16];
     (void)snprintf(record, sizeof record, "%s:%s", names->once, id);
+
     dlocki_put_script(out, command, 5 + labelled, argument_count);
     dlocki_put_helper(out, command, names->head, names->once);
     dlocki_put_helper(out, command, names->head, record);
@@ -445,12 +446,16 @@ static void dlocki_put_query(dlocki_out *out, const char *name, const char *argu
 
 static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *command)
 {
-    bool scans = command->query->script == DLOCKI_SCRIPT_SCAN;
     if (command->query->script == DLOCKI_SCRIPT_ONCE) {   /* the argument is a job's id */
         dlocki_put_once(out, command, command->query->argument, false, 0);
         return;
     }
-    dlocki_put_script(out, command, scans ? 0 : 4, scans ? 2 : 1);
+
+    if (command->query->script == DLOCKI_SCRIPT_SCAN) {
+        dlocki_put_script(out, command, 0, 2);
+    } else {
+        dlocki_put_script(out, command, 4, 1);
+    }
     dlocki_put_text(out, command->query->argument);
 }
 
@@ -458,19 +463,28 @@ static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *comma
 static void dlocki_put_run_id_script(dlocki_out *out, bool dares)
 {
     dlocki_query query = DLOCK_INIT;
-    dlocki_command command = DLOCK_INIT;
     query.script = DLOCKI_SCRIPT_RUN_ID;
+
+    dlocki_command command = DLOCK_INIT;
     command.kind = DLOCKI_COMMAND_LIST;
     command.query = &query;
     command.whole = true;
     command.key = dares ? "1" : "0";
     command.key_length = 1;
+
     dlocki_put_script(out, &command, 0, 1);
 }
 
 static void dlocki_put_break(dlocki_out *out, const dlocki_command *command)
 {
-    dlocki_put_script(out, command, 3, command->forces ? 3 : command->mark != 0 ? 2 : 0);
+    size_t argument_count = 0;
+    if (command->forces) {
+        argument_count = 3;
+    } else if (command->mark != 0) {
+        argument_count = 2;
+    }
+    dlocki_put_script(out, command, 3, argument_count);
+
     if (command->mark != 0) {
         dlocki_put_number(out, command->mark);
         dlocki_put_number(out, command->expiry_ms);

@@ -33,10 +33,11 @@ static void dlocki_names_copy(dlocki_text *copy, const char *bytes, size_t count
 {
     dlocki_part rest = {bytes, bytes + count};
     while ((rest.from = dlocki_seek(rest, " name=dlock:")) < rest.to) {
-        size_t length;
         rest.from += strlen(" name=");
-        length = (size_t)(dlocki_find(rest, ' ', false) - rest.from);
-        if (length <= DLOCKI_OWN_NAME_MAX && length + 1 < copy->size - copy->length) {
+        size_t length = (size_t)(dlocki_find(rest, ' ', false) - rest.from);
+
+        bool fits = length <= DLOCKI_OWN_NAME_MAX && length + 1 < copy->size - copy->length;
+        if (fits) {
             memcpy(copy->bytes + copy->length, rest.from, length);
             copy->length += length + 1;
             memcpy(copy->bytes + copy->length - 1, "\n", 2);
@@ -202,6 +203,7 @@ static inline bool dlocki_reader_feed(redisReader *reader, const char *bytes, si
 {
     dlocki_reply *reply = (dlocki_reply *)reader->privdata;
     bool fed = redisReaderFeed(reader, bytes, count) == REDIS_OK;
+
     reply->most_fed = reader->len > reply->most_fed ? reader->len : reply->most_fed;
     return fed;
 }

@@ -18,8 +18,9 @@ static size_t dlocki_lua_expand(char *to, const char *source)
         if (source[length] == 0) {
             return done;
         }
-        done += dlocki_lua_expand(to != NULL ? to + done : NULL,
-                                  dlocki_scripts[(unsigned char)source[length + 1]].source);
+
+        const char *included = dlocki_scripts[(unsigned char)source[length + 1]].source;
+        done += dlocki_lua_expand(to != NULL ? to + done : NULL, included);
         source += length + 2;
     }
 }

@@ -52,24 +52,28 @@ typedef struct dlocki_error_class {
     int cause;
 } dlocki_error_class;
 
+/* A proxy's errors for a missing server. twemproxy replies with the text of its errno. */
+static const struct dlocki_proxy_error {
+    const char *text;
+    int cause;
+} dlocki_proxy_errors[] = {
+    {"no upstream host", DLOCKI_CAUSE_NO_BACKEND},
+    {"upstream failure", DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Connection refused", DLOCKI_CAUSE_NO_BACKEND},
+    {"ERR No such file or directory", DLOCKI_CAUSE_NO_BACKEND},
+    {"ERR Connection timed out", DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Operation timed out", DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Connection reset by peer", DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Broken pipe", DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR No route to host", DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Host is down", DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Network is unreachable", DLOCKI_CAUSE_LOST_BACKEND},
+    {"ERR Network is down", DLOCKI_CAUSE_LOST_BACKEND},
+};
+
 /* The first word of an error gives its kind (redis.io, "RESP errors"). ERR is generic, so a longer
  * prefix is matched. The server's text is never passed on, because it may quote what we sent. */
 static const dlocki_error_class dlocki_error_classes[] = {
-    /* A proxy's errors for a missing server. twemproxy replies with the text of its errno. Only a
-     * whole text counts, because fail_open will apply. */
-    {"no upstream host", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
-    {"upstream failure", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Connection refused", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
-    {"ERR No such file or directory", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
-    {"ERR Connection timed out", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Operation timed out", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Connection reset by peer", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Broken pipe", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR No route to host", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Host is down", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Network is unreachable", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Network is down", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    /* A server's own errors. */
     {"NOSCRIPT", DLOCKI_VERDICT_NOSCRIPT, DLOCKI_CAUSE_NO_SCRIPT},
     {"OOM", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_FULL},
     {"LOADING", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOADING},
@@ -146,42 +150,66 @@ static bool dlocki_is_about_eval(const char *text)
             strstr(text, "not allowed") != NULL || strstr(text, "support") != NULL);
 }
 
+/* Returns the cause of a proxy's error. Only a whole text counts, because fail_open will apply. */
+static int dlocki_proxy_cause(const char *text)
+{
+    for (size_t i = 0; i < sizeof dlocki_proxy_errors / sizeof *dlocki_proxy_errors; i++) {
+        if (strcmp(text, dlocki_proxy_errors[i].text) == 0) {
+            return dlocki_proxy_errors[i].cause;
+        }
+    }
+    return DLOCKI_CAUSE_NONE;
+}
+
+/* NULL: the table has no class for this error. */
+static const dlocki_error_class *dlocki_error_class_of(const char *said)
+{
+    for (size_t i = 0; i < sizeof dlocki_error_classes / sizeof *dlocki_error_classes; i++) {
+        const char *begins = dlocki_error_classes[i].begins;
+        bool word = strchr(begins, ' ') == NULL;
+        if (!word && strncmp(said, "ERR ", 4) != 0) {
+            begins += 4;   /* some servers omit "ERR " inside scripts */
+        }
+
+        size_t length = strlen(begins);
+        if (strncmp(said, begins, length) == 0 &&
+            (!word || said[length] == ' ' || said[length] == 0)) {
+            return &dlocki_error_classes[i];
+        }
+    }
+    return NULL;
+}
+
 static void dlocki_classify(const char *text, dlocki_verdict *verdict)
 {
+    verdict->cause = dlocki_proxy_cause(text);
+    if (verdict->cause != DLOCKI_CAUSE_NONE) {
+        verdict->kind = DLOCKI_VERDICT_LATER;
+        return;
+    }
+
     const char *inner = dlocki_unwrap(text);
-    size_t i;
     if (inner == NULL && dlocki_is_about_eval(text)) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
         verdict->cause = DLOCKI_CAUSE_SCRIPTLESS;
         return;
     }
-    for (i = 0; i < sizeof dlocki_error_classes / sizeof *dlocki_error_classes; i++) {
-        const dlocki_error_class *is = &dlocki_error_classes[i];
-        const char *begins = is->begins;
-        bool whole = is->cause == DLOCKI_CAUSE_NO_BACKEND || is->cause == DLOCKI_CAUSE_LOST_BACKEND;
-        bool word = strchr(begins, ' ') == NULL;
-        const char *said = inner != NULL ? inner : text;
-        size_t length;
-        if (!word && strncmp(said, "ERR ", 4) != 0) {
-            begins += 4;   /* some servers omit "ERR " inside scripts */
-        }
-        length = strlen(begins);
-        if (whole ? strcmp(text, is->begins) == 0
-                  : strncmp(said, begins, length) == 0 &&
-                        (!word || said[length] == ' ' || said[length] == 0)) {
-            verdict->kind = is->kind;
-            verdict->elsewhere =
-                is->cause == DLOCKI_CAUSE_REPLICA || is->cause == DLOCKI_CAUSE_ORPHAN;
-            verdict->cause = is->cause;
-            return;
-        }
+
+    const dlocki_error_class *is = dlocki_error_class_of(inner != NULL ? inner : text);
+    if (is != NULL) {
+        verdict->kind = is->kind;
+        verdict->elsewhere = is->cause == DLOCKI_CAUSE_REPLICA || is->cause == DLOCKI_CAUSE_ORPHAN;
+        verdict->cause = is->cause;
+        return;
     }
+
     /* With cluster-allow-reads-when-down, a script starts, and its first write fails. */
     if (strstr(text, "while the cluster is down") != NULL) {
         verdict->kind = DLOCKI_VERDICT_LATER;
         verdict->cause = DLOCKI_CAUSE_DOWN;
         return;
     }
+
     verdict->kind = DLOCKI_VERDICT_DOUBT;
     verdict->cause = DLOCKI_CAUSE_OTHER_ERROR;
 }
@@ -207,6 +235,7 @@ static void dlocki_judge_error(const char *text, dlocki_verdict *verdict)
         dlocki_classify(text, verdict);
         return;
     }
+
     dlocki_classify(text + 7 + (text[7] == '-'), verdict);   /* Dragonfly keeps the dash */
     if (verdict->kind != DLOCKI_VERDICT_LATER) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
@@ -293,6 +322,28 @@ static bool dlocki_is_owner(const char *text, size_t length)
     return i == length;
 }
 
+static void dlocki_judge_set(const dlocki_reply *reply, int64_t expiry_ms, dlocki_verdict *verdict)
+{
+    bool status = reply->type == REDIS_REPLY_STATUS;
+
+    verdict->lease_ms = -1;   /* SET does not return the holder's lease */
+    if (status && strcmp(reply->text, "OK") == 0) {
+        verdict->kind = DLOCKI_VERDICT_GRANTED;
+        verdict->lease_ms = expiry_ms;
+    } else if (reply->type == REDIS_REPLY_NIL) {
+        verdict->kind = DLOCKI_VERDICT_HELD;
+    }
+}
+
+static void dlocki_judge_adopt(const dlocki_reply *reply, bool fenced, dlocki_verdict *verdict)
+{
+    if (reply->type == REDIS_REPLY_INTEGER && reply->values[0] == 0) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;
+    } else if (reply->type == REDIS_REPLY_ARRAY && reply->values[0] == 1) {
+        dlocki_judge_ask(reply, fenced, 0, verdict);
+    }
+}
+
 static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verdict)
 {
     const int64_t *v = reply->values;
@@ -303,14 +354,19 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
         (reply->count > 6 && !dlocki_seat_fits(v[6], DLOCKI_SEATS))) {
         return;
     }
+
     verdict->holders = reply->count > 5 ? v[5] : v[0] != -2;
     verdict->seat = reply->count > 6 ? (int32_t)v[6] : -1;
     verdict->kind = DLOCKI_VERDICT_SEEN;
     verdict->lease_ms = v[0];
     verdict->fence = (uint64_t)v[1];
     verdict->waiters = v[2];
-    verdict->owner.to = (verdict->owner.from = reply->parts[3]) + reply->lengths[3];
-    verdict->label.to = (verdict->label.from = reply->parts[4]) + reply->lengths[4];
+
+    verdict->owner.from = reply->parts[3];
+    verdict->owner.to = reply->parts[3] + reply->lengths[3];
+    verdict->label.from = reply->parts[4];
+    verdict->label.to = reply->parts[4] + reply->lengths[4];
+
     /* A shared lock has six values, and no owner. */
     verdict->foreign = v[0] != -2 && (reply->count != 6 || reply->lengths[3] > 0) &&
                        !dlocki_is_owner(reply->parts[3], reply->lengths[3]);
@@ -321,19 +377,37 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
 static void dlocki_judge_extended(const dlocki_reply *reply, dlocki_verdict *verdict)
 {
     const int64_t *v = reply->values;
-    if (reply->count == 4 && reply->texts == 0 && v[0] == DLOCKI_LUA_MARKED && v[1] > 0 &&
-        v[1] < DLOCKI_NUMBER_MAX && v[2] >= -DLOCKI_MARK_MS && v[2] < DLOCKI_NUMBER_MAX) {
+    bool has_mark = reply->count == 4 && reply->texts == 0 && v[0] == DLOCKI_LUA_MARKED;
+    bool has_job = reply->count == 2 && reply->texts == 0 && v[0] == DLOCKI_LUA_JOB;
+
+    if (has_mark && v[1] > 0 && v[1] < DLOCKI_NUMBER_MAX && v[2] >= -DLOCKI_MARK_MS &&
+        v[2] < DLOCKI_NUMBER_MAX) {
         verdict->kind = DLOCKI_VERDICT_FLAGS;
         verdict->flags = 1;
         verdict->score = v[1];
         verdict->lease_ms = v[2];
         verdict->mark_age_ms = (int32_t)dlocki_least(dlocki_most(v[3], 0), DLOCKI_MARK_MS);
-    } else if (reply->count == 2 && reply->texts == 0 && v[0] == DLOCKI_LUA_JOB && v[1] >= 0 &&
-               v[1] <= DLOCKI_LUA_ATTEMPT_MAX) {
+    } else if (has_job && v[1] >= 0 && v[1] <= DLOCKI_LUA_ATTEMPT_MAX) {
         verdict->kind = DLOCKI_VERDICT_FLAGS;
         verdict->flags = 1;
         verdict->has_attempt = true;
         verdict->attempt = (int)v[1];
+    }
+}
+
+/* The reply to an extend, a release or a break. */
+static void dlocki_judge_change(int kind, const dlocki_reply *reply, dlocki_verdict *verdict)
+{
+    if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
+        reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
+        verdict->kind = DLOCKI_VERDICT_REFUSED;
+        verdict->cause = DLOCKI_CAUSE_NO_LOCK;
+    } else if (reply->type == REDIS_REPLY_INTEGER &&
+               dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;
+        verdict->flags = (int32_t)reply->values[0];
+    } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
+        dlocki_judge_extended(reply, verdict);
     }
 }
 
@@ -410,43 +484,38 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
                                    const dlocki_reply *reply)
 {
     dlocki_verdict verdict;
-    bool status = reply->type == REDIS_REPLY_STATUS;
     memset(&verdict, 0, sizeof verdict);
     verdict.kind = DLOCKI_VERDICT_GARBAGE;
+
     if (dlocki_is_query(kind)) {
         dlocki_judge_query(kind, reply, &verdict);
-    } else if (reply->type == REDIS_REPLY_ERROR) {
+        return verdict;
+    }
+    if (reply->type == REDIS_REPLY_ERROR) {
         dlocki_judge_error(reply->text, &verdict);
-    } else if (kind < DLOCKI_COMMAND_SET) {
+        return verdict;
+    }
+    if (kind < DLOCKI_COMMAND_SET) {
         dlocki_judge_connection(kind, reply, &verdict);
-    } else if (kind == DLOCKI_COMMAND_SET) {
-        verdict.lease_ms = -1;   /* SET does not return the holder's lease */
-        if (status && strcmp(reply->text, "OK") == 0) {
-            verdict.kind = DLOCKI_VERDICT_GRANTED;
-            verdict.lease_ms = expiry_ms;
-        } else if (reply->type == REDIS_REPLY_NIL) {
-            verdict.kind = DLOCKI_VERDICT_HELD;
-        }
-    } else if (kind == DLOCKI_COMMAND_ASK) {
+        return verdict;
+    }
+
+    switch (kind) {
+    case DLOCKI_COMMAND_SET:
+        dlocki_judge_set(reply, expiry_ms, &verdict);
+        break;
+    case DLOCKI_COMMAND_ASK:
         dlocki_judge_ask(reply, fenced, expiry_ms, &verdict);
-    } else if (kind == DLOCKI_COMMAND_ADOPT) {
-        if (reply->type == REDIS_REPLY_INTEGER && reply->values[0] == 0) {
-            verdict.kind = DLOCKI_VERDICT_FLAGS;
-        } else if (reply->type == REDIS_REPLY_ARRAY && reply->values[0] == 1) {
-            dlocki_judge_ask(reply, fenced, 0, &verdict);
-        }
-    } else if (kind == DLOCKI_COMMAND_INSPECT) {
+        break;
+    case DLOCKI_COMMAND_ADOPT:
+        dlocki_judge_adopt(reply, fenced, &verdict);
+        break;
+    case DLOCKI_COMMAND_INSPECT:
         dlocki_judge_inspect(reply, &verdict);
-    } else if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
-               reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
-        verdict.kind = DLOCKI_VERDICT_REFUSED;
-        verdict.cause = DLOCKI_CAUSE_NO_LOCK;
-    } else if (reply->type == REDIS_REPLY_INTEGER &&
-               dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
-        verdict.kind = DLOCKI_VERDICT_FLAGS;
-        verdict.flags = (int32_t)reply->values[0];
-    } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
-        dlocki_judge_extended(reply, &verdict);
+        break;
+    default:
+        dlocki_judge_change(kind, reply, &verdict);
+        break;
     }
     return verdict;
 }

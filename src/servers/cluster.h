@@ -156,7 +156,9 @@ static int64_t dlocki_stagger_due(const dlock_factory *factory)
     int64_t due = DLOCKI_NEVER;
     DLOCKI_EACH_NODE (node, &factory->active) {
         int64_t at = dlocki_slow_at(node);
-        due = at > factory->cluster->staggered_at ? dlocki_least(due, at) : due;
+        if (at > factory->cluster->staggered_at) {
+            due = dlocki_least(due, at);
+        }
     }
     return due;
 }
@@ -204,6 +206,7 @@ static void dlocki_cluster_stores(const dlock_factory *factory, bool of_all_keys
 {
     const dlocki_cluster *cluster = factory->cluster;
     bool is_master[DLOCKI_MEMBERS_MAX + 1] = {false};
+
     for (int i = 0; of_all_keys && cluster->mapped && i < DLOCKI_SLOTS; i++) {
         int number = cluster->masters[i];
         stores->map = (stores->map + (unsigned)number) * DLOCKI_MIXER;
@@ -212,40 +215,65 @@ static void dlocki_cluster_stores(const dlock_factory *factory, bool of_all_keys
             stores->numbers[stores->count++] = number;
         }
     }
+
     stores->are_unknown = of_all_keys && stores->count == 0 && cluster->count > 1;
 }
+
+static const dlocki_layout dlocki_cluster_layout = {
+    dlocki_cluster_step,    /* step   */
+    dlocki_cluster_wake,    /* wake   */
+    dlocki_cluster_enter,   /* enter  */
+    dlocki_cluster_stores,  /* stores */
+    NULL,                   /* notice */
+    dlocki_outage_of,       /* outage */
+    NULL,                   /* fault  */
+};
+
+/* A cluster sends each message to all nodes, and only nodes with work are polled. */
+static const dlocki_topology dlocki_in_cluster = {
+    DLOCKI_TRAIT_MANY_CLOCKS | DLOCKI_TRAIT_LAZY_INBOX,  /* traits */
+    dlocki_cluster_watch,     /* watch    */
+    NULL,                     /* wake     */
+    dlocki_cluster_doubt,     /* doubt    */
+    dlocki_cluster_greet,     /* greet    */
+    dlocki_cluster_answered,  /* answered */
+    dlocki_cluster_greeted,   /* greeted  */
+    dlocki_cluster_redirect,  /* redirect */
+    NULL,                     /* undo     */
+    NULL,                     /* review   */
+};
 
 /* Makes the factory a client of the cluster that its URL leads into. False: out of memory. */
 static bool dlocki_cluster_start(dlock_factory *factory)
 {
-    /* clang-format off */
-    static const dlocki_layout layout = {
-        dlocki_cluster_step, dlocki_cluster_wake, dlocki_cluster_enter, dlocki_cluster_stores, NULL,
-        dlocki_outage_of, NULL};
-    /* A cluster sends each message to all nodes, and only nodes with work are polled. */
-    static const dlocki_topology topology = {
-        DLOCKI_TRAIT_MANY_CLOCKS | DLOCKI_TRAIT_LAZY_INBOX, dlocki_cluster_watch, NULL,
-        dlocki_cluster_doubt, dlocki_cluster_greet, dlocki_cluster_answered, dlocki_cluster_greeted,
-        dlocki_cluster_redirect, NULL, NULL};
-    /* clang-format on */
     dlocki_node *first = &factory->node;
-    dlocki_cluster *cluster;
-    int i;
-    if (!dlocki_greeting_reserve(first) ||
-        (cluster = (dlocki_cluster *)dlocki_allocate(factory, sizeof *cluster)) == NULL) {
+    if (!dlocki_greeting_reserve(first)) {
         return false;
     }
-    for (i = 0; i < factory->url.place_count; i++) {
+    dlocki_cluster *cluster = (dlocki_cluster *)dlocki_allocate(factory, sizeof *cluster);
+    if (cluster == NULL) {
+        return false;
+    }
+
+    for (int i = 0; i < factory->url.place_count; i++) {
         (void)dlocki_member_find_or_add(cluster, &factory->url.places[i]);
     }
     cluster->seeds = cluster->count;
     cluster->resend_at = DLOCKI_NEVER;
+
     cluster->members->node = first;
     first->member = cluster->members;
-    first->topology = &topology;
+    first->topology = &dlocki_in_cluster;
     factory->cluster = cluster;
-    DLOCKI_STORE(&factory->layout, &layout);   /* other threads may be checking a call */
+
+    /* Other threads may be checking a call. */
+    DLOCKI_STORE(&factory->layout, &dlocki_cluster_layout);
     return true;
+}
+
+static void dlocki_cluster_free(dlock_factory *factory)
+{
+    dlocki_deallocate(factory, factory->cluster, sizeof *factory->cluster);
 }
 
 /* The server of a plain URL is a node of a cluster. False: out of memory. */
@@ -254,6 +282,7 @@ static bool dlocki_cluster_adopt(dlocki_node *node)
     if (!dlocki_cluster_start(node->factory)) {
         return false;
     }
+
     node->factory->cluster->discovering = true;   /* other nodes are checked against its map */
     node->member->has_passed = true;
     return true;
@@ -272,6 +301,7 @@ static bool dlocki_map_refresh(dlock_factory *factory, bool is_cluster)
     if (factory->cluster == NULL && !(is_cluster && dlocki_cluster_adopt(&factory->node))) {
         return false;
     }
+
     DLOCKI_EACH_NODE (node, factory) {
         dlocki_link *link = &node->link;
         if (link->state == DLOCKI_LINK_UP && !link->barrier && dlocki_link_has_room(link)) {
@@ -303,4 +333,14 @@ static bool dlocki_cluster_discover(dlocki_node *node, const dlocki_flight *flig
 }
 
 static const dlocki_topology dlocki_one_server = {
-    0, NULL, NULL, NULL, NULL, NULL, NULL, dlocki_cluster_discover, NULL, NULL};
+    0,                        /* traits   */
+    NULL,                     /* watch    */
+    NULL,                     /* wake     */
+    NULL,                     /* doubt    */
+    NULL,                     /* greet    */
+    NULL,                     /* answered */
+    NULL,                     /* greeted  */
+    dlocki_cluster_discover,  /* redirect */
+    NULL,                     /* undo     */
+    NULL,                     /* review   */
+};

@@ -63,11 +63,13 @@ static void dlocki_map_forget(dlock_factory *factory)
 {
     dlocki_cluster *cluster = factory->cluster;
     memset(cluster->masters, 0, sizeof cluster->masters);
+
     for (int i = 0; i < cluster->count; i++) {
         dlocki_member *member = &cluster->members[i];
         member->listed = i < cluster->seeds || factory->now < member->named_until;
         member->id[0] = 0;
     }
+
     cluster->mapped = false;
 }
 

@@ -96,6 +96,7 @@ static void dlocki_members_make_room(dlocki_cluster *cluster)
     while (last > cluster->seeds && cluster->members[last].node != NULL) {
         last--;
     }
+
     cluster->members[last].listed = false;
     cluster->outages[last + 1] = 0;
     for (int slot = 0; slot < DLOCKI_SLOTS; slot++) {
@@ -129,9 +130,10 @@ static int64_t dlocki_slow_at(const dlocki_node *node)
     if (node->link.state != DLOCKI_LINK_UP) {
         return dlocki_plus(node->link.opened_at, DLOCKI_SLOW_MS);
     }
-    return node->link.unchecked && node->link.flight_count > 0
-               ? dlocki_plus(node->link.flights[node->link.flight_first].sent_at, DLOCKI_SLOW_MS)
-               : DLOCKI_NEVER;
+    if (node->link.unchecked && node->link.flight_count > 0) {
+        return dlocki_plus(node->link.flights[node->link.flight_first].sent_at, DLOCKI_SLOW_MS);
+    }
+    return DLOCKI_NEVER;
 }
 
 /* The lower, the better a guide. A slow member keeps connecting while the next one is tried. */
@@ -361,7 +363,8 @@ static void dlocki_locks_reroute(dlock_factory *factory, dlocki_item *first, int
 static void dlocki_outage_end(const dlocki_node *node)
 {
     dlocki_cluster *cluster = node->factory->cluster;
-    cluster->outages[0] = cluster->outages[node->member - cluster->members + 1] = 0;
+    cluster->outages[0] = 0;
+    cluster->outages[node->member - cluster->members + 1] = 0;
 }
 
 /* The command connection has ended. If it had worked and did not time out, dlock reconnects to the

@@ -52,11 +52,16 @@ static void dlocki_peer_ask(dlocki_link *link)
 /* Is an acquire about to use a connection whose check is out of date? */
 static bool dlocki_peer_is_old(dlocki_node *node)
 {
-    return node->factory->now >= node->trusted_until && node->link.state == DLOCKI_LINK_UP &&
-           !node->link.barrier && node->link.doubts == 0 &&
-           (node->unsent[DLOCKI_POLLING].first != NULL ||
-            node->unsent[DLOCKI_QUEUEING].first != NULL) &&
-           dlocki_link_has_room(&node->link);
+    bool is_trusted = node->factory->now < node->trusted_until;
+    if (is_trusted) {
+        return false;
+    }
+
+    bool is_usable =
+        node->link.state == DLOCKI_LINK_UP && !node->link.barrier && node->link.doubts == 0;
+    bool has_acquire =
+        node->unsent[DLOCKI_POLLING].first != NULL || node->unsent[DLOCKI_QUEUEING].first != NULL;
+    return is_usable && has_acquire && dlocki_link_has_room(&node->link);
 }
 
 /* Reads the node's greeting: a reply to INFO, HELLO or CLUSTER SLOTS. */
@@ -71,9 +76,13 @@ static dlocki_peer dlocki_peer_read(const dlocki_node *node)
         {"_mode:cluster", DLOCKI_MODE_CLUSTER},          {"_mode:sentinel", DLOCKI_MODE_SENTINEL}};
     const char *text = node->greeting.bytes;
     dlocki_peer peer = DLOCK_INIT;
+
     for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
-        peer.mode = strstr(text, signs[i].words) != NULL ? signs[i].mode : peer.mode;
+        if (strstr(text, signs[i].words) != NULL) {
+            peer.mode = signs[i].mode;
+        }
     }
+
     peer.is_replica = strstr(text, "role:slave") != NULL;
     peer.run_id = dlocki_run_id_in(text);
     if (!dlocki_number(dlocki_info_value(text, "uptime_in_seconds:"), INT32_MAX, &peer.uptime)) {
@@ -87,22 +96,33 @@ static bool dlocki_has_run_id(const dlocki_peer *peer, const char *id)
     return peer->run_id != NULL && memcmp(peer->run_id, id, DLOCKI_ID_LENGTH) == 0;
 }
 
+static int dlocki_wrong_mode_cause(int mode)
+{
+    switch (mode) {
+    case DLOCKI_MODE_PLAIN:
+        return DLOCKI_CAUSE_NO_CLUSTER;
+    case DLOCKI_MODE_CLUSTER:
+        return DLOCKI_CAUSE_IN_CLUSTER;
+    default:
+        return DLOCKI_CAUSE_SENTINEL;
+    }
+}
+
 /* False: the server is a stranger, and its connection has been closed. */
 static bool dlocki_peer_check(dlocki_node *node, const dlocki_peer *peer,
                               const dlocki_expectation *expected)
 {
     int cause = expected->mismatch;
-    dlock_error why;
     if ((peer->mode & ~expected->modes) != 0) {
-        cause = peer->mode == DLOCKI_MODE_PLAIN     ? DLOCKI_CAUSE_NO_CLUSTER
-                : peer->mode == DLOCKI_MODE_CLUSTER ? DLOCKI_CAUSE_IN_CLUSTER
-                                                    : DLOCKI_CAUSE_SENTINEL;
+        cause = dlocki_wrong_mode_cause(peer->mode);
     } else if (peer->is_replica) {
         cause = DLOCKI_CAUSE_REPLICA;
         node->factory->saw_delay = true;
     }
+
     node->stranger.is_there = false;
     if (cause != DLOCKI_CAUSE_NONE) {
+        dlock_error why;
         dlocki_say_server(node, &why, expected->code, 0, dlocki_cause_says(cause));
         dlocki_link_give_up(&node->link, DLOCKI_EVENT_UNCONNECTED, &why);
     }

@@ -39,13 +39,17 @@ static bool dlocki_quorum_awaits_yield(const dlock_factory *factory, dlocki_quor
                                        int missing)
 {
     int phase = quorum->parent->_phase;
-    int64_t span_ms = DLOCKI_PAUSE_MAX_MS + DLOCKI_MINORITY_MS + 4 * dlocki_quorum_trip(factory);
+    bool has_caller = phase == DLOCKI_PHASE_EXTEND || phase == DLOCKI_PHASE_LEAVE;
     DLOCKI_EACH_PART (part, quorum) {
         missing -= part->_phase == DLOCKI_PHASE_REST;
     }
-    return missing <= 0 && (phase == DLOCKI_PHASE_EXTEND || phase == DLOCKI_PHASE_LEAVE) &&
-           dlocki_quorum_waits(factory, quorum, &quorum->replies_until,
-                               dlocki_least(span_ms, (quorum->until - factory->now) / 2));
+    if (missing > 0 || !has_caller) {
+        return false;
+    }
+
+    int64_t span_ms = DLOCKI_PAUSE_MAX_MS + DLOCKI_MINORITY_MS + 4 * dlocki_quorum_trip(factory);
+    span_ms = dlocki_least(span_ms, (quorum->until - factory->now) / 2);
+    return dlocki_quorum_waits(factory, quorum, &quorum->replies_until, span_ms);
 }
 
 /* Replies to an extend or a release, once the missing replies cannot change the result. A repeated
@@ -184,8 +188,7 @@ static void dlocki_quorum_release_again(dlocki_quorum *quorum)
         dlocki_part_start(quorum, part, false);
         part->_asked = part->_answer = true;
         DLOCKI_EACH_DEBT (debt, part->_home->debts.owed.first) {
-            if (debt->key_length == part->_key_length &&
-                memcmp(debt->key, part->_key, debt->key_length) == 0) {
+            if (dlocki_debt_has_key(debt, part)) {
                 memcpy(part->_owner, debt->owner, sizeof part->_owner);
                 part->_plain = debt->release.plain;
             }

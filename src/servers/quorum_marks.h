@@ -34,6 +34,7 @@ static void dlocki_mark_note(dlocki_record *part, const dlocki_event *in)
     dlocki_mark *mark = &part->_quorum->marks[part->_home->index];
     int64_t ends_in = in->verdict->score != 0 ? in->verdict->lease_ms : -DLOCKI_MARK_MS;
     int64_t age_ms = in->verdict->mark_age_ms;
+
     mark->sum = in->verdict->score;
     mark->ran_at = in->now + in->grain_ms - age_ms + dlocki_drift_ms(age_ms);
     mark->ends_at = dlocki_plus(in->now, ends_in + dlocki_drift_ms(dlocki_most(ends_in, -ends_in)));
@@ -45,11 +46,12 @@ static void dlocki_mark_note(dlocki_record *part, const dlocki_event *in)
 static bool dlocki_mark_is_harmless(const dlocki_quorum *quorum, const dlocki_mark *mark)
 {
     DLOCKI_EACH_PART (part, quorum) {
-        if (part->_trusted && mark->sum != 0 &&
-            quorum->marks[part->_home->index].sum == mark->sum) {
+        bool has_same_breaks = mark->sum != 0 && quorum->marks[part->_home->index].sum == mark->sum;
+        if (part->_trusted && has_same_breaks) {
             return true;
         }
     }
+
     return mark->ran_at < quorum->parent->_held_since || mark->ends_at < quorum->unbroken_at;
 }
 
@@ -60,10 +62,12 @@ static void dlocki_marks_judge(dlock_factory *factory, dlocki_quorum *quorum)
     DLOCKI_EACH_PART (part, quorum) {
         open = open || (part->_trusted && dlocki_part_awaits_reply(part));
     }
+
     DLOCKI_EACH_PART (part, quorum) {
         if (!part->_doubted || !DLOCKI_HOLDS(part->_phase)) {
             continue;
         }
+
         if (dlocki_mark_is_harmless(quorum, &quorum->marks[part->_home->index])) {
             part->_trusted = true;
             part->_doubted = false;

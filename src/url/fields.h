@@ -113,20 +113,23 @@ static bool dlocki_name_is_plain(const dlocki_url *url, dlocki_part name)
 {
     for (const char *c = name.from; c < name.to; c++) {
         bool shouts = c > name.from && *c != dlocki_lower(*c) && c[-1] != dlocki_lower(c[-1]);
-        if ((*c >= '0' && *c <= '9') || (shouts && url->follows_password)) {
+        bool is_digit = *c >= '0' && *c <= '9';
+        if (is_digit || (shouts && url->follows_password)) {
             return false;
         }
     }
+
     return dlocki_length(name) <= 40 && dlocki_skip(name, "_-.$[]") == name.to;
 }
 
 /* Notes an option that has no effect, for the command. Returns true. */
 static bool dlocki_url_ignore(dlocki_url *url, dlocki_part name)
 {
-    size_t used = strlen(url->ignored);
     if (url->follows_password && !dlocki_name_is_plain(url, name)) {
         name = dlocki_part_of("(the one after the password)");
     }
+
+    size_t used = strlen(url->ignored);
     (void)snprintf(url->ignored + used, sizeof url->ignored - used, "%s%.*s", used > 0 ? ", " : "",
                    (int)dlocki_length(name), name.from);
     dlocki_make_printable(url->ignored);
@@ -138,9 +141,11 @@ static bool dlocki_url_refuse(const dlocki_url *url, dlocki_part name, bool has_
                               const char *text, dlock_error *error)
 {
     bool names = has_value && !url->follows_password && dlocki_name_is_plain(url, name);
-    return names ? dlocki_say(error, DLOCK_ARGUMENT, 0, "%s The option is \"%.*s\".", text,
-                              (int)dlocki_length(name), name.from)
-                 : dlocki_say_argument(error, text);
+    if (!names) {
+        return dlocki_say_argument(error, text);
+    }
+    return dlocki_say(error, DLOCK_ARGUMENT, 0, "%s The option is \"%.*s\".", text,
+                      (int)dlocki_length(name), name.from);
 }
 
 static bool dlocki_is_place(const dlocki_place *one, const dlocki_place *other)

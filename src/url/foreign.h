@@ -15,16 +15,18 @@
 /* Splits off the next item. Without a '=', `name` is all of it and `value->from` is NULL. */
 static bool dlocki_dotnet_cut(dlocki_part *rest, dlocki_part *name, dlocki_part *value)
 {
-    dlocki_part item;
     if (rest->from == rest->to) {
         return false;
     }
-    item = dlocki_part_next(rest, ',');
+
+    dlocki_part item = dlocki_part_next(rest, ',');
     *name = dlocki_part_next(&item, '=');
+
     value->from = value->to = NULL;
     if (name->to < item.to) {
         *value = dlocki_unpadded(item);
     }
+
     *name = dlocki_unpadded(*name);
     return true;
 }
@@ -44,17 +46,22 @@ static bool dlocki_azure_has_tls(dlocki_part hosts)
     bool has_port = false;
     dlocki_part host;
     dlocki_part port;
+
     while (dlocki_dotnet_cut(&hosts, &host, &port)) {
         int64_t number;
         port.to = host.to;
-        port.from = host.to = dlocki_find(host, ':', true);
+        port.from = dlocki_find(host, ':', true);
+        host.to = port.from;
         has_port |=
             dlocki_strip(&port, ":", "") && dlocki_number(port, 6380, &number) && number == 6380;
-        for ((void)dlocki_strip(&host, "", "."); host.from < host.to; host.from++) {
+
+        (void)dlocki_strip(&host, "", ".");
+        for (; host.from < host.to; host.from++) {
             is_managed |= dlocki_among(managed, host);
             is_cache |= dlocki_among(cache, host);
         }
     }
+
     return is_managed || (is_cache && has_port);
 }
 
@@ -65,12 +72,17 @@ static const char *dlocki_dotnet_hosts_end(dlocki_part text)
     const char *end = dlocki_find(head, ',', true);
     dlocki_part name;
     dlocki_part value;
+
     if (dlocki_skip(text, "._-:, ") == text.to && dlocki_azure_has_tls(text)) {
         return text.to;   /* the password is in the config */
     }
-    if (head.to == text.to || end == head.to || dlocki_skip(head, "._-:[]%,$ ") != head.to) {
+
+    bool has_option = head.to != text.to;
+    bool has_hosts = end != head.to && dlocki_skip(head, "._-:[]%,$ ") == head.to;
+    if (!has_option || !has_hosts) {
         return NULL;
     }
+
     /* "user:pass,a=b@host" is a URL without a scheme. */
     while (dlocki_dotnet_cut(&text, &name, &value)) {
         if (dlocki_contains(name, "@") || (value.from != NULL && dlocki_contains(value, "@"))) {
@@ -89,15 +101,19 @@ static dlocki_part dlocki_dotnet_name(dlocki_part name, dlocki_part value)
                                  "resolve_dns tie_breaker version high_integrity "
                                  "preserve_async_order high_priority_threads";
     const dlocki_part none = {NULL, NULL};
+
     for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
         if (dlocki_among(synonyms[i][0], name)) {
             return dlocki_part_of(synonyms[i][1]);
         }
     }
+
     /* dlock accepts TLS 1.2 and checks no revocation, so stricter wishes are refused. */
-    if (dlocki_begins(name, "$") || dlocki_among(tuning, name) ||
+    bool is_fulfilled =
         (dlocki_among("ssl_protocols", name) && dlocki_among("*tls12 none", value)) ||
-        (dlocki_among("check_certificate_revocation", name) && dlocki_among("false", value))) {
+        (dlocki_among("check_certificate_revocation", name) && dlocki_among("false", value));
+    bool only_tunes = dlocki_begins(name, "$") || dlocki_among(tuning, name);
+    if (only_tunes || is_fulfilled) {
         return none;
     }
     return name;
@@ -106,16 +122,21 @@ static dlocki_part dlocki_dotnet_name(dlocki_part name, dlocki_part value)
 static bool dlocki_dotnet_option(dlocki_url *url, dlocki_part name, dlocki_part value,
                                  dlock_error *error)
 {
-    dlocki_part known;
+    bool is_empty = value.from == NULL && name.from == name.to;
+    if (is_empty) {
+        return true;
+    }
     if (value.from == NULL) {
-        return name.from == name.to ||
-               dlocki_say_argument(error, "The connection string has an item without '=' after an "
+        return dlocki_say_argument(error, "The connection string has an item without '=' after an "
                                           "option. Put the hosts first. A password with a comma "
                                           "needs a URL: " DLOCKI_URL_FORM ".");
     }
-    known = dlocki_dotnet_name(name, value);
-    return known.from != NULL ? dlocki_url_option(url, known, value, error)
-                              : dlocki_value_check(value, error) && dlocki_url_ignore(url, name);
+
+    const dlocki_part known = dlocki_dotnet_name(name, value);
+    if (known.from != NULL) {
+        return dlocki_url_option(url, known, value, error);
+    }
+    return dlocki_value_check(value, error) && dlocki_url_ignore(url, name);
 }
 
 /* The value of an option; `from` is NULL if it is not given. */
@@ -124,6 +145,7 @@ static dlocki_part dlocki_dotnet_value(dlocki_part options, const char *names)
     const dlocki_part none = {NULL, NULL};
     dlocki_part name;
     dlocki_part value;
+
     while (dlocki_dotnet_cut(&options, &name, &value)) {
         if (dlocki_among(names, name)) {
             return value;
@@ -137,10 +159,12 @@ static bool dlocki_dotnet_share_login(dlocki_url *url, dlocki_part options, dloc
 {
     static const char *const names[][2] = {{"user", "sentinel_user"},
                                            {"password", "sentinel_password"}};
+
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         dlocki_part value = dlocki_dotnet_value(options, names[i][0]);
-        if (value.from != NULL && dlocki_dotnet_value(options, names[i][1]).from == NULL &&
-            !dlocki_url_option(url, dlocki_part_of(names[i][1]), value, error)) {
+        bool is_shared =
+            value.from != NULL && dlocki_dotnet_value(options, names[i][1]).from == NULL;
+        if (is_shared && !dlocki_url_option(url, dlocki_part_of(names[i][1]), value, error)) {
             return false;
         }
     }
@@ -155,10 +179,12 @@ static bool dlocki_dotnet_read(dlocki_part text, dlocki_url *url, dlock_error *e
     dlocki_part rest = options;
     dlocki_part name;
     dlocki_part value;
+
     url->is_literal = true;
     url->is_tls = dlocki_dotnet_value(options, "ssl").from == NULL && dlocki_azure_has_tls(hosts);
     url->is_sentinel = dlocki_dotnet_value(options, "service_name").from != NULL;
     url->database = DLOCKI_NO_DATABASE;
+
     while (dlocki_dotnet_cut(&rest, &name, &value)) {
         if (value.from != NULL && dlocki_contains(value, "\n")) {
             return dlocki_say_argument(error, "The connection string has a line break in a value.");
@@ -167,10 +193,14 @@ static bool dlocki_dotnet_read(dlocki_part text, dlocki_url *url, dlock_error *e
             return false;
         }
     }
-    if (!dlocki_url_hosts(url, hosts, url->is_tls ? 6380 : 6379, error) ||
-        (url->is_sentinel && !dlocki_dotnet_share_login(url, options, error))) {
+
+    if (!dlocki_url_hosts(url, hosts, url->is_tls ? 6380 : 6379, error)) {
         return false;
     }
+    if (url->is_sentinel && !dlocki_dotnet_share_login(url, options, error)) {
+        return false;
+    }
+
     url->is_cluster = !url->is_sentinel && url->place_count > 1;
     return dlocki_url_finish(url, error);
 }
@@ -192,24 +222,28 @@ static bool dlocki_celery_agrees(dlocki_part one, dlocki_part last)
     const dlocki_part tail = {last_hosts.to, last.to};
     size_t before = (size_t)(hosts.from - one.from);
     size_t after = (size_t)(one.to - hosts.to);
-    return before == (size_t)(last_hosts.from - last.from) &&
-           memcmp(one.from, last.from, before) == 0 &&
-           (after == dlocki_length(tail) ||
-            after == (size_t)(dlocki_url_server_end(tail) - tail.from)) &&
+
+    bool is_same_head =
+        before == (size_t)(last_hosts.from - last.from) && memcmp(one.from, last.from, before) == 0;
+    bool has_whole_tail = after == dlocki_length(tail);
+    bool lacks_query = after == (size_t)(dlocki_url_server_end(tail) - tail.from);
+    return is_same_head && (has_whole_tail || lacks_query) &&
            memcmp(hosts.to, tail.from, after) == 0;
 }
 
 /* The last URL says everything but the hosts. */
 static bool dlocki_celery_read(dlocki_part text, dlocki_url *url, dlock_error *error)
 {
-    dlocki_part last;
     (void)dlocki_strip(&text, "", ";");
-    for (last = text; dlocki_contains(last, dlocki_celery_next);) {
+
+    dlocki_part last = text;
+    while (dlocki_contains(last, dlocki_celery_next)) {
         last.from = dlocki_seek(last, dlocki_celery_next) + 1;
     }
     if (!dlocki_url_fill(last, url, error)) {
         return false;
     }
+
     memset(url->places, 0, sizeof url->places);
     url->place_count = 0;
     while (text.from < text.to) {
@@ -223,6 +257,7 @@ static bool dlocki_celery_read(dlocki_part text, dlocki_url *url, dlock_error *e
             return false;
         }
     }
+
     if (url->master[0] == 0) {
         return dlocki_say_argument(error, "The URL has no master name. Append ?master_name= with "
                                           "the name from Celery's transport options, or "
@@ -260,13 +295,17 @@ static bool dlocki_url_advise(dlocki_part text, dlock_error *error)
          "The URL has a second \"://\", or does not begin with redis://. Kubernetes sets "
          "REDIS_PORT to tcp://host:port; use that variable alone, or REDIS_SERVICE_PORT."},
     };
+
     if (dlocki_map_has_scheme(text)) {
         return dlocki_say_argument(error, "The URL's address_map has a URL or a unix socket in an "
                                           "entry. Write " DLOCKI_MAP_FORM ".");
     }
 
     for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
-        if ((forms[i].is_prefix ? dlocki_begins : dlocki_contains)(text, forms[i].sign)) {
+        const char *sign = forms[i].sign;
+        bool matches =
+            dlocki_begins(text, sign) || (!forms[i].is_prefix && dlocki_contains(text, sign));
+        if (matches) {
             return dlocki_say_argument(error, forms[i].advice);
         }
     }

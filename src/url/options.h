@@ -115,6 +115,7 @@ static bool dlocki_url_login(dlocki_url *url, bool is_user, dlocki_part value, d
             error, "The URL's query has a '+' in a user or a password: write %2B, or "
                    "%20 for a space.");
     }
+
     if (is_user) {
         return dlocki_url_secret(url, value, url->username, &url->username_length, error);
     }
@@ -142,10 +143,12 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
     static const char unknown_item[] =
         "The connection string has an unknown option. Keep user, password, ssl, defaultDatabase "
         "and serviceName, or write " DLOCKI_URL_FORM ".";
+
     const struct dlocki_setting *setting = dlocki_setting_find(name);
     if (setting != NULL) {
         return dlocki_setting_read(url, setting, value, error);
     }
+
     switch (option->meaning) {
     case DLOCKI_OPTION_DATABASE:
         return dlocki_url_database(url, value, error);
@@ -180,9 +183,13 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
 static bool dlocki_value_check(dlocki_part value, dlock_error *error)
 {
     const char *at = dlocki_seek(value, "prefix=");
-    return at == value.to || at == value.from || strchr("?&,;", at[-1]) == NULL ||
-           dlocki_say_argument(error, "The URL has prefix= inside the value of an option. Put & "
-                                      "before it, or a comma in a connection string.");
+    bool follows_separator = at != value.to && at != value.from && strchr("?&,;", at[-1]) != NULL;
+    if (follows_separator) {
+        return dlocki_say_argument(error,
+                                   "The URL has prefix= inside the value of an option. Put & "
+                                   "before it, or a comma in a connection string.");
+    }
+    return true;
 }
 
 static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part value,

@@ -45,13 +45,16 @@ static bool dlocki_setting_read(dlocki_url *url, const struct dlocki_setting *se
 {
     int64_t *field = dlocki_setting_in(url, setting);
     int64_t number;
-    if (dlocki_number(value, setting->most, &number) && number >= setting->least &&
-        (*field == 0 || setting->is_lenient)) {
+    bool is_in_range = dlocki_number(value, setting->most, &number) && number >= setting->least;
+    if (is_in_range && (*field == 0 || setting->is_lenient)) {
         *field = number != 0 ? number : setting->zero;
         return true;
     }
-    return (setting->is_lenient && dlocki_url_ignore(url, dlocki_part_of(setting->name))) ||
-           dlocki_say(error, DLOCK_ARGUMENT, 0,
+
+    if (setting->is_lenient) {
+        return dlocki_url_ignore(url, dlocki_part_of(setting->name));
+    }
+    return dlocki_say(error, DLOCK_ARGUMENT, 0,
                       "The URL's %s is given twice, or is not a number from %lld to %lld.",
                       setting->name, (long long)setting->least, (long long)setting->most);
 }
@@ -80,10 +83,14 @@ static void dlocki_url_client_name(dlocki_url *url, dlocki_part value)
 /* An empty prefix is probably an unset variable, and would share the locks of other programs. */
 static bool dlocki_url_prefix(dlocki_url *url, dlocki_part value, dlock_error *error)
 {
-    return (url->prefix[0] == 0 &&
-            dlocki_decode_text(value, url->is_literal, url->prefix, sizeof url->prefix) &&
-            url->prefix[0] != 0) ||
-           dlocki_say(error, DLOCK_ARGUMENT, 0,
+    bool is_first = url->prefix[0] == 0;
+    bool is_read =
+        is_first && dlocki_decode_text(value, url->is_literal, url->prefix, sizeof url->prefix);
+    if (is_read && url->prefix[0] != 0) {
+        return true;
+    }
+
+    return dlocki_say(error, DLOCK_ARGUMENT, 0,
                       "The URL's prefix is given twice, is empty or longer than %d bytes, or has "
                       "%%00 or a '%%' that must be written as %%25.",
                       DLOCK_KEY_MAX - 1);
@@ -100,6 +107,7 @@ static void dlocki_settings_join(dlocki_url *common, dlocki_url *url)
             *field = number;
         }
     }
+
     if (common->client_name[0] == 0) {
         memcpy(common->client_name, url->client_name, sizeof url->client_name);
     }

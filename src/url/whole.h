@@ -43,6 +43,7 @@ static dlocki_part dlocki_url_host_list(dlocki_part text)
     } else if (dlocki_contains(text, "://")) {
         hosts.from = dlocki_seek(text, "://") + 3;
     }
+
     hosts.to = dlocki_url_server_end(hosts);
     hosts.to = dlocki_find(hosts, '/', false);
     return hosts;
@@ -53,10 +54,13 @@ static bool dlocki_url_spaces(dlocki_part text, dlock_error *error)
 {
     dlocki_part hosts = dlocki_url_host_list(text);
     bool follows_comma = false;
+
     for (const char *c = text.from; c < text.to; c++) {
         bool in_hosts = c >= hosts.from && c < hosts.to;
         follows_comma = in_hosts && (*c == ',' || (follows_comma && dlocki_is_blank(*c)));
-        if (((unsigned char)*c <= ' ' || *c == 0x7f) && !follows_comma) {
+
+        bool is_space_or_control = (unsigned char)*c <= ' ' || *c == 0x7f;
+        if (is_space_or_control && !follows_comma) {
             return dlocki_say_argument(
                 error,
                 "The URL contains a space or a line break. Give one server, as in " DLOCKI_URL_FORM
@@ -76,6 +80,7 @@ static bool dlocki_url_fill(dlocki_part rest, dlocki_url *url, dlock_error *erro
         return dlocki_say_argument(
             error, "The URL is empty: is the variable set? Example: " DLOCKI_URL_FORM ".");
     }
+
     if (!dlocki_url_spaces(rest, error) || !dlocki_url_scheme(url, &rest, error)) {
         return false;
     }
@@ -86,6 +91,7 @@ static bool dlocki_url_fill(dlocki_part rest, dlocki_url *url, dlock_error *erro
     if (!dlocki_url_user(url, &rest, error)) {
         return false;
     }
+
     if (url->is_sentinel && dlocki_find(rest, '#', false) != rest.to) {   /* "#name" */
         fragment = rest;
         rest = dlocki_part_next(&fragment, '#');
@@ -94,6 +100,7 @@ static bool dlocki_url_fill(dlocki_part rest, dlocki_url *url, dlock_error *erro
         return dlocki_say_argument(
             error, "The URL has a '#', which is not allowed here; write it as %23.");
     }
+
     options = rest;
     options.from = dlocki_url_server_end(rest);
     rest.to = options.from;

@@ -180,7 +180,22 @@ static void an_error_is_classified_by_its_first_word(void **state)
     }
 }
 
-/* Every row of the library's table is met by some row of ours, and none hides behind another. */
+static void check_proxy_error_was_met(const struct dlocki_proxy_error *is)
+{
+    dlocki_verdict verdict = DLOCK_INIT;
+    dlocki_classify(is->text, &verdict);
+    assert_int_equal(verdict.kind, DLOCKI_VERDICT_LATER);
+    assert_int_equal(verdict.cause, is->cause);
+
+    for (size_t i = 0; i < COUNT(error_cases); i++) {
+        if (strcmp(error_cases[i].text, is->text) == 0) {
+            return;
+        }
+    }
+    fail_msg("\"%s\" was not met", is->text);
+}
+
+/* Every row of the library's tables is met by some row of ours, and none hides behind another. */
 static void every_class_of_errors_was_met(void **state)
 {
     size_t i;
@@ -199,6 +214,10 @@ static void every_class_of_errors_was_met(void **state)
         if (!met) {
             fail_msg("\"%s\" was not met", dlocki_error_classes[i].begins);
         }
+    }
+
+    for (i = 0; i < COUNT(dlocki_proxy_errors); i++) {
+        check_proxy_error_was_met(&dlocki_proxy_errors[i]);
     }
 }
 
