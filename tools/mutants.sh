@@ -63,7 +63,8 @@ files_of() {
     platform) echo 'base/kernel.h base/threads.h base/numbers.h base/system.h' ;;
     text) echo 'base/errors.h base/scan.h url protocol/keys.h' ;;
     scripts) echo 'scripts protocol/scripts.h' ;;
-    wire) echo 'protocol/commands.h protocol/replies.h protocol/verdicts.h protocol/messages.h' ;;
+    wire) echo 'protocol/commands.h protocol/replies.h protocol/verdict_types.h
+        protocol/error_classes.h protocol/verdicts.h protocol/messages.h' ;;
     machine) echo 'machine' ;;
     transport) echo 'base/sockets.h' ;;
     books) echo 'factory/state.h factory/resources.h factory/lives.h factory/lists.h
