@@ -6,213 +6,8 @@
 #include "protocol/commands.h"
 #include "protocol/replies.h"
 #include "protocol/causes.h"
-
-/* The kinds up to FLAGS report the state of a lock. */
-enum dlocki_verdict_kind {
-    DLOCKI_VERDICT_GRANTED,
-    DLOCKI_VERDICT_HELD,
-    DLOCKI_VERDICT_AGAIN,      /* dead waiters were cleared, there may be more    */
-    DLOCKI_VERDICT_SEEN,       /* inspect                                         */
-    DLOCKI_VERDICT_FLAGS,      /* release, break: what was done; extend: 1 = held */
-    DLOCKI_VERDICT_FINE,       /* handshake, PING                                 */
-    DLOCKI_VERDICT_LATER,      /* no server is ready; trying again may help       */
-    DLOCKI_VERDICT_REFUSED,    /* not executed; trying again would not help       */
-    DLOCKI_VERDICT_NOSCRIPT,
-    DLOCKI_VERDICT_DOUBT,      /* an error; the command may have had an effect    */
-    DLOCKI_VERDICT_GARBAGE     /* not a valid reply to this command               */
-};
-
-typedef struct dlocki_verdict {
-    int kind;
-    bool elsewhere;      /* this server is a replica: resolve the name again               */
-    uint64_t fence;
-    int64_t lease_ms;    /* -1 = no expiry; SEEN: -2 = free                                */
-    int64_t now_us;      /* the server's clock; 0 = not in the reply                       */
-    int64_t score;       /* HELD: of our ticket; 0 = none                                  */
-    int64_t place;       /* HELD: in the queue, from 1; 0 = none                           */
-    bool foreign;        /* HELD, SEEN: the holder uses another library                    */
-    bool unheard;        /* HELD: our inbox is not subscribed on this server               */
-    bool requeued;       /* HELD: our ticket was missing, and was added again              */
-    bool has_attempt;    /* FLAGS: the extend has carried a job                            */
-    int32_t seat;        /* GRANTED, SEEN: -1 = none                                       */
-    int64_t holders;     /* SEEN                                                           */
-    int64_t waiters;     /* SEEN                                                           */
-    int32_t flags;
-    int32_t mark_age_ms; /* FLAGS: no break has run for this long; 0 = unknown             */
-    int64_t replicas;    /* WAIT: the number that confirmed                                */
-    dlocki_part owner;   /* SEEN; lives as long as the reply                               */
-    dlocki_part label;   /* the same                                                       */
-    int cause;           /* enum dlocki_cause                                              */
-    int attempt;         /* at that job; 0 = it is done                                    */
-} dlocki_verdict;
-
-typedef struct dlocki_error_class {
-    const char *begins;
-    int kind;
-    int cause;
-} dlocki_error_class;
-
-/* The first word of an error gives its kind (redis.io, "RESP errors"). ERR is generic, so a longer
- * prefix is matched. The server's text is never passed on, because it may quote what we sent. */
-static const dlocki_error_class dlocki_error_classes[] = {
-    /* A proxy's errors for a missing server. twemproxy replies with the text of its errno. Only a
-     * whole text counts, because fail_open will apply. */
-    {"no upstream host", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
-    {"upstream failure", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Connection refused", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
-    {"ERR No such file or directory", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_NO_BACKEND},
-    {"ERR Connection timed out", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Operation timed out", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Connection reset by peer", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Broken pipe", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR No route to host", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Host is down", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Network is unreachable", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    {"ERR Network is down", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOST_BACKEND},
-    /* A server's own errors. */
-    {"NOSCRIPT", DLOCKI_VERDICT_NOSCRIPT, DLOCKI_CAUSE_NO_SCRIPT},
-    {"OOM", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_FULL},
-    {"LOADING", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_LOADING},
-    {"BUSY", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_BUSY},
-    {"READONLY", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_REPLICA},
-    {"MASTERDOWN", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_ORPHAN},
-    {"MISCONF", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_CANNOT_SAVE},
-    {"NOREPLICAS", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_FEW_REPLICAS},
-    {"MOVED", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_MOVED},   /* unless it can be followed */
-    {"ASK", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_ASK},
-    {"TRYAGAIN", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_SPLIT},
-    {"CLUSTERDOWN", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_DOWN},
-    {"ERR max number of clients", DLOCKI_VERDICT_LATER, DLOCKI_CAUSE_MANY_CLIENTS},
-    {"ERR max requests limit", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_QUOTA},
-    {"ERR max daily request", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_QUOTA},
-    {"NOAUTH", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_NO_LOGIN},
-    {"ERR Protocol error: unauth", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_NO_LOGIN},
-    {"WRONGPASS", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_BAD_LOGIN},
-    {"ERR invalid password", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_BAD_PASSWORD},
-    {"ERR AUTH", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_NEEDLESS_LOGIN},
-    {"ERR Client sent AUTH", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_NEEDLESS_LOGIN},
-    {"NOPERM", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_DENIED},
-    {"ERR The user executing", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_DENIED},
-    {"ERR ACL failure", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_DENIED},
-    {"DENIED", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_PROTECTED},
-    {"NOPROTO", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_BAD_PROTOCOL},
-    {"WRONGTYPE", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_OTHER_TYPE},
-    {"ERR Key should be of string type", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_OTHER_TYPE},
-    {"CROSSSLOT", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_NO_HASH_TAG},
-    {"ERR Unknown Redis command", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_MISSING},
-    {"ERR Unknown command called", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_MISSING},
-    {"ERR unsupported command", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_MISSING},
-    {"ERR unknown", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_UNKNOWN},
-    {"ERR Unknown", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_UNKNOWN},
-    {"ERR This instance has Lua", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_SCRIPTLESS},
-    {"ERR This Redis command is not allowed", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_NOT_IN_SCRIPTS},
-    {"ERR This Valkey command is not allowed", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_NOT_IN_SCRIPTS},
-    {"ERR Could not find scripting engine", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_SCRIPTLESS},
-    {"ERR syntax", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_BAD_OPTION},
-    {"ERR invalid expire", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_BAD_EXPIRY},
-    {"ERR wrong number", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_BAD_ARGUMENTS},
-    {"ERR DB index", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_BAD_DATABASE},
-    {"ERR SELECT", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_ONE_DATABASE},
-    {"ERR value is not a valid float", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_TOO_OLD},
-    {"ERR value is not", DLOCKI_VERDICT_REFUSED, DLOCKI_CAUSE_BAD_FENCE},
-};
-
-/* Before Redis 7, script errors are wrapped: "ERR Error running script (call to f_...):
- * @user_script:1: @user_script: 1: -WORD ...", or "@user_script: 1: -WORD ..." if the script caught
- * and returned the error. Returns a pointer to WORD, or NULL if the error is not wrapped. */
-static const char *dlocki_unwrap(const char *text)
-{
-    const char *mark = strstr(text, "@user_script:");
-    if (mark == NULL || (mark != text && strncmp(text, "ERR Error running script", 24) != 0)) {
-        return NULL;
-    }
-    while (strncmp(mark, "@user_script:", 13) == 0) {
-        mark += 13;
-        mark += strspn(mark, " 0123456789:");
-    }
-    return *mark == '-' ? mark + 1 : mark;
-}
-
-/* Is this error about EVAL or EVALSHA itself? Servers word that differently, but all quote the
- * command first. */
-static bool dlocki_is_about_eval(const char *text)
-{
-    dlocki_part name;
-    name.from = text + strcspn(text, "'`");
-    name.from += *name.from != 0;
-    name.to = name.from + strcspn(name.from, "'`");
-    return dlocki_among("eval evalsha", name) &&
-           (strncmp(text, "NOPERM ", 7) == 0 || strstr(text, "nknown") != NULL ||
-            strstr(text, "not allowed") != NULL || strstr(text, "support") != NULL);
-}
-
-static void dlocki_classify(const char *text, dlocki_verdict *verdict)
-{
-    const char *inner = dlocki_unwrap(text);
-    size_t i;
-    if (inner == NULL && dlocki_is_about_eval(text)) {
-        verdict->kind = DLOCKI_VERDICT_REFUSED;
-        verdict->cause = DLOCKI_CAUSE_SCRIPTLESS;
-        return;
-    }
-    for (i = 0; i < sizeof dlocki_error_classes / sizeof *dlocki_error_classes; i++) {
-        const dlocki_error_class *is = &dlocki_error_classes[i];
-        const char *begins = is->begins;
-        bool whole = is->cause == DLOCKI_CAUSE_NO_BACKEND || is->cause == DLOCKI_CAUSE_LOST_BACKEND;
-        bool word = strchr(begins, ' ') == NULL;
-        const char *said = inner != NULL ? inner : text;
-        size_t length;
-        if (!word && strncmp(said, "ERR ", 4) != 0) {
-            begins += 4;   /* some servers omit "ERR " inside scripts */
-        }
-        length = strlen(begins);
-        if (whole ? strcmp(text, is->begins) == 0
-                  : strncmp(said, begins, length) == 0 &&
-                        (!word || said[length] == ' ' || said[length] == 0)) {
-            verdict->kind = is->kind;
-            verdict->elsewhere =
-                is->cause == DLOCKI_CAUSE_REPLICA || is->cause == DLOCKI_CAUSE_ORPHAN;
-            verdict->cause = is->cause;
-            return;
-        }
-    }
-    /* With cluster-allow-reads-when-down, a script starts, and its first write fails. */
-    if (strstr(text, "while the cluster is down") != NULL) {
-        verdict->kind = DLOCKI_VERDICT_LATER;
-        verdict->cause = DLOCKI_CAUSE_DOWN;
-        return;
-    }
-    verdict->kind = DLOCKI_VERDICT_DOUBT;
-    verdict->cause = DLOCKI_CAUSE_OTHER_ERROR;
-}
-
-/* Does this error leave open whether the command has run, or will still run? */
-static bool dlocki_may_have_run(const dlocki_verdict *verdict)
-{
-    return verdict->kind == DLOCKI_VERDICT_DOUBT || verdict->cause == DLOCKI_CAUSE_LOST_BACKEND;
-}
-
-/* Would the server's own words say more than the text of this cause? */
-static bool dlocki_is_vague(int cause)
-{
-    return cause == DLOCKI_CAUSE_OTHER_ERROR || cause == DLOCKI_CAUSE_UNKNOWN ||
-           cause == DLOCKI_CAUSE_MISSING;
-}
-
-/* A script puts NOTIME before the server's error about TIME. Unless that error is temporary, the
- * server refuses the command, in whatever words. */
-static void dlocki_judge_error(const char *text, dlocki_verdict *verdict)
-{
-    if (strncmp(text, "NOTIME ", 7) != 0) {
-        dlocki_classify(text, verdict);
-        return;
-    }
-    dlocki_classify(text + 7 + (text[7] == '-'), verdict);   /* Dragonfly keeps the dash */
-    if (verdict->kind != DLOCKI_VERDICT_LATER) {
-        verdict->kind = DLOCKI_VERDICT_REFUSED;
-        verdict->cause = DLOCKI_CAUSE_NO_TIME;
-    }
-}
+#include "protocol/verdict_types.h"
+#include "protocol/error_classes.h"
 
 static bool dlocki_fence_fits(int64_t fence, bool fenced)
 {
@@ -293,6 +88,28 @@ static bool dlocki_is_owner(const char *text, size_t length)
     return i == length;
 }
 
+static void dlocki_judge_set(const dlocki_reply *reply, int64_t expiry_ms, dlocki_verdict *verdict)
+{
+    bool status = reply->type == REDIS_REPLY_STATUS;
+
+    verdict->lease_ms = -1;   /* SET does not return the holder's lease */
+    if (status && strcmp(reply->text, "OK") == 0) {
+        verdict->kind = DLOCKI_VERDICT_GRANTED;
+        verdict->lease_ms = expiry_ms;
+    } else if (reply->type == REDIS_REPLY_NIL) {
+        verdict->kind = DLOCKI_VERDICT_HELD;
+    }
+}
+
+static void dlocki_judge_adopt(const dlocki_reply *reply, bool fenced, dlocki_verdict *verdict)
+{
+    if (reply->type == REDIS_REPLY_INTEGER && reply->values[0] == 0) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;
+    } else if (reply->type == REDIS_REPLY_ARRAY && reply->values[0] == 1) {
+        dlocki_judge_ask(reply, fenced, 0, verdict);
+    }
+}
+
 static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verdict)
 {
     const int64_t *v = reply->values;
@@ -303,14 +120,19 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
         (reply->count > 6 && !dlocki_seat_fits(v[6], DLOCKI_SEATS))) {
         return;
     }
+
     verdict->holders = reply->count > 5 ? v[5] : v[0] != -2;
     verdict->seat = reply->count > 6 ? (int32_t)v[6] : -1;
     verdict->kind = DLOCKI_VERDICT_SEEN;
     verdict->lease_ms = v[0];
     verdict->fence = (uint64_t)v[1];
     verdict->waiters = v[2];
-    verdict->owner.to = (verdict->owner.from = reply->parts[3]) + reply->lengths[3];
-    verdict->label.to = (verdict->label.from = reply->parts[4]) + reply->lengths[4];
+
+    verdict->owner.from = reply->parts[3];
+    verdict->owner.to = reply->parts[3] + reply->lengths[3];
+    verdict->label.from = reply->parts[4];
+    verdict->label.to = reply->parts[4] + reply->lengths[4];
+
     /* A shared lock has six values, and no owner. */
     verdict->foreign = v[0] != -2 && (reply->count != 6 || reply->lengths[3] > 0) &&
                        !dlocki_is_owner(reply->parts[3], reply->lengths[3]);
@@ -321,19 +143,37 @@ static void dlocki_judge_inspect(const dlocki_reply *reply, dlocki_verdict *verd
 static void dlocki_judge_extended(const dlocki_reply *reply, dlocki_verdict *verdict)
 {
     const int64_t *v = reply->values;
-    if (reply->count == 4 && reply->texts == 0 && v[0] == DLOCKI_LUA_MARKED && v[1] > 0 &&
-        v[1] < DLOCKI_NUMBER_MAX && v[2] >= -DLOCKI_MARK_MS && v[2] < DLOCKI_NUMBER_MAX) {
+    bool has_mark = reply->count == 4 && reply->texts == 0 && v[0] == DLOCKI_LUA_MARKED;
+    bool has_job = reply->count == 2 && reply->texts == 0 && v[0] == DLOCKI_LUA_JOB;
+
+    if (has_mark && v[1] > 0 && v[1] < DLOCKI_NUMBER_MAX && v[2] >= -DLOCKI_MARK_MS &&
+        v[2] < DLOCKI_NUMBER_MAX) {
         verdict->kind = DLOCKI_VERDICT_FLAGS;
         verdict->flags = 1;
         verdict->score = v[1];
         verdict->lease_ms = v[2];
         verdict->mark_age_ms = (int32_t)dlocki_least(dlocki_most(v[3], 0), DLOCKI_MARK_MS);
-    } else if (reply->count == 2 && reply->texts == 0 && v[0] == DLOCKI_LUA_JOB && v[1] >= 0 &&
-               v[1] <= DLOCKI_LUA_ATTEMPT_MAX) {
+    } else if (has_job && v[1] >= 0 && v[1] <= DLOCKI_LUA_ATTEMPT_MAX) {
         verdict->kind = DLOCKI_VERDICT_FLAGS;
         verdict->flags = 1;
         verdict->has_attempt = true;
         verdict->attempt = (int)v[1];
+    }
+}
+
+/* The reply to an extend, a release or a break. */
+static void dlocki_judge_change(int kind, const dlocki_reply *reply, dlocki_verdict *verdict)
+{
+    if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
+        reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
+        verdict->kind = DLOCKI_VERDICT_REFUSED;
+        verdict->cause = DLOCKI_CAUSE_NO_LOCK;
+    } else if (reply->type == REDIS_REPLY_INTEGER &&
+               dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;
+        verdict->flags = (int32_t)reply->values[0];
+    } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
+        dlocki_judge_extended(reply, verdict);
     }
 }
 
@@ -410,43 +250,38 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
                                    const dlocki_reply *reply)
 {
     dlocki_verdict verdict;
-    bool status = reply->type == REDIS_REPLY_STATUS;
     memset(&verdict, 0, sizeof verdict);
     verdict.kind = DLOCKI_VERDICT_GARBAGE;
+
     if (dlocki_is_query(kind)) {
         dlocki_judge_query(kind, reply, &verdict);
-    } else if (reply->type == REDIS_REPLY_ERROR) {
+        return verdict;
+    }
+    if (reply->type == REDIS_REPLY_ERROR) {
         dlocki_judge_error(reply->text, &verdict);
-    } else if (kind < DLOCKI_COMMAND_SET) {
+        return verdict;
+    }
+    if (kind < DLOCKI_COMMAND_SET) {
         dlocki_judge_connection(kind, reply, &verdict);
-    } else if (kind == DLOCKI_COMMAND_SET) {
-        verdict.lease_ms = -1;   /* SET does not return the holder's lease */
-        if (status && strcmp(reply->text, "OK") == 0) {
-            verdict.kind = DLOCKI_VERDICT_GRANTED;
-            verdict.lease_ms = expiry_ms;
-        } else if (reply->type == REDIS_REPLY_NIL) {
-            verdict.kind = DLOCKI_VERDICT_HELD;
-        }
-    } else if (kind == DLOCKI_COMMAND_ASK) {
+        return verdict;
+    }
+
+    switch (kind) {
+    case DLOCKI_COMMAND_SET:
+        dlocki_judge_set(reply, expiry_ms, &verdict);
+        break;
+    case DLOCKI_COMMAND_ASK:
         dlocki_judge_ask(reply, fenced, expiry_ms, &verdict);
-    } else if (kind == DLOCKI_COMMAND_ADOPT) {
-        if (reply->type == REDIS_REPLY_INTEGER && reply->values[0] == 0) {
-            verdict.kind = DLOCKI_VERDICT_FLAGS;
-        } else if (reply->type == REDIS_REPLY_ARRAY && reply->values[0] == 1) {
-            dlocki_judge_ask(reply, fenced, 0, &verdict);
-        }
-    } else if (kind == DLOCKI_COMMAND_INSPECT) {
+        break;
+    case DLOCKI_COMMAND_ADOPT:
+        dlocki_judge_adopt(reply, fenced, &verdict);
+        break;
+    case DLOCKI_COMMAND_INSPECT:
         dlocki_judge_inspect(reply, &verdict);
-    } else if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
-               reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
-        verdict.kind = DLOCKI_VERDICT_REFUSED;
-        verdict.cause = DLOCKI_CAUSE_NO_LOCK;
-    } else if (reply->type == REDIS_REPLY_INTEGER &&
-               dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
-        verdict.kind = DLOCKI_VERDICT_FLAGS;
-        verdict.flags = (int32_t)reply->values[0];
-    } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
-        dlocki_judge_extended(reply, &verdict);
+        break;
+    default:
+        dlocki_judge_change(kind, reply, &verdict);
+        break;
     }
     return verdict;
 }
