@@ -30,7 +30,7 @@ typedef struct dlocki_life {
     long pid;
 } dlocki_life;
 
-/* The library's only global variable: a list that only grows. It has no mutex, which fork() could
+/* All lives of the process, in a global list that only grows. It has no mutex, which fork() could
  * leave locked. Each copy of dlock in a program has its own, and can use the others' handles. */
 static dlocki_life *dlocki_lives;
 

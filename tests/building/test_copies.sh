@@ -32,6 +32,8 @@ done
 
 build static -DLINKED "$here/host.c" "$work/first.o" "$work/second.o"
 works 'DLOCK_STATIC in two files' static
+build closed "$here/closed.c" "$work/first.o" "$work/second.o"
+works 'two copies leave the closed descriptors 0 to 2 free' closed
 build linked -DLINKED "$here/host.c" "$work/first.so" "$work/second.so"
 works 'two shared libraries that export the same names' linked
 build loader "$here/host.c"

@@ -197,6 +197,92 @@ static void a_forked_child_does_not_keep_its_parents_plugs_in_place(void **state
     assert_int_equal(child_wait(child_start(fork_while_plugged, NULL)), 0);
 }
 
+static int make_without_a_nap(void *unused)
+{
+    (void)unused;
+    bare.naps = 0;
+    return dlocki_wake_fd(NULL) <= 2 || bare.naps != 0;
+}
+
+/* Forks while it has plugs, and exits. The child waits for a byte, and replies with its result. */
+static int leave_an_orphan(void *argument)
+{
+    const int *ends = argument;
+    (void)close(ends[0]);
+    close_standard(7);
+
+    const unsigned plugs = dlocki_plug();
+    if (fork() == 0) {
+        char byte;
+        child_check(read(ends[1], &byte, 1) == 1);
+        byte = (char)make_without_a_nap(NULL);
+        _exit(write(ends[1], &byte, 1) != 1);
+    }
+
+    dlocki_unplug(plugs);
+    return 0;
+}
+
+static void an_orphan_does_not_wait_for_its_parents_plugs(void **state)
+{
+    int ends[2];
+    char failed = 1;
+    (void)state;
+
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    assert_int_equal(child_wait(child_start(leave_an_orphan, ends)), 0);
+    (void)close(ends[1]);
+
+    assert_int_equal(write(ends[0], "", 1), 1);
+    assert_int_equal(read(ends[0], &failed, 1), 1);
+    (void)close(ends[0]);
+    assert_int_equal(failed, 0);
+}
+
+/* As if another thread forked while this one opens a plug. */
+static int fork_instead_of_a_plug(void)
+{
+    bare.plug = NULL;
+    child_check(child_wait(child_start(make_without_a_nap, NULL)) == 0);
+    return refused_plug();
+}
+
+static int fork_while_plugging(void *unused)
+{
+    (void)unused;
+    close_standard(7);
+    bare.plug = fork_instead_of_a_plug;
+
+    dlocki_unplug(dlocki_plug());
+    return bare.plug != NULL;
+}
+
+static void a_child_does_not_wait_for_a_thread_that_was_opening_a_plug(void **state)
+{
+    (void)state;
+    assert_int_equal(child_wait(child_start(fork_while_plugging, NULL)), 0);
+}
+
+/* The first user is a slow lookup, during which the program closes the numbers again. */
+static int close_plugs_in_use(void *unused)
+{
+    (void)unused;
+    close_standard(7);
+    const unsigned slow = dlocki_plug();
+
+    close_standard(7);
+    child_check(dlocki_wake_fd(NULL) > 2 && closed_standard() == 7);
+
+    dlocki_unplug(slow);
+    return closed_standard() != 7;
+}
+
+static void the_users_of_a_closed_plug_do_not_keep_the_next_one(void **state)
+{
+    (void)state;
+    assert_int_equal(child_wait(child_start(close_plugs_in_use, NULL)), 0);
+}
+
 static void waking_is_remembered_until_it_is_drained(void **state)
 {
     const uint64_t full = UINT64_MAX - 1;

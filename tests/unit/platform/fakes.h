@@ -69,6 +69,7 @@ static ssize_t fake_getrandom(void *bytes, size_t count, unsigned flags)
 /* For a program without standard descriptors. */
 static struct {
     int made_low;   /* descriptors that were created as 0, 1 or 2, apart from the plugs */
+    int naps;       /* calls of poll() that only sleep */
     int (*plug)(void);         /* replaces the openat() of a plug */
     void (*in_lookup)(void);
 } bare;
@@ -89,6 +90,14 @@ static int fake_socketpair(int family, int type, int protocol, int fds[2])
     int failed = socketpair(family, type, protocol, fds);
     (void)made(failed == 0 ? fds[0] : -1);
     return failed;
+}
+
+static int fake_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
+{
+    if (count == 0) {
+        (void)__atomic_add_fetch(&bare.naps, 1, __ATOMIC_RELAXED);
+    }
+    return poll(fds, count, timeout_ms);
 }
 
 static int fake_openat(int directory, const char *path, int flags)
@@ -308,6 +317,7 @@ static void fake_freeaddrinfo(struct addrinfo *list)
 #define freeaddrinfo fake_freeaddrinfo
 #define open fake_open
 #define openat fake_openat
+#define poll fake_poll
 #define read fake_read
 #define close fake_close
 #define clock_gettime fake_clock_gettime
@@ -333,6 +343,7 @@ static void fake_freeaddrinfo(struct addrinfo *list)
 #undef freeaddrinfo
 #undef open
 #undef openat
+#undef poll
 #undef read
 #undef close
 #undef clock_gettime
