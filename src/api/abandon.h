@@ -49,6 +49,7 @@ static dlock_factory *dlocki_callbacks_end(dlock_lock *handle)
         if (!is_busy && seal == dlocki_load_instant(&handle->_factory.seal)) {
             return factory;
         }
+
         dlocki_ref_unlock(factory);
         dlock_cancel(handle);
         dlocki_nap();
@@ -61,11 +62,13 @@ static dlocki_record *dlocki_started_seize(dlock_lock *handle)
     dlock_factory *factory = dlocki_callbacks_end(handle);
     dlocki_record *lock = DLOCKI_LOAD(dlocki_record *, &handle->_record);
     int64_t seal = dlocki_load_instant(&handle->_seal);
-    if (factory != NULL && seal != 0 && seal == dlocki_seal_of(factory, lock) &&
-        lock->_caller == handle && lock->_done != NULL) {
+
+    const bool names_record = factory != NULL && seal != 0 && seal == dlocki_seal_of(factory, lock);
+    if (names_record && lock->_caller == handle && lock->_done != NULL) {
         dlocki_gate_leave(factory->ref.gate);
         return lock;
     }
+
     dlocki_ref_unlock(factory);
     return NULL;
 }
@@ -75,6 +78,7 @@ static void dlocki_give_up(dlock_factory *factory, dlocki_record *lock)
 {
     lock->_done = NULL;
     dlocki_list_remove(&lock->_in_done);
+
     factory->now = factory->kernel->now(factory->context);
     if (lock->_in_phase.list == &factory->handles.pending) {
         dlocki_feed_kind(factory, lock, DLOCKI_EVENT_CANCEL, NULL);
@@ -92,7 +96,10 @@ DLOCK_DEF bool dlocki_abandon(dlock_lock *lock)
         dlock_cancel(lock);
         return false;
     }
-    record = is_started ? record : dlocki_record_lock(lock, lock);
+
+    if (!is_started) {
+        record = dlocki_record_lock(lock, lock);
+    }
     if (record != NULL) {
         dlock_factory *factory = record->_factory;
         if (record->_caller == NULL || record->_caller == lock) {
@@ -104,6 +111,7 @@ DLOCK_DEF bool dlocki_abandon(dlock_lock *lock)
         }
         dlocki_factory_unlock(factory);
     }
+
     dlocki_unbind(lock, DLOCKI_PHASE_UNUSED);
     dlocki_say_ok(&lock->_result);
     dlocki_store(&lock->_claim, DLOCKI_CLAIM_FREE);

@@ -50,6 +50,7 @@ DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
     const dlocki_record *record = dlocki_record_lock(lock, NULL);
     dlocki_request request = dlocki_held_request(DLOCKI_EVENT_RELEASE, 0);
     bool has_loop = false;
+
     if (record != NULL) {
         dlock_factory *factory = record->_factory;
         dlocki_use use;
@@ -59,7 +60,12 @@ DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
         dlocki_factory_lock(factory);
         (void)dlocki_use_end(factory, &use);
     }
-    (void)(has_loop ? dlocki_start_parked(lock, request) : dlock_release(lock));
+
+    if (has_loop) {
+        (void)dlocki_start_parked(lock, request);
+    } else {
+        (void)dlock_release(lock);
+    }
 }
 
 /* Returns the record of a started call whose `done` is yet to run, and locks the mutex; or NULL. */
@@ -80,6 +86,7 @@ DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user)
     if (record == NULL) {
         return false;
     }
+
     callbacks = &record->_factory->callbacks;
     record->_done = done;
     record->_done_user = user;
@@ -87,6 +94,7 @@ DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user)
     if (record->_in_done.list == &callbacks->parked) {
         dlocki_list_append(&callbacks->done, &record->_in_done);
     }
+
     dlocki_factory_unlock(record->_factory);
     return true;
 }
@@ -99,27 +107,33 @@ static void dlocki_call_take_over(dlock_factory *factory, dlocki_record *lock)
     void *user = lock->_done_user;
     dlocki_use use;
     bool answer;
+
     lock->_done = NULL;
     dlocki_list_remove(&lock->_in_done);
+
     dlocki_use_begin(factory, &use);
-    if (lock->_in_phase.list == &factory->handles.pending &&
-        !dlocki_drive(factory, lock, factory->callbacks.risen)) {
+    const bool is_pending = lock->_in_phase.list == &factory->handles.pending;
+    if (is_pending && !dlocki_drive(factory, lock, factory->callbacks.risen)) {
         (void)dlocki_use_drop(&use);
         return;
     }
+
     answer = dlocki_answer_collect(factory, lock);
     dlocki_settle(factory, lock);
     dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
     (void)dlocki_use_end(factory, &use);
+
     done(handle, answer, user);
 }
 
 DLOCK_DEF void dlocki_async_wait(dlock_lock *lock, bool cancels)
 {
     while (dlock_is_pending(lock)) {
-        dlocki_record *record;
-        dlock_cancel(cancels ? lock : NULL);
-        record = dlocki_started_lock(lock);
+        if (cancels) {
+            dlock_cancel(lock);
+        }
+
+        dlocki_record *record = dlocki_started_lock(lock);
         if (record != NULL) {
             dlocki_call_take_over(record->_factory, record);
         } else if (dlock_is_pending(lock)) {   /* a blocking call of another thread */
@@ -140,11 +154,13 @@ DLOCK_DEF bool dlocki_ref_acquire(const dlocki_ref *ref, dlock_lock *lock, const
 {
     dlocki_request request = dlocki_key_request(DLOCKI_EVENT_ACQUIRE, NULL, key, options);
     int names = dlocki_ref_visit(ref, &request.gate);
-    if (names != DLOCKI_NAMES_RECORD) {
-        return names == DLOCKI_NAMES_INHERITED
-                   ? dlocki_say_argument(&lock->_result, DLOCKI_SAYS_FORKED)
-                   : dlocki_say(&lock->_result, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
+    if (names == DLOCKI_NAMES_INHERITED) {
+        return dlocki_say_argument(&lock->_result, DLOCKI_SAYS_FORKED);
     }
+    if (names != DLOCKI_NAMES_RECORD) {
+        return dlocki_say(&lock->_result, DLOCK_CANCELLED, 0, DLOCKI_SAYS_CLOSED);
+    }
+
     request.factory = request.gate->life->factory;
     return dlocki_perform(lock, request);
 }
@@ -156,6 +172,7 @@ DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,
     dlocki_loss loss = {{NULL, NULL, NULL}, lock, options};
     bool is_queued = factory != NULL && factory->callbacks.thread.runs != 0 &&
                      !dlocki_is_self(&factory->callbacks.thread) && !dlocki_is_telling(factory);
+
     if (is_queued) {
         dlocki_list_append(&factory->callbacks.losses, &loss.item);
     }
@@ -163,6 +180,7 @@ DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,
         dlocki_factory_sleep(factory, &factory->waits.told);
     }
     dlocki_ref_unlock(factory);
+
     if (!is_queued) {
         options->on_lost(lock, options->user);
     }

@@ -40,6 +40,7 @@ static bool dlocki_batch_work(dlock_factory *factory, dlocki_batch *batch,
         batch->escape = NULL;
         return true;
     }
+
     batch->escape = NULL;
     return false;
 }
@@ -49,6 +50,7 @@ static void dlocki_batch_await(dlock_factory *factory, const dlocki_batch *batch
                                size_t to)
 {
     dlocki_pump(factory);
+
     for (; from < to; from++) {
         dlocki_record *lock = dlocki_batch_at(batch, from);
         if (lock->_call != DLOCKI_EVENT_NONE) {
@@ -72,7 +74,8 @@ static int64_t dlocki_batch_trip(const dlock_factory *factory)
 static size_t dlocki_batch_width(const dlock_factory *factory)
 {
     int64_t bound_ms = (int64_t)factory->connect_timeout_ms + factory->reply_timeout_ms;
-    return dlocki_batch_trip(factory) > bound_ms / 8 ? DLOCKI_FLIGHT_MAX - 1 : DLOCKI_PROBES_MAX;
+    const bool is_slow = dlocki_batch_trip(factory) > bound_ms / 8;
+    return is_slow ? DLOCKI_FLIGHT_MAX - 1 : DLOCKI_PROBES_MAX;
 }
 
 /* Until when may the batch wait for an extend or a release? After wait_ms, only for as long as a
@@ -87,6 +90,15 @@ static int64_t dlocki_batch_limit(const dlock_factory *factory, const dlocki_bat
     return at;
 }
 
+/* Makes a pending call end no later than `limit`. */
+static void dlocki_deadline_lower(dlock_factory *factory, dlocki_record *lock, int64_t limit)
+{
+    if (lock->_in_phase.list == &factory->handles.pending && limit < lock->_deadline) {
+        lock->_deadline = limit;
+        dlocki_phase_enter(factory, lock, lock->_phase);   /* moves its timer */
+    }
+}
+
 /* Makes a call on each lock at these places that `needs` it; NULL = on all. The first place goes
  * last, because the next batch waits for that key. Once a server is unreachable the remaining
  * calls begin together, so that they share one timeout. */
@@ -98,17 +110,16 @@ static void dlocki_batch_call(dlock_factory *factory, const dlocki_batch *batch,
         size_t room = unreachable ? batch->count : dlocki_batch_width(factory);
         size_t at = to;
         int64_t limit = dlocki_batch_limit(factory, batch);
+
         while (at > from && room > 0) {
             dlocki_record *lock = dlocki_batch_at(batch, --at);
             if (needs == NULL || needs(lock)) {
                 dlocki_batch_begin(factory, lock, call);
-                if (lock->_in_phase.list == &factory->handles.pending && limit < lock->_deadline) {
-                    lock->_deadline = limit;
-                    dlocki_phase_enter(factory, lock, lock->_phase);   /* moves its timer */
-                }
+                dlocki_deadline_lower(factory, lock, limit);
                 room--;
             }
         }
+
         dlocki_batch_await(factory, batch, at, to);
         for (; to > at; to--) {
             unreachable |= dlocki_batch_at(batch, to - 1)->_why.code == DLOCK_UNREACHABLE;
@@ -120,7 +131,10 @@ static bool dlocki_key_precedes(const dlocki_record *one, const dlocki_record *o
 {
     int order =
         memcmp(one->_key, other->_key, (size_t)dlocki_least(one->_key_length, other->_key_length));
-    return order != 0 ? order < 0 : one->_key_length < other->_key_length;
+    if (order != 0) {
+        return order < 0;
+    }
+    return one->_key_length < other->_key_length;
 }
 
 /* Claims and checks a handle, and adds it to the batch. The smallest key is kept in front. The
@@ -131,6 +145,7 @@ static bool dlocki_release_add(dlocki_batch *batch, size_t index, dlocki_use *us
     dlock_lock *handle = &batch->locks[index];
     const dlocki_record *lock;
     dlocki_use further;
+
     if (!dlocki_claim(handle)) {
         return false;
     }
@@ -139,14 +154,17 @@ static bool dlocki_release_add(dlocki_batch *batch, size_t index, dlocki_use *us
         dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
         return false;
     }
+
     batch->order[batch->count] = (unsigned short)index;
     if (dlocki_key_precedes(lock, dlocki_batch_at(batch, 0))) {
         batch->order[batch->count] = batch->order[0];
         batch->order[0] = (unsigned short)index;
     }
-    if (batch->count++ > 0) {
+
+    if (batch->count > 0) {
         dlocki_list_remove(&further.item);
     }
+    batch->count++;
     dlocki_factory_unlock(lock->_factory);
     return true;
 }
@@ -154,21 +172,27 @@ static bool dlocki_release_add(dlocki_batch *batch, size_t index, dlocki_use *us
 /* Releases the batch's locks, and returns one whose release has failed, or NULL. */
 static dlocki_record *dlocki_releases_await(dlock_factory *factory, dlocki_batch *batch)
 {
-    size_t i;
     dlocki_batch_call(factory, batch, 0, batch->count, DLOCKI_EVENT_RELEASE, NULL);
-    for (i = 0; i < batch->count && dlocki_batch_at(batch, i)->_why.code == DLOCK_OK; i++) {
+
+    for (size_t i = 0; i < batch->count; i++) {
+        dlocki_record *lock = dlocki_batch_at(batch, i);
+        if (lock->_why.code != DLOCK_OK) {
+            return lock;
+        }
     }
-    return i < batch->count ? dlocki_batch_at(batch, i) : NULL;
+    return NULL;
 }
 
 static bool dlocki_releases_run(dlocki_batch *batch, dlocki_use *use)
 {
     dlock_factory *factory = dlocki_batch_at(batch, 0)->_factory;
     dlocki_record *failed = NULL;
+
     dlocki_factory_lock(factory);
     if (!dlocki_batch_work(factory, batch, dlocki_releases_await, &failed)) {
         return dlocki_use_drop(use);
     }
+
     for (size_t i = 0; i < batch->count; i++) {
         dlocki_settle(factory, dlocki_batch_at(batch, i));
         dlocki_store(&batch->locks[batch->order[i]]._claim, DLOCKI_CLAIM_FREE);
@@ -179,21 +203,33 @@ static bool dlocki_releases_run(dlocki_batch *batch, dlocki_use *use)
 
 DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count)
 {
-    bool all = locks != NULL || count == 0;
-    while (locks != NULL && count > 0) {   /* neighbours of one factory form a batch */
+    if (locks == NULL) {
+        return count == 0;
+    }
+
+    bool all = true;
+    while (count > 0) {   /* neighbours of one factory form a batch */
         dlocki_batch batch = {locks, 0, NULL, 0, DLOCKI_NEVER, false, NULL, {0}};
         const dlock_factory *factory = NULL;
         dlocki_use use;
+
         size_t i;
         for (i = 0; i < count && i < DLOCK_KEYS_MAX; i++) {
             const dlock_factory *own = dlocki_factory_of(&locks[i]);
-            factory = factory != NULL ? factory : own;
+            if (factory == NULL) {
+                factory = own;
+            }
             if (own != NULL && own != factory) {
                 break;
             }
-            all = dlocki_release_add(&batch, i, &use) && all;
+            if (!dlocki_release_add(&batch, i, &use)) {
+                all = false;
+            }
         }
-        all = (batch.count == 0 || dlocki_releases_run(&batch, &use)) && all;
+
+        if (batch.count > 0 && !dlocki_releases_run(&batch, &use)) {
+            all = false;
+        }
         locks += i;
         count -= i;
     }

@@ -61,9 +61,17 @@ static const char *dlocki_margin_fault(int64_t margin_ms, int64_t lease_ms, bool
     return NULL;
 }
 
+static bool dlocki_label_is_legal(const char *label)
+{
+    const char *c = label;
+    while (*c >= ' ' && *c <= '~') {
+        c++;
+    }
+    return *c == 0 && c - label <= 64;
+}
+
 static const char *dlocki_options_fault(const dlock_options *options)
 {
-    const char *c;
     if (options->expiry_ms != 0 && !dlocki_expiry_is_legal(options->expiry_ms)) {
         return "expiry_ms must be 0, or 3 ms to 30 days.";
     }
@@ -76,18 +84,18 @@ static const char *dlocki_options_fault(const dlock_options *options)
     if (options->max_hold_ms < 0) {
         return "max_hold_ms is negative.";
     }
-    for (c = options->label; c != NULL && *c >= ' ' && *c <= '~'; c++) {
-    }
-    if (c != NULL && (*c != 0 || c - options->label > 64)) {
+
+    if (options->label != NULL && !dlocki_label_is_legal(options->label)) {
         return "The label has a control byte, or is longer than 64 bytes.";
     }
     if (options->holders < DLOCK_SHARED || options->holders > DLOCK_HOLDERS_MAX) {
         return "holders must be 0 to " DLOCKI_QUOTED(DLOCK_HOLDERS_MAX) ", or DLOCK_SHARED.";
     }
-    return options->margin_ms == 0
-               ? NULL
-               : dlocki_margin_fault(options->margin_ms, dlocki_expiry_of(options),
-                                     options->auto_renew);
+
+    if (options->margin_ms == 0) {
+        return NULL;
+    }
+    return dlocki_margin_fault(options->margin_ms, dlocki_expiry_of(options), options->auto_renew);
 }
 
 static const char *dlocki_factory_fault(const dlock_factory *factory)
@@ -103,34 +111,47 @@ static inline const char *dlocki_layout_fault(const dlock_factory *factory, int 
                                               int32_t holders, int64_t lease_ms)
 {
     const dlocki_layout *layout = DLOCKI_LOAD(const dlocki_layout *, &factory->layout);
-    return layout != NULL && layout->fault != NULL ? layout->fault(factory, call, holders, lease_ms)
-                                                   : NULL;
+    if (layout == NULL || layout->fault == NULL) {
+        return NULL;
+    }
+    return layout->fault(factory, call, holders, lease_ms);
 }
 
 static const dlock_options dlocki_no_options = DLOCK_INIT;
 
 static size_t dlocki_key_length(const char *key, const dlock_options *options)
 {
-    return key == NULL                ? 0
-           : options->key_length != 0 ? options->key_length
-                                      : strnlen(key, DLOCK_KEY_MAX + 1);
+    if (key == NULL) {
+        return 0;
+    }
+    if (options->key_length != 0) {
+        return options->key_length;
+    }
+    return strnlen(key, DLOCK_KEY_MAX + 1);
 }
 
 /* How many bytes of the prefix go before the request's key. A query's argument may be no key. */
 static inline size_t dlocki_prefix_length(const dlocki_request *request)
 {
     size_t length = request->factory->prefix_length;
-    const dlocki_query *query =
-        length > 0 && request->call == DLOCKI_EVENT_QUERY ? request->subject->query : NULL;
-    return query == NULL || (request->key != NULL && (query->by_key || query->takes_key)) ? length
-                                                                                          : 0;
+    if (length == 0 || request->call != DLOCKI_EVENT_QUERY) {
+        return length;
+    }
+
+    const dlocki_query *query = request->subject->query;
+    const bool is_key =
+        query == NULL || (request->key != NULL && (query->by_key || query->takes_key));
+    return is_key ? length : 0;
 }
 
 static inline bool dlocki_length_check(const char *what, size_t length, size_t prefix_length,
                                        dlock_error *why)
 {
-    return (length > 0 && length <= DLOCK_KEY_MAX - prefix_length) ||
-           dlocki_say(why, DLOCK_ARGUMENT, 0, "The %s is empty or longer than %d bytes%s.", what,
+    if (length > 0 && length <= DLOCK_KEY_MAX - prefix_length) {
+        return true;
+    }
+
+    return dlocki_say(why, DLOCK_ARGUMENT, 0, "The %s is empty or longer than %d bytes%s.", what,
                       (int)(DLOCK_KEY_MAX - prefix_length),
                       prefix_length > 0 ? ", which is DLOCK_KEY_MAX minus the prefix" : "");
 }
@@ -144,9 +165,11 @@ static const char *dlocki_subject_fault(const dlocki_request *request)
             return "The owner is not a string that dlock_owner() has returned.";
         }
     }
-    return request->call == DLOCKI_EVENT_INSPECT && request->subject->info == NULL
-               ? "`info` is NULL."
-               : NULL;
+
+    if (request->call == DLOCKI_EVENT_INSPECT && request->subject->info == NULL) {
+        return "`info` is NULL.";
+    }
+    return NULL;
 }
 
 /* Checks a call that names a key, without the mutex. */
@@ -156,13 +179,15 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
     const dlock_options *options = request->options != NULL ? request->options : &dlocki_no_options;
     const char *fault = dlocki_factory_fault(factory);
     dlock_error *why = &handle->_result;
+
     if (handle->_seal == 0) {
         dlocki_store(&handle->_last_phase, DLOCKI_PHASE_UNUSED);
-    } else if (dlocki_is_in_use(handle)) {
-        fault = fault != NULL ? fault : "The handle is in use: release or forget its lock first.";
-    } else {
+    } else if (!dlocki_is_in_use(handle)) {
         dlocki_reset(handle);   /* first: the caller may free the handle after any failure */
+    } else if (fault == NULL) {
+        fault = "The handle is in use: release or forget its lock first.";
     }
+
     if (fault == NULL) {
         dlocki_ref_copy(&handle->_factory, &factory->ref);   /* early, for a child that is forked */
         fault = dlocki_options_fault(options);
@@ -174,19 +199,26 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
     if (fault == NULL && request->subject != NULL) {
         fault = dlocki_subject_fault(request);
     }
-    if (fault != NULL || (request->key == NULL && request->call != DLOCKI_EVENT_QUERY)) {
-        return dlocki_say_argument(why, fault != NULL ? fault : "The key is NULL.");
+    if (fault != NULL) {
+        return dlocki_say_argument(why, fault);
+    }
+
+    if (request->key == NULL && request->call != DLOCKI_EVENT_QUERY) {
+        return dlocki_say_argument(why, "The key is NULL.");
     }
     *length = dlocki_key_length(request->key, options);
     if (request->key != NULL &&
         !dlocki_length_check("key", *length, dlocki_prefix_length(request), why)) {
         return false;
     }
+
     if (options->cancel_token != NULL) {
         dlocki_token_join(options->cancel_token, factory->life);
     }
-    return request->starts || (!options->auto_renew && options->on_lost == NULL) ||
-           dlocki_threads_start(factory, options, why);
+
+    const bool needs_threads =
+        !request->starts && (options->auto_renew || options->on_lost != NULL);
+    return !needs_threads || dlocki_threads_start(factory, options, why);
 }
 
 /* Notes what a call is about. */
@@ -194,6 +226,7 @@ static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request
 {
     const dlocki_subject *subject = request->subject;
     lock->_subject = *subject;
+
     if (subject->watches) {
         lock->_watched = dlocki_holder_sum(subject->info);
         dlocki_store(&lock->_caller->_claim, DLOCKI_CLAIM_CANCELLABLE);
@@ -215,19 +248,23 @@ static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
         dlocki_say_memory(&handle->_result);
         return NULL;
     }
+
     /* A write, unlike a read, orders this with dlock_cancel: either that finds the record, or
      * dlocki_begin finds the claim cancelled. */
     (void)dlocki_swap(&handle->_claim, DLOCKI_CLAIM_CANCELLABLE, DLOCKI_CLAIM_CANCELLABLE);
+
     dlocki_handle_start(request->factory, lock,
                         request->options != NULL ? request->options : &dlocki_no_options);
     lock->_address = lock->_options.on_lost != NULL ? handle : NULL;
     dlocki_store(&handle->_has_on_lost, lock->_address != NULL || handle->_told != 0);
+
     prefix_length = dlocki_prefix_length(request);
     if (prefix_length > 0) {
         memcpy(lock->_key, request->factory->url.prefix, prefix_length);
     }
     lock->_key_length = (unsigned short)(prefix_length + length);
     memcpy(lock->_key + prefix_length, length > 0 ? request->key : "", length);
+
     if (request->subject != NULL) {
         dlocki_record_aim(lock, request);
     }
@@ -242,6 +279,7 @@ static const char *dlocki_job_fault(const dlocki_record *lock, const dlocki_job 
     if (job->remember_ms < 0 || job->remember_ms > DLOCK_EXPIRY_MAX_MS) {
         return "remember_ms must be 0 to 30 days.";
     }
+
     if (lock->_options.holders != 0) {
         return "A job needs an exclusive lock: readers and seats could run it at the same time.";
     }
@@ -251,19 +289,40 @@ static const char *dlocki_job_fault(const dlocki_record *lock, const dlocki_job 
     if (lock->_phase == DLOCKI_PHASE_DEGRADED) {
         return "The lock is degraded: only the server knows whether a job is done.";
     }
-    return lock->_plain != DLOCKI_PLAIN_NO ? "A job needs a server that allows scripts." : NULL;
+    if (lock->_plain != DLOCKI_PLAIN_NO) {
+        return "A job needs a server that allows scripts.";
+    }
+    return NULL;
 }
 
 /* Notes the job of an extend, or that it has none. Returns what is wrong with the call, or NULL. */
 static const char *dlocki_extend_aim(dlocki_record *lock, const dlocki_request *request)
 {
     lock->_subject.job = request->subject != NULL ? request->subject->job : NULL;
-    if (request->lease_ms == 0) {
-        return lock->_subject.job != NULL ? dlocki_job_fault(lock, lock->_subject.job) : NULL;
+
+    if (request->lease_ms == 0 && lock->_subject.job != NULL) {
+        return dlocki_job_fault(lock, lock->_subject.job);
     }
-    return dlocki_expiry_is_legal(request->lease_ms)
-               ? dlocki_margin_fault(lock->_options.margin_ms, request->lease_ms, false)
-               : "The expiry must be 0, or 3 ms to 30 days.";
+    if (request->lease_ms == 0) {
+        return NULL;
+    }
+
+    if (!dlocki_expiry_is_legal(request->lease_ms)) {
+        return "The expiry must be 0, or 3 ms to 30 days.";
+    }
+    return dlocki_margin_fault(lock->_options.margin_ms, request->lease_ms, false);
+}
+
+/* Why a handle has no lock. */
+static const char *dlocki_empty_fault(int names)
+{
+    if (names == DLOCKI_NAMES_INHERITED) {
+        return DLOCKI_SAYS_FORKED;
+    }
+    if (names == DLOCKI_NAMES_NOTHING) {
+        return "The handle holds no lock.";
+    }
+    return "The handle holds no lock. " DLOCKI_SAYS_CLOSED;
 }
 
 /* Checks a call about a lock that the handle should hold. `lock` is its record, or NULL. */
@@ -274,6 +333,7 @@ static inline bool dlocki_held_check(dlock_lock *handle, dlocki_record *lock, in
     int64_t lease_ms = request->lease_ms;
     dlock_error *why = &handle->_result;
     const char *fault = NULL;
+
     if (request->call == DLOCKI_EVENT_LEAVE && (lease_ms < 1 || lease_ms > DLOCK_EXPIRY_MAX_MS)) {
         fault = "The delay must be 1 ms to 30 days.";
     } else if (names == DLOCKI_NAMES_GONE) {
@@ -285,14 +345,13 @@ static inline bool dlocki_held_check(dlock_lock *handle, dlocki_record *lock, in
     } else if (phase == DLOCKI_PHASE_OWED && request->call != DLOCKI_EVENT_RELEASE) {
         return dlocki_say(why, DLOCK_LOST, 0, "A release was sent before this call.");
     } else if (lock == NULL || phase == DLOCKI_PHASE_UNUSED) {
-        fault = names == DLOCKI_NAMES_INHERITED ? DLOCKI_SAYS_FORKED
-                : names == DLOCKI_NAMES_NOTHING ? "The handle holds no lock."
-                                                : "The handle holds no lock. " DLOCKI_SAYS_CLOSED;
+        fault = dlocki_empty_fault(names);
     } else if (lock->_caller != NULL) {
         fault = DLOCKI_SAYS_COPY;
     } else if (request->call == DLOCKI_EVENT_EXTEND) {
         fault = dlocki_extend_aim(lock, request);
     }
+
     if (fault == NULL && lease_ms != 0) {
         fault = dlocki_layout_fault(lock->_factory, request->call, 0, lease_ms);
     }

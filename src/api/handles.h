@@ -49,9 +49,12 @@ static int dlocki_ref_visit(const dlocki_ref *ref, dlocki_gate **gate)
     int64_t seal = dlocki_load_instant(&ref->seal);
     int64_t epoch = dlocki_load_instant(&ref->epoch);
     *gate = DLOCKI_LOAD(dlocki_gate *, &ref->gate);
-    return seal == dlocki_seal(*gate, epoch, NULL, 0) && *gate != NULL
-               ? dlocki_gate_visit(*gate, epoch)
-               : DLOCKI_NAMES_NOTHING;
+
+    const bool is_sealed = seal == dlocki_seal(*gate, epoch, NULL, 0) && *gate != NULL;
+    if (!is_sealed) {
+        return DLOCKI_NAMES_NOTHING;
+    }
+    return dlocki_gate_visit(*gate, epoch);
 }
 
 /* Returns the factory with its mutex locked, or NULL. The caller may sleep on that mutex, because
@@ -62,6 +65,7 @@ static dlock_factory *dlocki_ref_lock(const dlocki_ref *ref)
     if (dlocki_ref_visit(ref, &gate) != DLOCKI_NAMES_RECORD) {
         return NULL;
     }
+
     dlocki_factory_lock(gate->life->factory);
     return gate->life->factory;
 }
@@ -96,12 +100,14 @@ typedef struct dlocki_visit {
  * the generation, and calls dlocki_gate_leave. */
 static inline int dlocki_visit_begin(const dlock_lock *handle, dlocki_visit *visit)
 {
-    int64_t seal = visit->seal = dlocki_load_instant(&handle->_seal);
+    visit->seal = dlocki_load_instant(&handle->_seal);
     int64_t epoch = dlocki_load_instant(&handle->_epoch);
-    dlocki_gate *gate = visit->gate = DLOCKI_LOAD(dlocki_gate *, &handle->_gate);
+    visit->gate = DLOCKI_LOAD(dlocki_gate *, &handle->_gate);
     visit->lock = DLOCKI_LOAD(dlocki_record *, &handle->_record);
     visit->generation = dlocki_load_instant(&handle->_generation);
-    if (gate == NULL || seal != dlocki_seal(gate, epoch, visit->lock, visit->generation)) {
+
+    dlocki_gate *gate = visit->gate;
+    if (gate == NULL || visit->seal != dlocki_seal(gate, epoch, visit->lock, visit->generation)) {
         return DLOCKI_NAMES_NOTHING;
     }
     return dlocki_gate_visit(gate, epoch);
@@ -157,6 +163,7 @@ static inline dlocki_record *dlocki_record_reach(const dlock_lock *handle, dlock
     if (*names != DLOCKI_NAMES_RECORD) {
         return NULL;
     }
+
     factory = visit.gate->life->factory;
     dlocki_factory_lock(factory);
     if (factory->callbacks.told == visit.seal && claimed != NULL &&
@@ -165,6 +172,7 @@ static inline dlocki_record *dlocki_record_reach(const dlock_lock *handle, dlock
         dlocki_store_instant(&claimed->_told, visit.seal);
     }
     dlocki_gate_leave(visit.gate);
+
     if (visit.lock->_generation != visit.generation) {
         dlocki_factory_unlock(factory);
         *names = DLOCKI_NAMES_GONE;
@@ -193,11 +201,13 @@ static bool dlocki_claim_slowly(dlock_lock *handle)
         }
         has_claim = dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM);
     }
+
     if (!has_claim && dlocki_is_inherited(&handle->_factory)) {   /* that call is the parent's */
         dlocki_store(&handle->_claim, DLOCKI_CLAIM_FIRM);
         (void)dlocki_say_argument(&handle->_result, DLOCKI_SAYS_FORKED);
         has_claim = true;
     }
+
     if (has_claim && handle->_told != 0 && !dlocki_on_lost_await_at(&handle->_teller, handle)) {
         dlocki_store_instant(&handle->_told, 0);
     }
@@ -207,9 +217,11 @@ static bool dlocki_claim_slowly(dlock_lock *handle)
 /* The first step of every call on a handle. False: it has a call already. */
 static inline bool dlocki_claim(dlock_lock *handle)
 {
-    return (dlocki_load(&handle->_has_on_lost) == 0 &&
-            dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) ||
-           dlocki_claim_slowly(handle);
+    const bool has_on_lost = dlocki_load(&handle->_has_on_lost) != 0;
+    if (!has_on_lost && dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM)) {
+        return true;
+    }
+    return dlocki_claim_slowly(handle);
 }
 
 /* Questions take a const handle, but note in it what would be lost with the record. */
@@ -237,20 +249,25 @@ typedef struct dlocki_view {
 static inline dlocki_view dlocki_peek(const dlock_lock *handle, bool timed)
 {
     dlocki_view view = {DLOCKI_NAMES_NOTHING, DLOCKI_PHASE_UNUSED, false, 0};
-    dlocki_visit visit;
-    int64_t until;
-    if (handle == NULL ||
-        (view.names = dlocki_visit_begin(handle, &visit)) != DLOCKI_NAMES_RECORD) {
+    if (handle == NULL) {
         return view;
     }
+
+    dlocki_visit visit;
+    view.names = dlocki_visit_begin(handle, &visit);
+    if (view.names != DLOCKI_NAMES_RECORD) {
+        return view;
+    }
+
     view.phase = dlocki_load(&visit.lock->_phase);
-    until = dlocki_load_instant(&visit.lock->_valid_until);
+    const int64_t until = dlocki_load_instant(&visit.lock->_valid_until);
     view.gone = dlocki_load_instant(&visit.lock->_generation) != visit.generation;   /* last */
+
     if (view.gone) {
         view.phase = dlocki_load(&handle->_last_phase);
-        if (DLOCKI_HOLDS(view.phase) &&
-            (visit.generation > dlocki_load_instant(&visit.lock->_reclaimed) ||
-             visit.seal == dlocki_load_instant(&handle->_lost_seal))) {
+        const bool was_freed = visit.generation > dlocki_load_instant(&visit.lock->_reclaimed);
+        const bool was_seen_lost = visit.seal == dlocki_load_instant(&handle->_lost_seal);
+        if (DLOCKI_HOLDS(view.phase) && (was_freed || was_seen_lost)) {
             view.phase = DLOCKI_PHASE_LOST;
         }
     } else if (timed && DLOCKI_HOLDS(view.phase)) {
@@ -258,6 +275,7 @@ static inline dlocki_view dlocki_peek(const dlock_lock *handle, bool timed)
         view.remaining_ms = dlocki_most(0, dlocki_plus(until, -life->kernel->now(life->context)));
     }
     dlocki_gate_leave(visit.gate);
+
     if (view.phase == DLOCKI_PHASE_LOST) {
         dlocki_store_instant(&dlocki_writable(handle)->_lost_seal, visit.seal);
     }
@@ -294,6 +312,7 @@ static void dlocki_reset(dlock_lock *handle)
         dlocki_record_drop(lock, handle);
         dlocki_factory_unlock(factory);
     }
+
     dlocki_unbind(handle, DLOCKI_PHASE_UNUSED);
 }
 
@@ -302,6 +321,7 @@ DLOCK_DEF void dlock_forget(dlock_lock *lock)
     if (lock == NULL || !dlocki_claim(lock)) {
         return;
     }
+
     if (lock->_gate != NULL) {
         dlocki_reset(lock);
         dlocki_say_ok(&lock->_result);
@@ -316,6 +336,7 @@ static const char *dlocki_target_clear(dlock_lock *to, const dlock_lock *from)
     if (to == NULL) {
         return "The target of the move is NULL.";
     }
+
     (void)dlocki_on_lost_await_at(&to->_teller, to);
     if (to == from || dlocki_factory_of(to) == NULL) {
         return NULL;
@@ -329,6 +350,7 @@ static const char *dlocki_target_clear(dlock_lock *to, const dlock_lock *from)
     if (dlocki_is_in_use(to)) {
         return "The target of the move is in use: release or forget its lock first.";
     }
+
     dlock_forget(to);
     return NULL;
 }
@@ -339,10 +361,14 @@ static const char *dlocki_address_move(dlocki_record *lock, dlock_lock *to, dloc
     if (lock->_caller != NULL) {
         return DLOCKI_SAYS_COPY;
     }
+
     lock->_caller = from;
     dlocki_why_show(lock);   /* in place of an earlier refusal */
     lock->_caller = NULL;
-    lock->_address = lock->_address != NULL ? to : NULL;
+
+    if (lock->_address != NULL) {
+        lock->_address = to;
+    }
     return NULL;
 }
 
@@ -354,13 +380,16 @@ static void dlocki_assign(dlock_lock *to, const dlock_lock *from)
     to->_loss = from->_loss;
     dlocki_store(&to->_last_phase, from->_last_phase);
     dlocki_store_instant(&to->_lost_seal, dlocki_load_instant(&from->_lost_seal));
+
     dlocki_store(&to->_has_on_lost, from->_has_on_lost != 0 || to->_told != 0);
     dlocki_ref_copy(&to->_factory, &from->_factory);
+
     DLOCKI_STORE(&to->_gate, from->_gate);
     DLOCKI_STORE(&to->_record, from->_record);
     dlocki_store_instant(&to->_epoch, from->_epoch);
     dlocki_store_instant(&to->_generation, from->_generation);
     dlocki_store_instant(&to->_seal, from->_seal);
+
     dlocki_store(&to->_claim, DLOCKI_CLAIM_FREE);
 }
 
@@ -371,11 +400,13 @@ DLOCK_DEF bool dlock_move(dlock_lock *to, dlock_lock *from)
     if (from == NULL || !dlocki_claim(from)) {
         return false;
     }
+
     fault = dlocki_target_clear(to, from);
     lock = dlocki_record_lock(from, from);
     if (fault == NULL && lock != NULL) {
         fault = dlocki_address_move(lock, to, from);
     }
+
     if (fault != NULL) {
         dlocki_say_argument(&from->_result, fault);
     } else if (to != from) {
@@ -383,6 +414,7 @@ DLOCK_DEF bool dlock_move(dlock_lock *to, dlock_lock *from)
         dlocki_unbind(from, DLOCKI_PHASE_UNUSED);
         dlocki_say_ok(&from->_result);
     }
+
     dlocki_store(&from->_claim, DLOCKI_CLAIM_FREE);
     if (lock != NULL) {   /* last: on_lost may use the handle at once */
         dlocki_factory_unlock(lock->_factory);

@@ -20,61 +20,88 @@ static void *dlocki_renewer(void *argument)
     dlock_factory *factory = (dlock_factory *)argument;
     dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
+
     while (!factory->renewer.ends) {
         factory->waits.renewal.skips_commands = factory->now < dlocki_renewer_polls_at(factory);
         (void)dlocki_wait(factory, &factory->waits.renewal, factory->crew.renewer_waker, true);
         dlocki_pump(factory);
     }
+
     dlocki_factory_unlock(factory);
     return NULL;
 }
 
 /* Runs callbacks in one of the factory's threads, with the program's signal mask. False: the thread
  * must end without the mutex, because a callback has closed the factory, or has forked. */
-static bool dlocki_serve(dlock_factory *factory, dlocki_own_thread *self)
+static bool dlocki_serve(dlock_factory *factory, dlocki_own_thread *self,
+                         bool (*run)(dlock_factory *))
 {
     dlocki_use use;
-    bool is_ours = true;
     dlocki_use_begin(factory, &use);
     dlocki_factory_unlock(factory);
     dlocki_signals_restore(&self->mask);
     dlocki_factory_lock(factory);
-    if (self == &factory->callbacks.thread) {
-        is_ours = dlocki_tell(factory, DLOCKI_CALLBACKS_MAX);
-    } else if (dlocki_results_due(factory)) {
-        is_ours = dlocki_done_call(factory);
-    }
-    if (!is_ours) {
+
+    if (!run(factory)) {
         return dlocki_use_drop(&use);
     }
+
     factory->callbacks.wakes_loop = true;   /* a loop may be waiting for what a callback has set */
     if (!dlocki_use_end(factory, &use)) {
         return false;
     }
+
     dlocki_signals_block(&self->mask);
     dlocki_factory_lock(factory);
     return true;
 }
 
-/* The callback thread runs on_lost and on_event. It ends last, so that it also runs those of a
- * close. The result thread runs `done` until the program has an event loop. A coroutine may work
- * there for long, so that is neither the renewer nor the thread that reports losses. */
-static void *dlocki_callbacks_serve(void *argument)
+static bool dlocki_news_serve(dlock_factory *factory)
+{
+    return dlocki_tell(factory, DLOCKI_CALLBACKS_MAX);
+}
+
+/* Runs on_lost and on_event. It ends last, so that it also runs those of a close. */
+static void *dlocki_callback_thread(void *argument)
 {
     dlock_factory *factory = (dlock_factory *)argument;
-    dlocki_callbacks *callbacks = &factory->callbacks;
+    dlocki_own_thread *self = &factory->callbacks.thread;
+
     dlocki_factory_lock(factory);
-    const bool tells = dlocki_is_self(&callbacks->thread);
-    dlocki_own_thread *self = tells ? &callbacks->thread : &callbacks->result_thread;
-    while (!self->ends || (tells && dlocki_has_news(factory))) {
-        if (tells ? !dlocki_has_news(factory) || callbacks->telling
-                  : !dlocki_results_due(factory)) {
-            dlocki_factory_sleep(factory,
-                                 tells ? &factory->waits.changed : &factory->waits.answered);
-        } else if (!dlocki_serve(factory, self)) {
+    while (!self->ends || dlocki_has_news(factory)) {
+        if (!dlocki_has_news(factory) || factory->callbacks.telling) {
+            dlocki_factory_sleep(factory, &factory->waits.changed);
+        } else if (!dlocki_serve(factory, self, dlocki_news_serve)) {
             return NULL;
         }
     }
+
+    dlocki_factory_unlock(factory);
+    return NULL;
+}
+
+/* Another thread may have taken the results while the mutex was unlocked. */
+static bool dlocki_results_serve(dlock_factory *factory)
+{
+    return !dlocki_results_due(factory) || dlocki_done_call(factory);
+}
+
+/* Runs `done` until the program has an event loop. A coroutine may work here for long, so this is
+ * neither the renewer nor the thread that reports losses. */
+static void *dlocki_result_thread(void *argument)
+{
+    dlock_factory *factory = (dlock_factory *)argument;
+    dlocki_own_thread *self = &factory->callbacks.result_thread;
+
+    dlocki_factory_lock(factory);
+    while (!self->ends) {
+        if (!dlocki_results_due(factory)) {
+            dlocki_factory_sleep(factory, &factory->waits.answered);
+        } else if (!dlocki_serve(factory, self, dlocki_results_serve)) {
+            return NULL;
+        }
+    }
+
     dlocki_factory_unlock(factory);
     return NULL;
 }
@@ -97,23 +124,29 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
     dlocki_crew *crew = &factory->crew;
     int code = DLOCK_MEMORY;
     int failed = 0;
+
     dlocki_factory_lock(factory);
     crew->calls_back = crew->calls_back || factory->on_event != NULL || options->on_lost != NULL;
+
     if (options->auto_renew && factory->renewer.runs == 0 && !factory->closing) {
         failed = -dlocki_waker_open(factory, &crew->renewer_waker);
-        code = failed != 0 ? DLOCK_UNREACHABLE : DLOCK_MEMORY;
-        failed = failed != 0 ? failed
-                             : dlocki_own_thread_open(factory, &factory->renewer, dlocki_renewer);
+        if (failed != 0) {
+            code = DLOCK_UNREACHABLE;
+        } else {
+            failed = dlocki_own_thread_open(factory, &factory->renewer, dlocki_renewer);
+        }
         if (failed != 0) {
             dlocki_waker_close(factory, &crew->renewer_waker);
         }
     }
-    if (factory->renewer.runs != 0 && crew->calls_back && factory->callbacks.thread.runs == 0 &&
-        !factory->closing) {
+
+    const bool needs_callback_thread = factory->renewer.runs != 0 && crew->calls_back;
+    if (needs_callback_thread && factory->callbacks.thread.runs == 0 && !factory->closing) {
         failed =
-            dlocki_own_thread_open(factory, &factory->callbacks.thread, dlocki_callbacks_serve);
+            dlocki_own_thread_open(factory, &factory->callbacks.thread, dlocki_callback_thread);
     }
     dlocki_factory_unlock(factory);
+
     if (failed != 0) {
         dlocki_say(error, code, failed,
                    dlocki_is_shortage(failed)
@@ -127,22 +160,26 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
  * drives the started calls, and so it must also learn of cancels. False: no thread can start. */
 static bool dlocki_loop_provide(dlock_factory *factory, const dlock_options *options)
 {
-    dlocki_own_thread *thread = &factory->callbacks.result_thread;
-    dlock_options renewed = *options;
-    bool provided;
-    renewed.auto_renew = true;
     dlocki_factory_lock(factory);
-    provided = factory->callbacks.has_loop;
+    const bool has_loop = factory->callbacks.has_loop;
     dlocki_factory_unlock(factory);
-    if (provided || !dlocki_threads_start(factory, &renewed, NULL)) {
-        return provided;
+    if (has_loop) {
+        return true;
     }
+
+    dlock_options renewed = *options;
+    renewed.auto_renew = true;
+    if (!dlocki_threads_start(factory, &renewed, NULL)) {
+        return false;
+    }
+
+    dlocki_own_thread *thread = &factory->callbacks.result_thread;
     dlocki_factory_lock(factory);
     if (thread->runs == 0 && !factory->closing) {
-        (void)dlocki_own_thread_open(factory, thread, dlocki_callbacks_serve);
+        (void)dlocki_own_thread_open(factory, thread, dlocki_result_thread);
         dlocki_store(&factory->cancel_fd, factory->crew.renewer_waker.write_fd);
     }
-    provided = thread->runs != 0;
+    const bool provided = thread->runs != 0;
     dlocki_factory_unlock(factory);
     return provided;
 }
@@ -157,9 +194,11 @@ static bool dlocki_threads_start(dlock_factory *factory, const dlock_options *op
                                  dlock_error *error)
 {
     (void)factory;
-    return !options->auto_renew ||
-           dlocki_say_argument(
-               error, "Without threads only dlock_process can renew: use dlock_acquire_start, or "
-                      "turn renewal off.");
+    if (!options->auto_renew) {
+        return true;
+    }
+    return dlocki_say_argument(
+        error, "Without threads only dlock_process can renew: use dlock_acquire_start, or "
+               "turn renewal off.");
 }
 #endif

@@ -3,10 +3,16 @@
 #include "base/config.h"
 #include "base/scan.h"
 
-#define DLOCKI_TEXT(name, number, text) code == (number) ? (text):
+#define DLOCKI_TEXT(name, number, text) \
+    case number: \
+        return text;
 DLOCK_DEF const char *dlock_code_text(int code)
 {
-    return DLOCK_CODES(DLOCKI_TEXT) "unknown error code";
+    switch (code) {
+        DLOCK_CODES(DLOCKI_TEXT)
+    default:
+        return "unknown error code";
+    }
 }
 #undef DLOCKI_TEXT
 

@@ -32,7 +32,9 @@ static void dlocki_path_locate(const char *name, char *path, size_t size)
         used = strlen(path);
         path[used++] = '/';
     }
-    if ((name[0] == '/' || used > 0) && used + strlen(name) < size) {
+
+    const bool is_absolute = name[0] == '/' || used > 0;
+    if (is_absolute && used + strlen(name) < size) {
         memcpy(path + used, name, strlen(name) + 1);
     } else {
         path[0] = 0;
@@ -49,6 +51,7 @@ static int dlocki_directory_locate(const char *name, char *path, size_t size)
         return errno;
     }
     (void)close(directory);
+
     dlocki_path_locate(name, path, size);
     if (strchr(path, ':') != NULL || access(path, F_OK) != 0) {
         (void)snprintf(path, size, "%s", name);

@@ -9,6 +9,17 @@
 #include "base/system.h"
 #include "base/scan.h"
 
+/* The errno for an error of getaddrinfo, which has just returned. */
+static int dlocki_lookup_errno(int failed)
+{
+    if (failed == EAI_MEMORY) {
+        return ENOMEM;
+    }
+
+    const bool has_errno = dlocki_lookup_sets_errno(failed) && errno != 0;
+    return has_errno ? errno : ENOENT;
+}
+
 static int dlocki_resolve(void *context, const char *host, int port, dlocki_address *found,
                           int room)
 {
@@ -20,23 +31,26 @@ static int dlocki_resolve(void *context, const char *host, int port, dlocki_addr
     int count = 0;
     int failed;
     (void)context;
+
     memset(&hints, 0, sizeof hints);
     hints.ai_socktype = SOCK_STREAM;
     hints.ai_flags = AI_NUMERICSERV;
     service[dlocki_digits(port, service)] = 0;
+
     errno = 0;
     failed = getaddrinfo(host, service, &hints, &list);
     dlocki_unplug(plugs);
     if (failed != 0) {
-        bool tells = dlocki_lookup_sets_errno(failed);
-        return failed == EAI_MEMORY ? -ENOMEM : tells && errno != 0 ? -errno : -ENOENT;
+        return -dlocki_lookup_errno(failed);
     }
+
     for (one = list; one != NULL && count < room; one = one->ai_next) {
         if (one->ai_addrlen <= sizeof found->at) {
             memcpy(&found[count].at, one->ai_addr, one->ai_addrlen);
             found[count++].length = (socklen_t)one->ai_addrlen;
         }
     }
+
     freeaddrinfo(list);
     return count;
 }
@@ -59,15 +73,20 @@ typedef struct dlocki_lookup {
 
 static bool dlocki_is_numeric(const char *host)
 {
+    const bool looks_numeric = strchr(host, ':') != NULL || host[strspn(host, "0123456789.")] == 0;
+    if (!looks_numeric) {
+        return false;
+    }
+
     struct addrinfo hints;
     struct addrinfo *list = NULL;
     memset(&hints, 0, sizeof hints);
     hints.ai_socktype = SOCK_STREAM;
     hints.ai_flags = AI_NUMERICHOST;
-    if ((strchr(host, ':') == NULL && host[strspn(host, "0123456789.")] != 0) ||
-        getaddrinfo(host, NULL, &hints, &list) != 0) {
+    if (getaddrinfo(host, NULL, &hints, &list) != 0) {
         return false;
     }
+
     freeaddrinfo(list);
     return true;
 }
@@ -76,12 +95,14 @@ static void *dlocki_lookup_run(void *argument)
 {
     dlocki_lookup *lookup = (dlocki_lookup *)argument;
     dlocki_found *found = &lookup->found;
+
     found->count = -ENOMEM;
     if (dlocki_network_begin()) {   /* the factory may end its own use meanwhile */
         found->count =
             dlocki_resolve(NULL, lookup->host, lookup->port, found->addresses, DLOCKI_ADDRESS_MAX);
         dlocki_network_end();
     }
+
     found->at = dlocki_now(NULL);
     if (!dlocki_swap(&lookup->state, DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DONE)) {
         free(lookup);
@@ -102,11 +123,15 @@ static void dlocki_lookup_linger(void *context, const dlocki_lookup *lookup)
  * it. A daemon expects them to be free after that call, so it gives the lookup a moment. */
 static void *dlocki_lookup_begin(void *context, const char *host, int port)
 {
-    dlocki_lookup *lookup =
-        dlocki_is_numeric(host) ? NULL : (dlocki_lookup *)calloc(1, sizeof *lookup);
+    if (dlocki_is_numeric(host)) {
+        return NULL;
+    }
+
+    dlocki_lookup *lookup = (dlocki_lookup *)calloc(1, sizeof *lookup);
     if (lookup == NULL) {
         return NULL;
     }
+
     lookup->began_at = dlocki_now(context);
     lookup->port = port;
     memcpy(lookup->host, host, strlen(host) + 1);
@@ -130,6 +155,7 @@ static bool dlocki_lookup_collect(void *context, void *begun, dlocki_found *foun
     if (dlocki_load(&lookup->state) != DLOCKI_LOOKUP_DONE) {
         return false;
     }
+
     *found = lookup->found;
     return true;
 }
@@ -139,6 +165,7 @@ static void dlocki_lookup_drop(void *context, void *begun, bool forked)
 {
     dlocki_lookup *lookup = (dlocki_lookup *)begun;
     const dlocki_thread thread = lookup->thread;
+
     if (!forked) {
         dlocki_lookup_linger(context, lookup);
         if (dlocki_swap(&lookup->state, DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DROPPED)) {
@@ -148,6 +175,7 @@ static void dlocki_lookup_drop(void *context, void *begun, bool forked)
         }
         dlocki_thread_join(thread);
     }
+
     free(lookup);
 }
 #endif

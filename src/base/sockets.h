@@ -93,13 +93,35 @@ typedef int dlocki_context;
 #define dlocki_context_close NULL
 #endif
 
-/* clang-format off */
 static const dlocki_kernel dlocki_system = {
-    dlocki_now, dlocki_random, dlocki_pid, dlocki_wake_fd, dlocki_resolve,
-    dlocki_connect, dlocki_connected, dlocki_send, dlocki_receive, dlocki_close_fd, dlocki_wait_fds,
-    dlocki_set_open, dlocki_set_watch, dlocki_timer_open, dlocki_timer_set,
-    dlocki_end, dlocki_mark_open, dlocki_mark_close, 1, dlocki_abort, dlocki_wake_pair,
-    dlocki_set_refresh, dlocki_fd_is_inherited,
-    dlocki_lookup_begin, dlocki_lookup_collect, dlocki_lookup_drop, dlocki_identify,
-    dlocki_context_open, dlocki_context_close, DLOCKI_WAKES_LAG};
-/* clang-format on */
+    dlocki_now,               /* now            */
+    dlocki_random,            /* random         */
+    dlocki_pid,               /* pid            */
+    dlocki_wake_fd,           /* wake_fd        */
+    dlocki_resolve,           /* resolve        */
+    dlocki_connect,           /* connect        */
+    dlocki_connected,         /* connected      */
+    dlocki_send,              /* send           */
+    dlocki_receive,           /* receive        */
+    dlocki_close_fd,          /* close          */
+    dlocki_wait_fds,          /* wait           */
+    dlocki_set_open,          /* set_open       */
+    dlocki_set_watch,         /* set_watch      */
+    dlocki_timer_open,        /* timer_open     */
+    dlocki_timer_set,         /* timer_set      */
+    dlocki_end,               /* end            */
+    dlocki_mark_open,         /* mark_open      */
+    dlocki_mark_close,        /* mark_close     */
+    1,                        /* grain_ms       */
+    dlocki_abort,             /* abort          */
+    dlocki_wake_pair,         /* wake_pair      */
+    dlocki_set_refresh,       /* set_refresh    */
+    dlocki_fd_is_inherited,   /* is_inherited   */
+    dlocki_lookup_begin,      /* lookup_begin   */
+    dlocki_lookup_collect,    /* lookup_collect */
+    dlocki_lookup_drop,       /* lookup_drop    */
+    dlocki_identify,          /* identify       */
+    dlocki_context_open,      /* context_open   */
+    dlocki_context_close,     /* context_close  */
+    DLOCKI_WAKES_LAG,         /* wakes_lag      */
+};

@@ -20,6 +20,7 @@ static int64_t dlocki_now(void *context)
 {
     struct timespec at;
     (void)context;
+
     if (clock_gettime(DLOCKI_CLOCK, &at) != 0 && clock_gettime(CLOCK_MONOTONIC, &at) != 0) {
         return DLOCKI_NEVER;   /* without a clock, every lease counts as expired */
     }
@@ -36,6 +37,7 @@ static bool dlocki_random_device(unsigned char *bytes, size_t count)
     if (fd < 0) {
         return false;
     }
+
     while (count > 0) {
         ssize_t got = read(fd, bytes, count);
         if (got > 0) {
@@ -45,6 +47,7 @@ static bool dlocki_random_device(unsigned char *bytes, size_t count)
             break;
         }
     }
+
     (void)close(fd);
     return count == 0;
 }
@@ -102,12 +105,14 @@ static const int *dlocki_mark_open(void)
     if (page == MAP_FAILED) {
         return NULL;
     }
+
     /* posix_madvise passes unknown advice on to the kernel. qemu-user accepts any advice and
      * follows none: success counts only if invalid advice is refused. */
     if (posix_madvise(page, size, -1) != 0 && posix_madvise(page, size, MADV_WIPEONFORK) == 0) {
         *(int *)page = 1;
         return (const int *)page;
     }
+
     (void)munmap(page, size);   /* an emulator, or Linux before 4.14: compare process ids */
 #endif
     return NULL;
@@ -155,6 +160,7 @@ static int dlocki_wait_fds(void *context, struct pollfd *fds, int count, int tim
 {
     int ready = poll(fds, (nfds_t)count, timeout_ms);
     (void)context;
+
     if (ready < 0 && errno == EINVAL) {
         (void)poll(fds, 0, timeout_ms != 0);
         for (ready = 0; ready < count; ready++) {
@@ -177,6 +183,7 @@ static void dlocki_abort(void *context, int fd)
 {
     struct sockaddr nothing;
     (void)context;
+
     memset(&nothing, 0, sizeof nothing);
     nothing.sa_family = AF_UNSPEC;
     (void)connect(fd, &nothing, sizeof nothing);
@@ -201,10 +208,16 @@ static int dlocki_set_watch(void *context, int set, int fd, short events)
 {
     struct epoll_event event;
     (void)context;
+
     memset(&event, 0, sizeof event);
-    event.events =
-        ((events & POLLIN) != 0 ? EPOLLIN : 0u) | ((events & POLLOUT) != 0 ? EPOLLOUT : 0u);
+    if ((events & POLLIN) != 0) {
+        event.events |= EPOLLIN;
+    }
+    if ((events & POLLOUT) != 0) {
+        event.events |= EPOLLOUT;
+    }
     event.data.fd = fd;
+
     if (events == 0) {
         (void)epoll_ctl(set, EPOLL_CTL_DEL, fd, &event);
     } else if (epoll_ctl(set, EPOLL_CTL_MOD, fd, &event) != 0 &&
@@ -229,11 +242,13 @@ static void dlocki_timer_set(void *context, int timer, int64_t at)
 {
     struct itimerspec when;
     (void)context;
+
     memset(&when, 0, sizeof when);   /* all zero stops it */
     if (at < DLOCKI_NEVER) {
         when.it_value.tv_sec = (time_t)(at / 1000);
         when.it_value.tv_nsec = at > 0 ? (long)(at % 1000) * 1000000 : 1;
     }
+
     (void)timerfd_settime(timer, TFD_TIMER_ABSTIME, &when, NULL);
 }
 
@@ -257,6 +272,7 @@ static void dlocki_socket_prepare(int fd)
     const int on = 1;
     (void)setsockopt(fd, SOL_SOCKET, SO_NOSIGPIPE, &on, sizeof on);
 #endif
+
     (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
     (void)fcntl(fd, F_SETFL, O_NONBLOCK);
 }
@@ -289,19 +305,28 @@ static int dlocki_set_filter(int set, int fd, short filter, bool wanted)
 {
     struct kevent change;
     EV_SET(&change, (uintptr_t)fd, filter, wanted ? EV_ADD : EV_DELETE, 0, 0, NULL);
-    return kevent(set, &change, 1, NULL, 0, NULL) < 0 && wanted ? -errno : 0;
+
+    if (kevent(set, &change, 1, NULL, 0, NULL) < 0 && wanted) {
+        return -errno;
+    }
+    return 0;
 }
 
 static int dlocki_set_watch(void *context, int set, int fd, short events)
 {
     int failed = dlocki_set_filter(set, fd, EVFILT_READ, (events & POLLIN) != 0);
     (void)context;
-    return failed != 0 ? failed : dlocki_set_filter(set, fd, EVFILT_WRITE, (events & POLLOUT) != 0);
+    if (failed != 0) {
+        return failed;
+    }
+
+    return dlocki_set_filter(set, fd, EVFILT_WRITE, (events & POLLOUT) != 0);
 }
 
 static void dlocki_timer_set(void *context, int set, int64_t at)
 {
     (void)dlocki_set_filter(set, 0, EVFILT_TIMER, false);
+
     if (at < DLOCKI_NEVER) {
         struct kevent change;
         int64_t span_ms = dlocki_most(dlocki_plus(at, -dlocki_now(context)), 0);
@@ -317,6 +342,7 @@ static void dlocki_set_refresh(void *context, int set)
     const struct timespec no_wait = {0, 0};
     struct kevent events[16];   /* if more are true, the set stays readable and is checked again */
     int count = kevent(set, NULL, 0, events, (int)(sizeof events / sizeof *events), &no_wait);
+
     while (count-- > 0) {
         if (events[count].filter == EVFILT_TIMER) {
             dlocki_timer_set(context, set, 0);
@@ -330,12 +356,14 @@ static int dlocki_wake_pair(void *context, int fds[2])
     const unsigned plugs = dlocki_plug();
     const bool made = socketpair(AF_UNIX, DLOCKI_STREAM, 0, fds) == 0;
     (void)context;
+
     fds[0] = dlocki_fd_keep(0, made ? fds[0] : -1);
     fds[1] = dlocki_fd_keep(plugs, made ? fds[1] : -1);
     if (fds[0] < 0 || fds[1] < 0) {
         (void)close((int)dlocki_most(fds[0], fds[1]));   /* the other one, if it is open */
         return (int)dlocki_least(fds[0], fds[1]);
     }
+
     dlocki_socket_prepare(fds[0]);
     dlocki_socket_prepare(fds[1]);
     return 0;

@@ -113,6 +113,7 @@ private:
                                        "Pass either a stop_token or a cancel_token, not both."));
             return false;
         }
+
         if (stop != nullptr) {
             fields.cancel_token = &stop->token;
             dlocki_ref_get(factory_, &stop->factory);
@@ -138,6 +139,7 @@ private:
         detail::call &call = *started.call_;
         dlock_options fields = how.in_c(key.size);
         call.stop = std::move(stop);
+
         if (prepare(call.held, fields, how, call.stop.get())) {
             dlocki_async_acquire(get(), &call.held.handle, key.data, &fields);
         }
@@ -158,13 +160,14 @@ private:
                                 detail::stop_watch *stop) const
     {
         lock_group group;
+        group.locks_.resize(keys.size());
+        group.row_.resize(keys.size());
+
         std::vector<const char *> pointers;
         dlock_options fields = DLOCK_INIT;
         bool has_nul = false;
         bool lengths_differ = false;
         bool ready = true;
-        group.locks_.resize(keys.size());
-        group.row_.resize(keys.size());
         for (const std::string &key : keys) {
             fields = how.in_c(0);
             ready = prepare(group[pointers.size()].held_, fields, how, stop);
@@ -172,6 +175,7 @@ private:
             has_nul = has_nul || key.find('\0') != std::string::npos;
             lengths_differ = lengths_differ || key.size() != keys[0].size();
         }
+
         if (has_nul && lengths_differ) {   /* C has one key_length for all */
             group[0].held_.fail(detail::error_of(
                 DLOCK_ARGUMENT, "If a key contains a NUL byte, all must have the same length."));

@@ -67,6 +67,7 @@ public:
         pending<result> started;
         started.call_->is_release = true;
         started.call_->held.take(held_);
+
         dlocki_async_release(&started.call_->held.handle);
         return started;
     }
@@ -94,6 +95,7 @@ public:
     {
         if (this != &other) {
             (void)release();
+
             locks_ = std::move(other.locks_);
             row_ = std::move(other.row_);
             is_complete_ = other.is_complete_;
@@ -134,10 +136,12 @@ public:
         if (!is_complete_) {
             return false;
         }
+
         is_complete_ = false;
         for (size_t i = 0; i < size(); i++) {
             detail::move_handle(&row_[i], locks_[i].get());
         }
+
         const bool all = dlock_release_all(row_.data(), size());
         take_row();
         return all;

@@ -65,22 +65,24 @@ public:
     /* Changes the state of one place, and returns it; or NULL. */
     place *change(int from, int to, bool only_mine) noexcept
     {
-        place *at = &first_;
-        while (at != nullptr &&
-               !(at->state == from && (!only_mine || at->is_mine()) && at->change(from, to))) {
-            at = at->next;
+        for (place *at = &first_; at != nullptr; at = at->next) {
+            const bool matches = at->state == from && (!only_mine || at->is_mine());
+            if (matches && at->change(from, to)) {
+                return at;
+            }
         }
-        return at;
+        return nullptr;
     }
 
     /* Returns the place where this thread holds the mutex, or NULL. */
     place *held_here() noexcept
     {
-        place *at = &first_;
-        while (at != nullptr && !(at->state >= place::WRITING && at->is_mine())) {
-            at = at->next;
+        for (place *at = &first_; at != nullptr; at = at->next) {
+            if (at->state >= place::WRITING && at->is_mine()) {
+                return at;
+            }
         }
-        return at;
+        return nullptr;
     }
 
     /* Returns a BUSY place; NULL: out of memory. Threads that have ended leave FAILED places, so a
@@ -89,16 +91,23 @@ public:
     {
         const int long_list = 256;
         place *at = change(place::FAILED, place::BUSY, true);
-        if (at == nullptr || !at->is_mine()) {
-            at = at != nullptr ? at : change(place::IDLE, place::BUSY, false);
-            if (at == nullptr && count_ >= long_list) {
-                at = change(place::FAILED, place::BUSY, false);
-            }
-            at = at != nullptr ? at : add();
-            if (at != nullptr) {
-                at->thread = std::this_thread::get_id();
-                at->refusal_took = {};
-            }
+        if (at != nullptr && at->is_mine()) {
+            return at;
+        }
+
+        if (at == nullptr) {
+            at = change(place::IDLE, place::BUSY, false);
+        }
+        if (at == nullptr && count_ >= long_list) {
+            at = change(place::FAILED, place::BUSY, false);
+        }
+        if (at == nullptr) {
+            at = add();
+        }
+
+        if (at != nullptr) {
+            at->thread = std::this_thread::get_id();
+            at->refusal_took = {};
         }
         return at;
     }
@@ -107,14 +116,16 @@ private:
     place *add() noexcept
     {
         place *added = new (std::nothrow) place;
-        if (added != nullptr) {
-            place *next = first_.next;
-            added->state = place::BUSY;
-            do {
-                added->next = next;
-            } while (!first_.next.compare_exchange_weak(next, added));
-            count_++;
+        if (added == nullptr) {
+            return nullptr;
         }
+        added->state = place::BUSY;
+
+        place *next = first_.next;
+        do {
+            added->next = next;
+        } while (!first_.next.compare_exchange_weak(next, added));
+        count_++;
         return added;
     }
 
@@ -134,6 +145,7 @@ public:
     {
         dlocki_ref_get(from.get(), &factory_);
         how_.fields_.auto_renew = how.fields_.auto_renew || !how.renew_is_set_;
+
         if (how.fields_.holders != 0 && how.fields_.holders != 1) {
             fault_ = detail::error_of(DLOCK_ARGUMENT, "A mutex has no `holders`: call lock_shared, "
                                                       "or use factory::acquire for seats.");
@@ -200,6 +212,7 @@ public:
             at = places_.held_here();
             return at != nullptr ? at->held.why() : dlock_error();
         }
+
         const dlock_error copy = at->held.why();
         at->state = detail::place::FAILED;
         return copy;
@@ -219,12 +232,19 @@ private:
     dlock_error failure() const noexcept
     {
         const dlock_error last = why();
-        return last.code != DLOCK_OK ? last : detail::error_of(DLOCK_MEMORY, "Out of memory.");
+        if (last.code == DLOCK_OK) {
+            return detail::error_of(DLOCK_MEMORY, "Out of memory.");
+        }
+        return last;
     }
 
     void acquire_or_say(int mode, std::error_code &code) noexcept
     {
-        code = acquire(mode, DLOCK_FOREVER) ? std::error_code() : detail::code_of(failure());
+        if (acquire(mode, DLOCK_FOREVER)) {
+            code.clear();
+        } else {
+            code = detail::code_of(failure());
+        }
     }
 
     void acquire_or_throw(int mode)
@@ -241,10 +261,10 @@ private:
     {
         using span = std::chrono::duration<double, std::milli>;
         const auto left = [&end] {
-            return detail::milliseconds(span(end.time_since_epoch()) -
-                                        span(Clock::now().time_since_epoch()))
-                .count;
+            const span now(Clock::now().time_since_epoch());
+            return detail::milliseconds(span(end.time_since_epoch()) - now).count;
         };
+
         bool held = acquire(mode, left());
         while (!held && error() == DLOCK_TIMEOUT && left() > 0) {
             held = acquire(mode, left());
@@ -258,6 +278,7 @@ private:
         if (at == nullptr) {
             return false;
         }
+
         const bool held = may_acquire(*at, mode) && wait(*at, mode, wait_ms);
         at->state.store(held ? mode : detail::place::FAILED, std::memory_order_release);
         return held;
@@ -265,16 +286,18 @@ private:
 
     bool may_acquire(detail::place &at, int mode) noexcept
     {
-        const detail::place *own = inside_ != 0 ? places_.held_here() : nullptr;
         if (fault_.code != DLOCK_OK) {
             at.held.fail(fault_);
-        } else if (own != nullptr && (mode == detail::place::WRITING || inside_ < 0)) {
+            return false;
+        }
+
+        const bool is_inside = inside_ != 0 && places_.held_here() != nullptr;
+        if (is_inside && (mode == detail::place::WRITING || inside_ < 0)) {
             at.held.fail(detail::error_of(DLOCK_ARGUMENT, "This thread already holds the mutex, "
                                                           "and would wait for itself."));
-        } else {
-            return true;
+            return false;
         }
-        return false;
+        return true;
     }
 
     /* The server may grant the lock while another thread is still inside: after a loss, or with
@@ -283,30 +306,28 @@ private:
     {
         const clock::time_point began = wait_ms >= 0 ? clock::now() : clock::time_point();
         int64_t left_ms = wait_ms;
+
         if (wait_ms == DLOCK_FOREVER && at.refusal_took > clock::duration::zero()) {
             step_back(at);
         }
         at.refusal_took = {};
+
         /* A wait_ms of 0 would give the last attempt the full timeouts. */
         const int64_t last_ms = wait_ms > 0 ? DLOCK_DEFAULT_RETRY_MIN_MS : 0;
         while (ask(at, mode, left_ms != 0 ? left_ms : last_ms)) {
             if (enter(mode)) {
                 return true;
             }
+
             at.held.release();
             if (left_ms == 0) {
                 at.held.fail(detail::error_of(wait_ms == 0 ? DLOCK_BUSY : DLOCK_TIMEOUT,
                                               "Another thread has not yet unlocked the mutex."));
                 return false;
             }
-            const int64_t poll_ms = DLOCK_DEFAULT_RETRY_MIN_MS;
-            std::this_thread::sleep_for(
-                std::chrono::milliseconds(left_ms > 0 && left_ms < poll_ms ? left_ms : poll_ms));
-            if (left_ms > 0) {
-                const std::chrono::duration<double, std::milli> spent = clock::now() - began;
-                left_ms = detail::milliseconds(std::chrono::milliseconds(wait_ms) - spent).count;
-            }
+            left_ms = pause_between_polls(began, wait_ms, left_ms);
         }
+
         if (wait_ms == 0 && at.held.why().code == DLOCK_BUSY) {
             at.refused_at = clock::now();
             at.refusal_took = at.refused_at - began;
@@ -315,18 +336,35 @@ private:
         return false;
     }
 
+    /* Returns how much of `wait_ms` is left afterwards. */
+    static int64_t pause_between_polls(clock::time_point began, int64_t wait_ms,
+                                       int64_t left_ms) noexcept
+    {
+        const int64_t poll_ms = DLOCK_DEFAULT_RETRY_MIN_MS;
+        const bool ends_sooner = left_ms > 0 && left_ms < poll_ms;
+        std::this_thread::sleep_for(std::chrono::milliseconds(ends_sooner ? left_ms : poll_ms));
+        if (left_ms == DLOCK_FOREVER) {
+            return left_ms;
+        }
+
+        const std::chrono::duration<double, std::milli> spent = clock::now() - began;
+        return detail::milliseconds(std::chrono::milliseconds(wait_ms) - spent).count;
+    }
+
     bool ask(detail::place &at, int mode, int64_t wait_ms) noexcept
     {
         dlock_options fields = how_.in_c(key_.size());
         fields.wait_ms = wait_ms;
         fields.retry_count = 0;
         fields.holders = mode == detail::place::READING ? DLOCK_SHARED : 0;
+
         if (fields.on_lost != nullptr) {
             at.knows_loss = false;
             at.options = &how_.fields_;
             fields.on_lost = detail::place::on_lost;
             fields.user = &at;
         }
+
         while (!dlocki_ref_acquire(&factory_, &at.held.handle, key_.c_str(), &fields)) {
             /* Without a limit, TIMEOUT means that a grant has expired during a slow callback. */
             if (wait_ms != DLOCK_FOREVER || at.held.why().code != DLOCK_TIMEOUT) {
@@ -346,19 +384,21 @@ private:
         const int trips = trips_;
         const span window = std::min<span>(at.refusal_took * trips, std::chrono::milliseconds(500));
         trips_ = std::min<int>(trips + trips / 4, TRIPS_MAX);
-        std::this_thread::sleep_for(window * (dlocki_draw(&factory_) / 4294967296.0) -
-                                    (clock::now() - at.refused_at));
+
+        const double fraction = dlocki_draw(&factory_) / 4294967296.0;
+        std::this_thread::sleep_for(window * fraction - (clock::now() - at.refused_at));
     }
 
     bool enter(int mode) noexcept
     {
+        const bool writes = mode == detail::place::WRITING;
         int count = 0;
-        while (!inside_.compare_exchange_weak(count,
-                                              mode == detail::place::WRITING ? -1 : count + 1)) {
-            if (count < 0 || (count > 0 && mode == detail::place::WRITING)) {
+        while (!inside_.compare_exchange_weak(count, writes ? -1 : count + 1)) {
+            if (count < 0 || (count > 0 && writes)) {
                 return false;
             }
         }
+
         const int trips = trips_.load(std::memory_order_relaxed);
         if (trips > TRIPS_MIN) {
             trips_ = trips - trips / 16;
@@ -369,20 +409,25 @@ private:
     void release(int mode) noexcept
     {
         detail::place *at = places_.change(mode, detail::place::LEAVING, true);
-        at = at != nullptr ? at : places_.change(mode, detail::place::LEAVING, false);
+        if (at == nullptr) {
+            at = places_.change(mode, detail::place::LEAVING, false);
+        }
         if (at == nullptr) {
             return;
         }
+
         inside_ += mode == detail::place::WRITING ? 1 : -1;
         if (dlock_release(&at->held.handle)) {
             at->state.store(detail::place::IDLE, std::memory_order_release);
             return;
         }
+
         const options how = how_;   /* once the place is free, the mutex may be destroyed */
         const dlocki_ref from = factory_;
         dlock_lock copy = at->held.handle;
         const bool tells = dlock_why(&copy)->code == DLOCK_LOST && !at->knows_loss;
         at->state = detail::place::FAILED;
+
         if (tells && how.fields_.on_lost != nullptr) {
             dlocki_loss_report(&from, &copy, &how.fields_);
         }

@@ -28,10 +28,15 @@ struct holding : pinned {
     {
         const bool is_plain =
             (detail::load(handle._claim) | detail::load(handle._has_on_lost)) == 0;
-        if (is_plain && (detail::load(handle._seal) == 0 ||
-                         (handle._result.code == DLOCK_OK && dlock_release(&handle)))) {
-            return;   /* the two common cases; a release that has failed is not waited for again */
+
+        /* The two common cases. A release that has failed is not waited for again. */
+        if (is_plain && detail::load(handle._seal) == 0) {
+            return;
         }
+        if (is_plain && handle._result.code == DLOCK_OK && dlock_release(&handle)) {
+            return;
+        }
+
         dlocki_async_wait(&handle, true);
         dlocki_scope_end(&handle);
     }
@@ -56,6 +61,7 @@ struct call {
         if (dlocki_async_then(&it->held.handle, done, it.get())) {
             return true;
         }
+
         it->self.reset();
         return false;
     }
@@ -67,6 +73,7 @@ struct call {
         if (!it || it->is_delivered.exchange(true)) {
             return false;
         }
+
         dlock_lock *handle = &it->held.handle;
         if (dlocki_is_inherited(&handle->_factory) || (!it->is_release && dlocki_abandon(handle))) {
             it->self.reset();   /* `done` will not run */
@@ -127,11 +134,18 @@ public:
     {
         /* If it is not valid, it was read, or has become a plain std::future. The thread that has
          * delivered a lock may still share it, so it is taken out here. */
-        if (this->valid() && !detail::call::abandon(call_) && call_ && !is_inherited()) {
+        const bool is_delivered = this->valid() && !detail::call::abandon(call_) && call_;
+        if (is_delivered && !is_inherited()) {
             (void)std::future<T>::get();
         }
     }
-    T get() { return finish() ? std::future<T>::get() : inherited(); }
+    T get()
+    {
+        if (!finish()) {
+            return inherited();
+        }
+        return std::future<T>::get();
+    }
     void wait() const
     {
         if (finish()) {
@@ -140,11 +154,17 @@ public:
     }
     template <class Duration> std::future_status wait_for(const Duration &time) const
     {
-        return is_inherited() ? std::future_status::ready : std::future<T>::wait_for(time);
+        if (is_inherited()) {
+            return std::future_status::ready;
+        }
+        return std::future<T>::wait_for(time);
     }
     template <class Time> std::future_status wait_until(const Time &end) const
     {
-        return is_inherited() ? std::future_status::ready : std::future<T>::wait_until(end);
+        if (is_inherited()) {
+            return std::future_status::ready;
+        }
+        return std::future<T>::wait_until(end);
     }
 
 private:
@@ -209,7 +229,8 @@ public:
     /* The coroutine gets its own object, whose destructor ends the call with the coroutine. */
     pending operator co_await() noexcept
     {
-        return pending(call_ && !call_->is_subscribed ? call_ : nullptr);
+        const bool is_taken = !call_ || call_->is_subscribed;
+        return pending(is_taken ? nullptr : call_);
     }
 #endif
     bool await_ready() const noexcept
@@ -219,6 +240,7 @@ public:
     template <class Coroutine> bool await_suspend(Coroutine coroutine)
     {
         set_next([coroutine](detail::holding &) mutable { coroutine.resume(); });
+
         const std::shared_ptr<detail::call> it = call_;   /* another thread may resume at once */
         return detail::call::subscribe(it);
     }
@@ -254,12 +276,14 @@ private:
             call_ = std::make_shared<detail::call>();
             call_->held.fail(detail::error_of(DLOCK_ARGUMENT, "The result was already taken."));
         }
+
         call_->next.reset(new detail::callback_for<detail::holding &, Next>(std::move(next)));
     }
 
     template <class Next> std::shared_ptr<detail::call> send_to(Next next)
     {
         set_next(std::move(next));
+
         std::shared_ptr<detail::call> it = std::move(call_);
         if (!detail::call::subscribe(it)) {
             it->deliver();

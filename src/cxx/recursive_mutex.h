@@ -24,9 +24,11 @@ public:
     }
     void lock(std::error_code &code) noexcept
     {
-        code = descend([this] { return acquire(detail::place::WRITING, DLOCK_FOREVER); })
-                   ? std::error_code()
-                   : detail::code_of(failure());
+        if (descend([this] { return acquire(detail::place::WRITING, DLOCK_FOREVER); })) {
+            code.clear();
+        } else {
+            code = detail::code_of(failure());
+        }
     }
     bool try_lock() noexcept { return try_lock_for(std::chrono::milliseconds(0)); }
     bool try_lock_for(detail::milliseconds time) noexcept
@@ -42,7 +44,12 @@ public:
     /* Does nothing in a thread that has not locked the mutex. */
     void unlock() noexcept
     {
-        if (is_inside() && --depth_ == 0) {
+        if (!is_inside()) {
+            return;
+        }
+
+        depth_--;
+        if (depth_ == 0) {
             mutex::unlock();
         }
     }
@@ -59,7 +66,17 @@ private:
 
     template <class Acquire> bool descend(Acquire outermost)
     {
-        return (is_inside() ? is_acquired() : outermost()) && ++depth_ > 0;
+        bool held;
+        if (is_inside()) {
+            held = is_acquired();
+        } else {
+            held = outermost();
+        }
+
+        if (held) {
+            depth_++;
+        }
+        return held;
     }
 
     size_t depth_ = 0;   /* the base keeps other threads out, even after a loss */

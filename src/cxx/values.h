@@ -21,7 +21,10 @@
 /* These two allow `lock.error() == DLOCK_BUSY`. */
 inline std::error_code make_error_code(dlock_code code) noexcept
 {
-    return code != DLOCK_OK ? std::error_code(code, dlock::guard::category()) : std::error_code();
+    if (code == DLOCK_OK) {
+        return std::error_code();
+    }
+    return std::error_code(code, dlock::guard::category());
 }
 
 namespace std {
@@ -75,9 +78,16 @@ struct milliseconds {
     {
         const double longest = 1e15;
         double exact = std::chrono::duration<double, std::milli>(time).count();
-        exact = exact > longest ? longest : exact > 0 ? exact : 0;
+        if (exact > longest) {
+            exact = longest;
+        } else if (!(exact > 0)) {   /* also if it is not a number */
+            exact = 0;
+        }
+
         count = static_cast<int64_t>(exact);
-        count += static_cast<double>(count) < exact ? 1 : 0;
+        if (static_cast<double>(count) < exact) {
+            count++;
+        }
     }
     /* In C, 0 selects a default. A duration of 0 must not silently mean 30 s, or no limit. */
     int64_t nonzero() const noexcept { return count > 0 ? count : 1; }

@@ -11,16 +11,19 @@
  * connection was opened, because the failure may have gone unnoticed for a long time. */
 static void dlocki_link_back_off(dlocki_link *link, bool served)
 {
-    unsigned char random[8] = {0};
-    int64_t pause;
     link->calm_at = 0;
     link->retry_at = 0;
-    link->failures += !served && link->failures < INT_MAX;
     if (served) {
         link->failures = 0;
         return;
     }
-    pause = dlocki_backoff_ms(DLOCKI_DIAL_MS, DLOCKI_PAUSE_MAX_MS, link->failures);
+
+    if (link->failures < INT_MAX) {
+        link->failures++;
+    }
+    const int64_t pause = dlocki_backoff_ms(DLOCKI_DIAL_MS, DLOCKI_PAUSE_MAX_MS, link->failures);
+
+    unsigned char random[8] = {0};
     (void)dlocki_random_draw(link->node->factory, random);
     link->calm_at = dlocki_plus(link->opened_at, DLOCKI_DIAL_MS - random[0] % (DLOCKI_DIAL_MS / 4));
     link->retry_at = dlocki_plus(link->opened_at, pause - random[0] % (pause / 4));

@@ -39,18 +39,22 @@ static bool dlocki_record_reclaim(dlock_factory *factory)
 {
     dlocki_records *records = &factory->records;
     dlocki_records_sort(records);
+
     while (records->expiring != NULL && factory->now >= records->expiring->_reclaim_at) {
         dlocki_record *lock = records->expiring;
-        if (lock->_caller != NULL || lock->_in_phase.list == &factory->handles.lost ||
-            factory->callbacks.told == dlocki_seal_of(factory, lock)) {
+        const bool awaits_on_lost = lock->_in_phase.list == &factory->handles.lost;
+        const bool runs_on_lost = factory->callbacks.told == dlocki_seal_of(factory, lock);
+        if (lock->_caller != NULL || awaits_on_lost || runs_on_lost) {
             dlocki_reclaim_plan(records, lock, dlocki_plus(factory->now, DLOCKI_RECLAIM_MS));
             continue;
         }
+
         if (DLOCKI_HOLDS(lock->_phase)) {   /* count it as its release would have */
             dlocki_store_instant(&lock->_reclaimed, lock->_generation);
             dlocki_say_gone(lock, lock->_lease_ms, true);
             dlocki_note_end(factory, lock, DLOCKI_EVENT_RELEASE);
         }
+
         /* First, or another thread could see the phase RELEASED, and miss the fence. */
         dlocki_store_instant(&lock->_generation, lock->_generation + 1);
         dlocki_phase_enter(factory, lock, DLOCKI_PHASE_RELEASED);
@@ -69,12 +73,14 @@ static inline dlocki_record *dlocki_bind(dlock_factory *factory, dlock_lock *han
         !dlocki_records_grow(factory, records->count + 1)) {
         return NULL;
     }
+
     lock = DLOCKI_LOCK(records->spare.last, _in_pool);
     DLOCKI_UNPOISON(&lock->_caller, DLOCKI_SPARE_BYTES);
     dlocki_list_append(&records->unsorted, &lock->_in_pool);
     dlocki_handle_clear(lock);
     lock->_reclaim_at = 0;
     lock->_caller = handle;
+
     handle->_loss.code = DLOCK_OK;
     DLOCKI_STORE(&handle->_gate, lock->_gate);
     DLOCKI_STORE(&handle->_record, lock);
@@ -97,13 +103,15 @@ static inline void dlocki_settle(dlock_factory *factory, dlocki_record *lock)
 {
     dlock_lock *handle = lock->_caller;
     int phase = lock->_phase;
+
     dlocki_why_show(lock);
     lock->_caller = NULL;
+
     if (phase == DLOCKI_PHASE_UNUSED || phase == DLOCKI_PHASE_RELEASED) {
         dlocki_unbind(handle, phase);
         dlocki_record_free(&factory->records, lock);
     } else {
-        dlocki_store(&handle->_last_phase,
-                     lock->_due_at < DLOCKI_NEVER ? DLOCKI_PHASE_LOST : phase);
+        const bool has_timer = lock->_due_at < DLOCKI_NEVER;
+        dlocki_store(&handle->_last_phase, has_timer ? DLOCKI_PHASE_LOST : phase);
     }
 }

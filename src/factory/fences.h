@@ -18,19 +18,26 @@ static inline void dlocki_fence_budget_draw(dlock_factory *factory, dlocki_recor
     const int64_t most = DLOCKI_FENCE_BURST * INT64_C(1000);
     int64_t owed = dlocki_most(factory->fences_paid_at - factory->now, 0) + 1000;
     factory->fences_paid_at = dlocki_plus(factory->now, dlocki_least(owed, most + 1000));
-    lock->_fence_keep_ms = factory->url.fence_keep_ms != 0 ? factory->url.fence_keep_ms
-                           : owed <= most                  ? DLOCKI_KEEP_LONG
-                                                           : DLOCKI_KEEP_BRIEF;
+
+    if (factory->url.fence_keep_ms != 0) {
+        lock->_fence_keep_ms = factory->url.fence_keep_ms;
+    } else {
+        lock->_fence_keep_ms = owed <= most ? DLOCKI_KEEP_LONG : DLOCKI_KEEP_BRIEF;
+    }
 }
 
 /* By how much a lease may grow before the fence key needs a new expiry. */
 static int64_t dlocki_fence_slack(const dlocki_record *lock)
 {
     const int64_t usual = DLOCKI_FENCE_BRIEF_MS - DLOCKI_FENCE_LEAST_MS;
-    return lock->_fence_keep_ms == DLOCKI_KEEP_LONG ? DLOCKI_FENCE_MS / 24
-           : lock->_fence_keep_ms == DLOCKI_KEEP_BRIEF
-               ? usual
-               : dlocki_least(lock->_fence_keep_ms / 4, usual);
+
+    if (lock->_fence_keep_ms == DLOCKI_KEEP_LONG) {
+        return DLOCKI_FENCE_MS / 24;
+    }
+    if (lock->_fence_keep_ms == DLOCKI_KEEP_BRIEF) {
+        return usual;
+    }
+    return dlocki_least(lock->_fence_keep_ms / 4, usual);
 }
 
 /* The expiry of the fence key, for the lease that the lock asks for. */
@@ -39,8 +46,9 @@ static int64_t dlocki_fence_span(const dlocki_record *lock)
     if (lock->_fence_keep_ms == DLOCKI_KEEP_LONG) {
         return dlocki_most(DLOCKI_FENCE_MS, 10 * lock->_lease_ms);
     }
-    return lock->_lease_ms + dlocki_fence_slack(lock) +
-           (lock->_fence_keep_ms > 0 ? lock->_fence_keep_ms : DLOCKI_FENCE_LEAST_MS);
+
+    const int64_t keep_ms = lock->_fence_keep_ms > 0 ? lock->_fence_keep_ms : DLOCKI_FENCE_LEAST_MS;
+    return lock->_lease_ms + dlocki_fence_slack(lock) + keep_ms;
 }
 
 /* The time to which a release shortens that expiry; 0 = it is not worth the server's time. With a
@@ -50,8 +58,19 @@ static inline int64_t dlocki_fence_trim(const dlocki_record *lock)
     if (lock->_fence_keep_ms != DLOCKI_KEEP_BRIEF) {
         return dlocki_most(lock->_fence_keep_ms, 0);
     }
-    return lock->_lease_ms > DLOCKI_FENCE_LEAST_MS && dlocki_is_fenced(lock) ? DLOCKI_FENCE_LEAST_MS
-                                                                             : 0;
+
+    if (lock->_lease_ms > DLOCKI_FENCE_LEAST_MS && dlocki_is_fenced(lock)) {
+        return DLOCKI_FENCE_LEAST_MS;
+    }
+    return 0;
+}
+
+/* Would a lease that begins now use up the slack of the fence key? */
+static bool dlocki_fence_is_outgrown(const dlocki_record *lock, int64_t now)
+{
+    int64_t kept_for =
+        dlocki_most(lock->_fence_kept_for, dlocki_plus(lock->_began_at, lock->_options.expiry_ms));
+    return dlocki_plus(now, lock->_lease_ms) > dlocki_plus(kept_for, dlocki_fence_slack(lock));
 }
 
 /* Adds the time for the fence key to a command that needs it. Most extends do not. */
@@ -64,12 +83,9 @@ static inline void dlocki_fence_keep(const dlocki_record *lock, dlocki_command *
     } else if (command->kind == DLOCKI_COMMAND_ASK) {
         needed = lock->_fence_keep_ms != DLOCKI_KEEP_BRIEF;
     } else if (command->kind == DLOCKI_COMMAND_EXTEND && !command->detour.split) {
-        int64_t kept_for = dlocki_most(lock->_fence_kept_for,
-                                       dlocki_plus(lock->_began_at, lock->_options.expiry_ms));
-        needed =
-            command->lift != 0 || command->holders != 0 ||
-            dlocki_plus(now, lock->_lease_ms) > dlocki_plus(kept_for, dlocki_fence_slack(lock));
+        needed = command->lift != 0 || command->holders != 0 || dlocki_fence_is_outgrown(lock, now);
     }
+
     if (needed) {
         command->keep_ms = dlocki_fence_span(lock);
     }

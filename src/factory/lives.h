@@ -44,6 +44,7 @@ static dlocki_life *dlocki_life_begin(void)
     if (life != NULL) {
         return life;
     }
+
     life = (dlocki_life *)dlocki_allocate_for_good(sizeof *life);
     if (life == NULL) {
         return NULL;
@@ -52,6 +53,7 @@ static dlocki_life *dlocki_life_begin(void)
     for (int i = 0; i < DLOCKI_GATES; i++) {
         life->gates[i].life = life;
     }
+
     while (!DLOCKI_SWAP(&dlocki_lives, &life->next, life)) {
     }
     return life;
@@ -62,12 +64,14 @@ static void dlocki_life_end(dlocki_life *life)
 {
     dlocki_store(&life->is_open, 0);
     life->epoch += DLOCKI_EPOCH;
+
     for (dlocki_gate *gate = life->gates; gate < life->gates + DLOCKI_GATES; gate++) {
         dlocki_add_wide(&gate->state, DLOCKI_EPOCH);
         while (dlocki_load_instant(&gate->state) != life->epoch) {
             dlocki_nap();
         }
     }
+
     dlocki_store(&life->taken, 0);
 }
 

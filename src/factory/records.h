@@ -25,16 +25,22 @@ static bool dlocki_records_grow(dlock_factory *factory, size_t count)
 {
     dlocki_records *records = &factory->records;
     while (records->count < count) {
-        dlocki_record *lock = records->count < DLOCKI_RECORDS
-                                  ? &records->own[records->count]
-                                  : (dlocki_record *)dlocki_allocate(factory, sizeof *lock);
+        dlocki_record *lock;
+        if (records->count < DLOCKI_RECORDS) {
+            lock = &records->own[records->count];
+        } else {
+            lock = (dlocki_record *)dlocki_allocate(factory, sizeof *lock);
+        }
         if (lock == NULL) {
             return false;
         }
+
         lock->_bucket = records->count % DLOCKI_CHAINS;
         lock->_bucket_next = factory->cancels.records[lock->_bucket];
         factory->cancels.records[lock->_bucket] = lock;
-        lock->_gate = &factory->life->gates[records->count++ % DLOCKI_GATES];
+
+        lock->_gate = &factory->life->gates[records->count % DLOCKI_GATES];
+        records->count++;
         dlocki_record_free(records, lock);
     }
     return true;
@@ -64,6 +70,7 @@ static void dlocki_reclaim_plan(dlocki_records *records, dlocki_record *lock, in
     if (lock->_reclaim_at != 0 && lock->_reclaim_at < DLOCKI_NEVER) {
         dlocki_heap_remove(&records->expiring, lock);
     }
+
     lock->_reclaim_at = at;
     if (at != 0 && at < DLOCKI_NEVER) {
         records->expiring = dlocki_heap_join(records->expiring, lock);
@@ -89,6 +96,7 @@ static void dlocki_records_sort(dlocki_records *records)
         bool rests = lock->_due_at == DLOCKI_NEVER && phase >= DLOCKI_PHASE_HELD &&
                      phase <= DLOCKI_PHASE_LOST;
         int64_t ends = dlocki_plus(dlocki_most(lock->_expired_by, lock->_valid_until), 1);
+
         dlocki_list_remove(&lock->_in_pool);
         dlocki_list_insert(chain, DLOCKI_HOLDS(phase) ? NULL : chain->last, &lock->_in_pool);
         dlocki_reclaim_plan(records, lock, rests ? ends : DLOCKI_NEVER);
@@ -98,14 +106,18 @@ static void dlocki_records_sort(dlocki_records *records)
 /* Does the factory hold a lock with this record's key? */
 static bool dlocki_holds_key(dlock_factory *factory, const dlocki_record *lock)
 {
-    dlocki_item *item;
     dlocki_records_sort(&factory->records);
-    item = dlocki_key_chain(&factory->records, lock)->first;
-    for (; item != NULL && DLOCKI_HOLDS(DLOCKI_LOCK(item, _in_pool)->_phase); item = item->next) {
+
+    const dlocki_list *chain = dlocki_key_chain(&factory->records, lock);
+    for (dlocki_item *item = chain->first; item != NULL; item = item->next) {
         const dlocki_record *other = DLOCKI_LOCK(item, _in_pool);
-        if (other->_phase != DLOCKI_PHASE_DEGRADED &&
-            factory->now - other->_options.margin_ms < other->_valid_until &&
-            other->_key_length == lock->_key_length &&
+        if (!DLOCKI_HOLDS(other->_phase)) {
+            break;
+        }
+
+        const bool is_stored = other->_phase != DLOCKI_PHASE_DEGRADED &&
+                               factory->now - other->_options.margin_ms < other->_valid_until;
+        if (is_stored && other->_key_length == lock->_key_length &&
             memcmp(other->_key, lock->_key, lock->_key_length) == 0) {
             return true;
         }

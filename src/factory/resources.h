@@ -155,10 +155,11 @@ static const char dlocki_says_unproven[] =
 
 /* --- nodes */
 
-/* These declare `name`, and walk nodes or links. `of` is a factory, its `active`, or a node. */
+/* These declare `name`, and walk nodes or links. `of` is a factory, its `active`, or a node.
+ * A loop with an index takes fewer instructions, so the path of every call has those. */
 #define DLOCKI_EACH_OF(type, name, all, count) \
-    for (int at_##name = 0, in_##name = 0; !in_##name++ && at_##name < (count); at_##name++) \
-        for (type *name = (all)[at_##name]; in_##name; in_##name = 0) /* so `break` ends both */
+    for (type *const *at_##name = (all), *name = NULL; \
+         at_##name < (all) + (count) && (name = *at_##name, true); at_##name++)
 #define DLOCKI_EACH_NODE(name, of) DLOCKI_EACH_OF (dlocki_node, name, (of)->nodes, (of)->node_count)
 #define DLOCKI_EACH_LINK(name, of) DLOCKI_EACH_OF (dlocki_link, name, (of)->links, (of)->link_count)
 

@@ -28,8 +28,10 @@ static void dlocki_token_join(dlock_token *token, const dlocki_life *life)
 {
     uintptr_t state = 0;
     uintptr_t next = (uintptr_t)life;
+
     while (!DLOCKI_SWAP(&token->_state, &state, next) && state != DLOCKI_TOKEN_CANCELLED) {
-        next = state == 0 || state == (uintptr_t)life ? (uintptr_t)life : DLOCKI_TOKEN_SEVERAL;
+        const bool is_only_factory = state == 0 || state == (uintptr_t)life;
+        next = is_only_factory ? (uintptr_t)life : DLOCKI_TOKEN_SEVERAL;
     }
 }
 
@@ -45,6 +47,7 @@ static void dlocki_bucket_mark(dlock_factory *factory, size_t bucket)
     uintptr_t marks = 0;
     while (!DLOCKI_SWAP(word, &marks, marks | (uintptr_t)1 << bucket % 32)) {
     }
+
     dlocki_wake(dlocki_load(&factory->cancel_fd));
 }
 
@@ -66,6 +69,7 @@ DLOCK_DEF void dlock_token_cancel(dlock_token *token)
     if (token == NULL) {
         return;
     }
+
     state = DLOCKI_EXCHANGE(&token->_state, DLOCKI_TOKEN_CANCELLED);
     for (dlocki_life *life = DLOCKI_LOAD(dlocki_life *, &dlocki_lives); life != NULL;
          life = life->next) {

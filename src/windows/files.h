@@ -26,7 +26,11 @@ static void dlocki_path_narrow(const WCHAR *wide, DWORD length, char *path, size
 static int dlocki_directory_check(const char *path)
 {
     WCHAR wide[DLOCKI_WIDE_MAX];
-    DWORD kind = dlocki_path_widen(path, wide) ? GetFileAttributesW(wide) : INVALID_FILE_ATTRIBUTES;
+    DWORD kind = INVALID_FILE_ATTRIBUTES;
+    if (dlocki_path_widen(path, wide)) {
+        kind = GetFileAttributesW(wide);
+    }
+
     if (kind == INVALID_FILE_ATTRIBUTES) {
         return GetLastError() == ERROR_ACCESS_DENIED ? EACCES : ENOENT;
     }
@@ -36,13 +40,19 @@ static int dlocki_directory_check(const char *path)
 static int dlocki_path_open(const char *path, bool again)
 {
     WCHAR wide[DLOCKI_WIDE_MAX];
-    int fd = -1;
-    int failed = dlocki_directory_check(path) == 0 ? EISDIR : ENOENT;
     (void)again;
-    if (failed != EISDIR && dlocki_path_widen(path, wide)) {
-        failed = _wsopen_s(&fd, wide, _O_RDONLY | _O_BINARY | _O_NOINHERIT, _SH_DENYNO, 0);
+
+    if (dlocki_directory_check(path) == 0) {
+        errno = EISDIR;
+        return -1;
     }
-    errno = failed;
+    if (!dlocki_path_widen(path, wide)) {
+        errno = ENOENT;
+        return -1;
+    }
+
+    int fd = -1;
+    errno = _wsopen_s(&fd, wide, _O_RDONLY | _O_BINARY | _O_NOINHERIT, _SH_DENYNO, 0);
     return fd;
 }
 
@@ -50,8 +60,11 @@ static void dlocki_path_locate(const char *name, char *path, size_t size)
 {
     WCHAR wide[DLOCKI_WIDE_MAX];
     WCHAR whole[DLOCKI_WIDE_MAX];
-    DWORD length =
-        dlocki_path_widen(name, wide) ? GetFullPathNameW(wide, DLOCKI_WIDE_MAX, whole, NULL) : 0;
+    DWORD length = 0;
+
+    if (dlocki_path_widen(name, wide)) {
+        length = GetFullPathNameW(wide, DLOCKI_WIDE_MAX, whole, NULL);
+    }
     dlocki_path_narrow(whole, length, path, size);
 }
 
@@ -71,10 +84,14 @@ static int dlocki_directory_locate(const char *name, char *path, size_t size)
     WCHAR wide[DLOCKI_WIDE_MAX];
     int failed = dlocki_directory_check(name);
     dlocki_path_locate(name, path, size);
-    if (failed == 0 && !dlocki_is_plain_path(path) && dlocki_path_widen(path, wide)) {
+    if (failed != 0) {
+        return failed;
+    }
+
+    if (!dlocki_is_plain_path(path) && dlocki_path_widen(path, wide)) {
         dlocki_path_narrow(wide, GetShortPathNameW(wide, wide, DLOCKI_WIDE_MAX), path, size);
     }
-    return failed != 0 || dlocki_is_plain_path(path) ? failed : EILSEQ;
+    return dlocki_is_plain_path(path) ? 0 : EILSEQ;
 }
 
 /* Not OpenSSL's default paths: on Windows any user may be able to create them. */

@@ -29,6 +29,7 @@ static void dlocki_close_fd(void *context, int fd)
     if (windows->has_set && fd == windows->signal[0]) {
         dlocki_set_end(windows);
     }
+
     dlocki_mutex_lock(&windows->polls.mutex);
     dlocki_close_unless_polled(&windows->polls, fd);
     dlocki_mutex_unlock(&windows->polls.mutex);

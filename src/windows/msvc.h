@@ -5,8 +5,13 @@
 
 static int64_t dlocki_atomic_load(const void *at, size_t size)
 {
-    int64_t value =
-        size == 8 ? __iso_volatile_load64((const int64_t *)at) : *(const volatile LONG *)at;
+    int64_t value;
+    if (size == 8) {
+        value = __iso_volatile_load64((const int64_t *)at);
+    } else {
+        value = *(const volatile LONG *)at;
+    }
+
     MemoryBarrier();
     return value;
 }
@@ -14,9 +19,13 @@ static int64_t dlocki_atomic_load(const void *at, size_t size)
 static bool dlocki_atomic_swap(void *at, void *from, int64_t to, size_t size)
 {
     const int64_t expected = dlocki_atomic_load(from, size);
-    const int64_t found = size == 8
-                              ? InterlockedCompareExchange64((int64_t *)at, to, expected)
-                              : InterlockedCompareExchange((LONG *)at, (LONG)to, (LONG)expected);
+    int64_t found;
+    if (size == 8) {
+        found = InterlockedCompareExchange64((int64_t *)at, to, expected);
+    } else {
+        found = InterlockedCompareExchange((LONG *)at, (LONG)to, (LONG)expected);
+    }
+
     if (found != expected) {
         memcpy(from, &found, size);   /* Windows is little-endian */
     }

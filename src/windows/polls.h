@@ -37,6 +37,7 @@ static void dlocki_close_unless_polled(const dlocki_polls *polls, int fd)
             }
         }
     }
+
     (void)closesocket((SOCKET)fd);
 }
 
@@ -46,6 +47,7 @@ static void dlocki_poll_begin(dlocki_polls *polls, dlocki_poll *poll, const dloc
     memset(poll, 0, sizeof *poll);
     poll->fds = fds;
     poll->count = count;
+
     dlocki_mutex_lock(&polls->mutex);
     poll->next = polls->first;
     polls->first = poll;
@@ -56,10 +58,12 @@ static void dlocki_poll_end(dlocki_polls *polls, const dlocki_poll *poll)
 {
     dlocki_poll **at = &polls->first;
     dlocki_mutex_lock(&polls->mutex);
+
     while (*at != poll) {
         at = &(*at)->next;
     }
     *at = poll->next;
+
     for (int i = 0; i < poll->count; i++) {
         if (poll->closes[i]) {
             dlocki_close_unless_polled(polls, poll->fds[i].fd);
@@ -109,19 +113,24 @@ static int dlocki_wait_fds(void *context, dlocki_pollfd *fds, int count, int tim
     struct timeval span;
     dlocki_poll poll;
     int ready;
+
     if (reads == NULL && writes == NULL) {   /* select() needs a socket */
         Sleep((DWORD)dlocki_most(span_ms, 0));
         return 0;
     }
+
     span.tv_sec = span_ms / 1000;
     span.tv_usec = span_ms % 1000 * 1000;
     dlocki_poll_begin((dlocki_polls *)context, &poll, fds, count);
     ready = select(0, reads, writes, failures, timeout_ms < 0 ? NULL : &span);
-    ready = ready >= 0 ? ready : -dlocki_errno_of(WSAGetLastError());
+    if (ready < 0) {
+        ready = -dlocki_errno_of(WSAGetLastError());
+    }
     dlocki_poll_end((dlocki_polls *)context, &poll);
     if (ready < 0 && timeout_ms != 0) {
         dlocki_nap();   /* usually a socket was closed just before; a lasting error must not spin */
     }
+
     for (int i = 0; i < count; i++) {
         int events = dlocki_sockets_event(&sets[0], fds[i].fd, POLLIN) |
                      dlocki_sockets_event(&sets[1], fds[i].fd, POLLOUT) |
@@ -152,11 +161,17 @@ static int dlocki_pair_accept(void *context, int listener, int writer)
         getsockname((SOCKET)writer, (struct sockaddr *)&ours, &size) != 0) {
         return -ECONNREFUSED;
     }
+
     while (dlocki_pair_await(context, listener, POLLIN, until)) {
         struct sockaddr_in peer;
         int fd = dlocki_socket_adopt(accept((SOCKET)listener, (struct sockaddr *)&peer, &size));
-        if (fd < 0 ||
-            (peer.sin_port == ours.sin_port && peer.sin_addr.s_addr == ours.sin_addr.s_addr)) {
+        if (fd < 0) {
+            return fd;
+        }
+
+        const bool is_writer =
+            peer.sin_port == ours.sin_port && peer.sin_addr.s_addr == ours.sin_addr.s_addr;
+        if (is_writer) {
             return fd;
         }
         (void)closesocket((SOCKET)fd);
@@ -172,10 +187,12 @@ static int dlocki_pair_listen(dlocki_address *address)
     if (fd < 0) {
         return fd;
     }
+
     memset(&any, 0, sizeof any);
     any.sin_family = AF_INET;
     any.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     address->length = sizeof address->at;
+
     dlocki_option(fd, SOL_SOCKET, (int)SO_EXCLUSIVEADDRUSE, 1);
     if (bind((SOCKET)fd, (struct sockaddr *)&any, sizeof any) != 0 || listen((SOCKET)fd, 8) != 0 ||
         getsockname((SOCKET)fd, (struct sockaddr *)&address->at, &address->length) != 0) {
@@ -193,15 +210,21 @@ static int dlocki_wake_pair(void *context, int fds[2])
     if (listener < 0) {
         return listener;
     }
+
     fds[1] = dlocki_connect(context, &address);
-    fds[0] = fds[1] < 0 ? fds[1] : dlocki_pair_accept(context, listener, fds[1]);
+    if (fds[1] < 0) {
+        (void)closesocket((SOCKET)listener);
+        fds[0] = fds[1];
+        return fds[1];
+    }
+
+    fds[0] = dlocki_pair_accept(context, listener, fds[1]);
     (void)closesocket((SOCKET)listener);
     if (fds[0] < 0) {
-        if (fds[1] >= 0) {
-            (void)closesocket((SOCKET)fds[1]);
-        }
+        (void)closesocket((SOCKET)fds[1]);
         return fds[0];
     }
+
     dlocki_option(fds[1], SOL_SOCKET, SO_KEEPALIVE, 0);
     dlocki_abort(context, fds[1]);   /* so that the port is free again right after the close */
     /* NOLINTNEXTLINE(performance-no-int-to-ptr): a socket is a handle */

@@ -36,30 +36,42 @@ static int dlocki_set_open(void *context)
 /* Reads before it writes, so that loops that wait for an edge get a new one. */
 static void dlocki_set_check(dlocki_windows *windows)
 {
-    windows->raised = dlocki_now(windows) >= windows->timer_at ||
-                      (windows->count > 1 &&
-                       dlocki_wait_fds(windows, windows->fds + 1, windows->count - 1, 0) > 0);
+    const int members = windows->count - 1;
+    const bool is_due = dlocki_now(windows) >= windows->timer_at;
+    windows->raised =
+        is_due || (members > 0 && dlocki_wait_fds(windows, windows->fds + 1, members, 0) > 0);
+
     dlocki_drain(windows->signal[0]);
     if (windows->raised) {
         dlocki_wake(windows->signal[1]);
     }
 }
 
+/* For how long the thread may poll; -1 = until it is woken. */
+static int dlocki_set_timeout_ms(dlocki_windows *windows)
+{
+    if (windows->raised || windows->timer_at == DLOCKI_NEVER) {
+        return -1;
+    }
+    return (int)dlocki_most(0, dlocki_least(windows->timer_at - dlocki_now(windows), INT_MAX));
+}
+
 static void *dlocki_set_run(void *context)
 {
     dlocki_windows *windows = (dlocki_windows *)context;
     dlocki_pollfd fds[DLOCKI_POLL_MAX];
+
     dlocki_mutex_lock(&windows->mutex);
     while (windows->has_set) {
         int count = windows->raised ? 1 : windows->count;
-        int64_t span =
-            dlocki_most(0, dlocki_least(windows->timer_at - dlocki_now(windows), INT_MAX));
-        int timeout_ms = windows->raised || windows->timer_at == DLOCKI_NEVER ? -1 : (int)span;
+        int timeout_ms = dlocki_set_timeout_ms(windows);
         memcpy(fds, windows->fds, (size_t)count * sizeof *fds);
+
         dlocki_mutex_unlock(&windows->mutex);
         (void)dlocki_wait_fds(windows, fds, count, timeout_ms);
         dlocki_drain(windows->waker[0]);
         dlocki_mutex_lock(&windows->mutex);
+
         if (!windows->raised) {
             dlocki_set_check(windows);
         }
@@ -82,22 +94,26 @@ static int dlocki_set_open(void *context)
         return failed;
     }
     failed = dlocki_wake_pair(windows, windows->waker);
-    if (failed == 0) {
-        windows->has_set = true;
-        windows->raised = false;
-        windows->timer_at = DLOCKI_NEVER;
-        windows->fds[0].fd = windows->waker[0];
-        windows->fds[0].events = POLLIN;
-        windows->count = 1;
-        failed = -dlocki_thread_open(windows, &windows->thread, dlocki_set_run);
-        if (failed == 0) {
-            return windows->signal[0];
-        }
+    if (failed != 0) {
+        dlocki_pair_close(windows->signal);
+        return failed;
+    }
+
+    windows->has_set = true;
+    windows->raised = false;
+    windows->timer_at = DLOCKI_NEVER;
+    windows->fds[0].fd = windows->waker[0];
+    windows->fds[0].events = POLLIN;
+    windows->count = 1;
+
+    failed = -dlocki_thread_open(windows, &windows->thread, dlocki_set_run);
+    if (failed != 0) {
         windows->has_set = false;
         dlocki_pair_close(windows->waker);
+        dlocki_pair_close(windows->signal);
+        return failed;
     }
-    dlocki_pair_close(windows->signal);
-    return failed;
+    return windows->signal[0];
 }
 
 /* Ends the thread, and closes all of the set's sockets except signal[0]. */
@@ -107,6 +123,7 @@ static void dlocki_set_end(dlocki_windows *windows)
     windows->has_set = false;
     dlocki_wake(windows->waker[1]);
     dlocki_mutex_unlock(&windows->mutex);
+
     dlocki_thread_join(windows->thread);
     dlocki_pair_close(windows->waker);
     (void)closesocket((SOCKET)windows->signal[1]);
@@ -117,18 +134,23 @@ static int dlocki_set_watch(void *context, int set, int fd, short events)
     dlocki_windows *windows = (dlocki_windows *)context;
     int i = 1;
     (void)set;
+
     dlocki_mutex_lock(&windows->mutex);
     while (i < windows->count && windows->fds[i].fd != fd) {
         i++;
     }
+
     if (events != 0) {
         DLOCK_ASSERT(i < DLOCKI_POLL_MAX);
-        windows->count += i == windows->count;
+        if (i == windows->count) {
+            windows->count++;
+        }
         windows->fds[i].fd = fd;
         windows->fds[i].events = events;
     } else if (i < windows->count) {
         windows->fds[i] = windows->fds[--windows->count];
     }
+
     dlocki_wake(windows->waker[1]);
     dlocki_mutex_unlock(&windows->mutex);
     return 0;
@@ -138,6 +160,7 @@ static void dlocki_timer_set(void *context, int set, int64_t at)
 {
     dlocki_windows *windows = (dlocki_windows *)context;
     (void)set;
+
     dlocki_mutex_lock(&windows->mutex);
     windows->timer_at = at;
     dlocki_wake(windows->waker[1]);
@@ -149,6 +172,7 @@ static void dlocki_set_refresh(void *context, int set)
     dlocki_windows *windows = (dlocki_windows *)context;
     bool was_raised;
     (void)set;
+
     dlocki_mutex_lock(&windows->mutex);
     was_raised = windows->raised;
     dlocki_set_check(windows);

@@ -18,6 +18,7 @@ static int dlocki_errno_of(int error)
         {WSAEHOSTUNREACH, EHOSTUNREACH},
         {WSAENETUNREACH, ENETUNREACH},
     };
+
     for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
         if (pairs[i][0] == error) {
             return pairs[i][1];
@@ -43,6 +44,7 @@ static int dlocki_socket_adopt(SOCKET made)
     if (made == INVALID_SOCKET || ioctlsocket(made, (long)FIONBIO, &on) != 0) {
         return dlocki_socket_fail(made);
     }
+
     if (made > INT_MAX) {
         (void)closesocket(made);
         return -EMFILE;
@@ -65,9 +67,11 @@ static bool dlocki_is_loopback(const dlocki_address *address)
 {
     static const unsigned char six[16] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
     const unsigned char *bytes = (const unsigned char *)&address->at;
-    return address->at.ss_family == AF_INET
-               ? bytes[offsetof(struct sockaddr_in, sin_addr)] == 127
-               : memcmp(bytes + offsetof(struct sockaddr_in6, sin6_addr), six, sizeof six) == 0;
+
+    if (address->at.ss_family == AF_INET) {
+        return bytes[offsetof(struct sockaddr_in, sin_addr)] == 127;
+    }
+    return memcmp(bytes + offsetof(struct sockaddr_in6, sin6_addr), six, sizeof six) == 0;
 }
 
 /* Windows repeats a connection attempt that was refused, for two seconds. On loopback no packet is
@@ -80,6 +84,7 @@ static void dlocki_refusal_hurry(int fd)
         UCHAR repetitions;
     } setting = {0xffff, 0xfe};             /* the default, and none */
     DWORD returned;
+
     (void)WSAIoctl((SOCKET)fd, initial_rto, &setting, sizeof setting, NULL, 0, &returned, NULL,
                    NULL);
 }
@@ -93,6 +98,7 @@ static int dlocki_connect(void *context, const dlocki_address *address)
     if (fd < 0) {
         return fd;
     }
+
     if (address->at.ss_family != AF_UNIX) {
         dlocki_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
         dlocki_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -103,6 +109,7 @@ static int dlocki_connect(void *context, const dlocki_address *address)
             dlocki_refusal_hurry(fd);
         }
     }
+
     if (connect((SOCKET)fd, (const struct sockaddr *)&address->at, address->length) != 0 &&
         WSAGetLastError() != WSAEWOULDBLOCK) {
         return dlocki_socket_fail((SOCKET)fd);
@@ -115,6 +122,7 @@ static int dlocki_connected(void *context, int fd)
     int failed = 0;
     int size = sizeof failed;
     (void)context;
+
     if (getsockopt((SOCKET)fd, SOL_SOCKET, SO_ERROR, (char *)&failed, &size) != 0) {
         failed = WSAGetLastError();
     }

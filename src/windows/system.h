@@ -11,6 +11,7 @@ static int64_t dlocki_now(void *context)
     LARGE_INTEGER ticks;
     LARGE_INTEGER rate;
     (void)context;
+
     if (!QueryPerformanceFrequency(&rate) || !QueryPerformanceCounter(&ticks)) {
         return DLOCKI_NEVER;   /* without a clock, every lease counts as expired */
     }
@@ -39,13 +40,19 @@ static const char *dlocki_identify(char *host, size_t size)
     DWORD begin = end;
     char *program = host + room;
     int length;
+
     while (begin > 0 && path[begin - 1] != L'\\') {
         begin--;
     }
-    end -= end > begin + 4 && path[end - 4] == L'.' ? 4 : 0;
+    const bool has_extension = end > begin + 4 && path[end - 4] == L'.';
+    if (has_extension) {
+        end -= 4;
+    }
+
     length = WideCharToMultiByte(CP_UTF8, 0, path + begin, (int)(end - begin), program,
                                  (int)room - 1, NULL, NULL);
     program[length] = 0;
+
     if (!GetComputerNameExA(ComputerNameDnsHostname, host, &room)) {
         host[0] = 0;
     }

@@ -46,6 +46,7 @@ static int dlocki_thread_open(void *argument, dlocki_thread *thread, void *(*run
 {
     thread->run = run;
     thread->argument = argument;
+
     /* NOLINTNEXTLINE(performance-no-int-to-ptr): the C library returns the handle as a number */
     thread->handle = (HANDLE)_beginthreadex(NULL, 0, dlocki_thread_main, thread, 0, &thread->id);
     return thread->handle != NULL ? 0 : EAGAIN;
