@@ -18,6 +18,7 @@
 #include "run/waits.h"
 #include "run/driving.h"
 #include "api/checks.h"
+#include "api/start.h"
 #include "api/verbs.h"
 #include "api/batch.h"
 

@@ -15,36 +15,7 @@
 #include "factory/binding.h"
 #include "api/handles.h"
 #include "api/threads.h"
-
-/* What a public function asks for. */
-typedef struct dlocki_request {
-    int call;                        /* the event that begins it                    */
-    bool starts;                     /* it returns at once, and `done` is called    */
-    bool parks;                      /* `done` is only a placeholder; see async.h   */
-    int64_t lease_ms;                /* EXTEND, LEAVE                               */
-    dlock_done *done;
-    void *user;                      /* for `done`                                  */
-    dlock_factory *factory;          /* these four: only for calls that name a key  */
-    const char *key;
-    const dlock_options *options;
-    const dlocki_subject *subject;   /* an acquire needs none                       */
-    dlocki_gate *gate;               /* keeps `factory` until the use begins; or NULL */
-} dlocki_request;
-
-static inline dlocki_request dlocki_key_request(int call, dlock_factory *factory, const char *key,
-                                                const dlock_options *options)
-{
-    dlocki_request request = {call, false, false, 0, NULL, NULL, factory, key, options, NULL, NULL};
-    return request;
-}
-
-/* A request about the lock that the handle holds. */
-static inline dlocki_request dlocki_held_request(int call, int64_t lease_ms)
-{
-    dlocki_request request = dlocki_key_request(call, NULL, NULL, NULL);
-    request.lease_ms = lease_ms;
-    return request;
-}
+#include "api/requests.h"
 
 static const char *dlocki_margin_fault(int64_t margin_ms, int64_t lease_ms, bool renews)
 {
@@ -115,33 +86,6 @@ static inline const char *dlocki_layout_fault(const dlock_factory *factory, int 
         return NULL;
     }
     return layout->fault(factory, call, holders, lease_ms);
-}
-
-static const dlock_options dlocki_no_options = DLOCK_INIT;
-
-static size_t dlocki_key_length(const char *key, const dlock_options *options)
-{
-    if (key == NULL) {
-        return 0;
-    }
-    if (options->key_length != 0) {
-        return options->key_length;
-    }
-    return strnlen(key, DLOCK_KEY_MAX + 1);
-}
-
-/* How many bytes of the prefix go before the request's key. A query's argument may be no key. */
-static inline size_t dlocki_prefix_length(const dlocki_request *request)
-{
-    size_t length = request->factory->prefix_length;
-    if (length == 0 || request->call != DLOCKI_EVENT_QUERY) {
-        return length;
-    }
-
-    const dlocki_query *query = request->subject->query;
-    const bool is_key =
-        query == NULL || (request->key != NULL && (query->by_key || query->takes_key));
-    return is_key ? length : 0;
 }
 
 static inline bool dlocki_length_check(const char *what, size_t length, size_t prefix_length,
@@ -219,56 +163,6 @@ static inline bool dlocki_prepare(dlock_lock *handle, const dlocki_request *requ
     const bool needs_threads =
         !request->starts && (options->auto_renew || options->on_lost != NULL);
     return !needs_threads || dlocki_threads_start(factory, options, why);
-}
-
-/* Notes what a call is about. */
-static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request)
-{
-    const dlocki_subject *subject = request->subject;
-    lock->_subject = *subject;
-
-    if (subject->watches) {
-        lock->_watched = dlocki_holder_sum(subject->info);
-        dlocki_store(&lock->_caller->_claim, DLOCKI_CLAIM_CANCELLABLE);
-    } else if (request->call == DLOCKI_EVENT_INSPECT) {
-        lock->_seat = subject->seat;
-    } else if (request->call == DLOCKI_EVENT_ADOPT) {
-        memcpy(lock->_owner, subject->owner, DLOCKI_OWNER_LENGTH);
-    }
-}
-
-/* Sets up a record for a call that was checked. The caller has the mutex. NULL: out of memory.
- * Every key gets its prefix here. Only dlocki_note and scan.lua return keys, and they remove it. */
-static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
-                                                     const dlocki_request *request, size_t length)
-{
-    dlocki_record *lock = dlocki_bind(request->factory, handle);
-    size_t prefix_length;
-    if (lock == NULL) {
-        dlocki_say_memory(&handle->_result);
-        return NULL;
-    }
-
-    /* A write, unlike a read, orders this with dlock_cancel: either that finds the record, or
-     * dlocki_begin finds the claim cancelled. */
-    (void)dlocki_swap(&handle->_claim, DLOCKI_CLAIM_CANCELLABLE, DLOCKI_CLAIM_CANCELLABLE);
-
-    dlocki_handle_start(request->factory, lock,
-                        request->options != NULL ? request->options : &dlocki_no_options);
-    lock->_address = lock->_options.on_lost != NULL ? handle : NULL;
-    dlocki_store(&handle->_has_on_lost, lock->_address != NULL || handle->_told != 0);
-
-    prefix_length = dlocki_prefix_length(request);
-    if (prefix_length > 0) {
-        memcpy(lock->_key, request->factory->url.prefix, prefix_length);
-    }
-    lock->_key_length = (unsigned short)(prefix_length + length);
-    memcpy(lock->_key + prefix_length, length > 0 ? request->key : "", length);
-
-    if (request->subject != NULL) {
-        dlocki_record_aim(lock, request);
-    }
-    return lock;
 }
 
 static const char *dlocki_job_fault(const dlocki_record *lock, const dlocki_job *job)

@@ -19,6 +19,7 @@
 #include "api/close.h"
 #include "api/handles.h"
 #include "api/checks.h"
+#include "api/start.h"
 
 /* Records a release as a debt, so that the handle can be reused at once. */
 static bool dlocki_release_later(dlock_factory *factory, dlocki_record *lock)
