@@ -248,9 +248,11 @@ struct dlock_lock {
     /* Which callbacks may still be using it, even if it names no lock; all atomic. */
     int _has_on_lost;                 /* 0 = no on_lost can be running for it                     */
     dlocki_ref _factory;              /* of its last call                                         */
-    int64_t _answered;                /* the _seal with which `done` has last received it         */
-    dlocki_ref _teller;               /* the factory of that `done`, or of the next on_lost       */
-    int64_t _told;                    /* the _seal whose on_lost has made a call on it; 0 = none  */
+    struct {
+        int64_t done;                 /* the _seal with which `done` has last received it         */
+        dlocki_ref factory;           /* that runs these callbacks                                */
+        int64_t on_lost;              /* the _seal whose on_lost has made a call on it; 0 = none  */
+    } _lent;
     /* What the program may read, or point to, even when the record is gone. */
     struct {
         uint64_t fence;

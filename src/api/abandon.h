@@ -11,18 +11,9 @@
 #include "net/send.h"
 #include "run/waits.h"
 #include "run/callbacks.h"
+#include "run/lending.h"
 #include "api/handles.h"
 #include "api/verbs.h"
-
-/* Must this thread wait for a callback that has the handle? on_lost and on_event never wait for
- * `done`, because a call in that `done` may be waiting for them. */
-static bool dlocki_is_called_back(const dlock_factory *factory, const dlock_lock *handle)
-{
-    const dlocki_callbacks *callbacks = &factory->callbacks;
-    bool is_answered = callbacks->answered != 0 && !dlocki_thread_is_self(callbacks->processor) &&
-                       callbacks->answered == dlocki_load_instant(&handle->_answered);
-    return (is_answered || dlocki_is_told(factory, handle)) && !dlocki_is_telling(factory);
-}
 
 /* As dlocki_ref_lock, but NULL also if a callback there has the handle, which sets `is_busy`. */
 static dlock_factory *dlocki_idle_lock(const dlocki_ref *ref, const dlock_lock *handle,
@@ -44,7 +35,7 @@ static dlock_factory *dlocki_callbacks_end(dlock_lock *handle)
     for (;;) {
         int64_t seal = dlocki_load_instant(&handle->_factory.seal);
         bool is_busy = false;
-        dlocki_ref_unlock(dlocki_idle_lock(&handle->_teller, handle, &is_busy));
+        dlocki_ref_unlock(dlocki_idle_lock(&handle->_lent.factory, handle, &is_busy));
         dlock_factory *factory = dlocki_idle_lock(&handle->_factory, handle, &is_busy);
         if (!is_busy && seal == dlocki_load_instant(&handle->_factory.seal)) {
             return factory;

@@ -11,6 +11,7 @@
 #include "factory/calls.h"
 #include "factory/binding.h"
 #include "run/waits.h"
+#include "run/lending.h"
 #include "run/callbacks.h"
 #include "run/driving.h"
 
@@ -125,18 +126,10 @@ static const dlock_factory *dlocki_factory_of(const dlock_lock *handle)
     return factory;
 }
 
-/* Is on_lost running for the handle's lock, or for one that on_lost has taken out of the handle? */
-static bool dlocki_is_told(const dlock_factory *factory, const dlock_lock *handle)
-{
-    int64_t told = factory->callbacks.told;
-    return told != 0 && (told == dlocki_load_instant(&handle->_seal) ||
-                         told == dlocki_load_instant(&handle->_told));
-}
-
 /* Waits until no other thread runs the handle's on_lost. True: this thread is running it. */
 static bool dlocki_on_lost_await(dlock_factory *factory, const dlock_lock *handle)
 {
-    while (dlocki_is_told(factory, handle) && !dlocki_is_telling(factory)) {
+    while (dlocki_on_lost_runs_elsewhere(factory, handle)) {
         dlocki_factory_sleep(factory, &factory->waits.told);
     }
     return dlocki_is_told(factory, handle);
@@ -168,8 +161,7 @@ static inline dlocki_record *dlocki_record_reach(const dlock_lock *handle, dlock
     dlocki_factory_lock(factory);
     if (factory->callbacks.told == visit.seal && claimed != NULL &&
         dlocki_on_lost_await(factory, handle)) {
-        dlocki_ref_copy(&claimed->_teller, &factory->ref);
-        dlocki_store_instant(&claimed->_told, visit.seal);
+        dlocki_lend_to_on_lost(factory, claimed, visit.seal);
     }
     dlocki_gate_leave(visit.gate);
 
@@ -196,8 +188,8 @@ static bool dlocki_claim_slowly(dlock_lock *handle)
         if (dlocki_load_instant(&handle->_seal) != 0) {
             (void)dlocki_on_lost_await_at(&handle->_factory, handle);
         }
-        if (dlocki_load_instant(&handle->_told) != 0) {
-            (void)dlocki_on_lost_await_at(&handle->_teller, handle);
+        if (dlocki_load_instant(&handle->_lent.on_lost) != 0) {
+            (void)dlocki_on_lost_await_at(&handle->_lent.factory, handle);
         }
         has_claim = dlocki_swap(&handle->_claim, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM);
     }
@@ -208,8 +200,9 @@ static bool dlocki_claim_slowly(dlock_lock *handle)
         has_claim = true;
     }
 
-    if (has_claim && handle->_told != 0 && !dlocki_on_lost_await_at(&handle->_teller, handle)) {
-        dlocki_store_instant(&handle->_told, 0);
+    if (has_claim && handle->_lent.on_lost != 0 &&
+        !dlocki_on_lost_await_at(&handle->_lent.factory, handle)) {
+        dlocki_store_instant(&handle->_lent.on_lost, 0);
     }
     return has_claim;
 }
@@ -337,7 +330,7 @@ static const char *dlocki_target_clear(dlock_lock *to, const dlock_lock *from)
         return "The target of the move is NULL.";
     }
 
-    (void)dlocki_on_lost_await_at(&to->_teller, to);
+    (void)dlocki_on_lost_await_at(&to->_lent.factory, to);
     if (to == from || dlocki_factory_of(to) == NULL) {
         return NULL;
     }
@@ -381,7 +374,7 @@ static void dlocki_assign(dlock_lock *to, const dlock_lock *from)
     dlocki_store(&to->_last_phase, from->_last_phase);
     dlocki_store_instant(&to->_lost_seal, dlocki_load_instant(&from->_lost_seal));
 
-    dlocki_store(&to->_has_on_lost, from->_has_on_lost != 0 || to->_told != 0);
+    dlocki_on_lost_expect(to, from->_has_on_lost != 0);
     dlocki_ref_copy(&to->_factory, &from->_factory);
 
     DLOCKI_STORE(&to->_gate, from->_gate);

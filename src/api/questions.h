@@ -135,7 +135,7 @@ DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
         (void)dlock_release(lock);
     }
     if (dlock_is_pending(lock) || dlocki_peek(lock, false).names == DLOCKI_NAMES_RECORD ||
-        dlocki_load_instant(&lock->_told) != 0) {
+        dlocki_load_instant(&lock->_lent.on_lost) != 0) {
         dlock_abandon(lock);   /* a callback may still get the handle */
     }
 }

@@ -7,6 +7,7 @@
 #include "factory/state.h"
 #include "factory/calls.h"
 #include "factory/binding.h"
+#include "run/lending.h"
 #include "api/requests.h"
 
 /* Notes what a call is about. */
@@ -44,7 +45,7 @@ static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
     dlocki_handle_start(request->factory, lock,
                         request->options != NULL ? request->options : &dlocki_no_options);
     lock->_address = lock->_options.on_lost != NULL ? handle : NULL;
-    dlocki_store(&handle->_has_on_lost, lock->_address != NULL || handle->_told != 0);
+    dlocki_on_lost_expect(handle, lock->_address != NULL);
 
     prefix_length = dlocki_prefix_length(request);
     if (prefix_length > 0) {

@@ -13,6 +13,7 @@
 #include "factory/binding.h"
 #include "net/send.h"
 #include "run/waits.h"
+#include "run/lending.h"
 
 /* Wakes a sleeper to lead if there is no leader. If its call is over by then, it wakes the next. */
 static void dlocki_lead_pass(dlock_factory *factory)
@@ -22,12 +23,6 @@ static void dlocki_lead_pass(dlock_factory *factory)
         factory->crew.next_leader = other->lock;
         dlocki_rouse(factory, other->lock);
     }
-}
-
-/* Is this thread inside on_lost or on_event? */
-static bool dlocki_is_telling(const dlock_factory *factory)
-{
-    return factory->callbacks.telling && dlocki_thread_is_self(factory->callbacks.teller);
 }
 
 /* Runs the next callback without the mutex. on_lost is urgent, so it goes first. */
@@ -162,11 +157,7 @@ static bool dlocki_done_call(dlock_factory *factory)
         more = &lock->_in_done != last;
         dlocki_list_remove(&lock->_in_done);
         lock->_done = NULL;
-        callbacks->answered = dlocki_seal_of(factory, lock);
-        dlocki_store_instant(&handle->_answered, callbacks->answered);
-        if (handle->_told == 0) {
-            dlocki_ref_copy(&handle->_teller, &factory->ref);
-        }
+        dlocki_lend_to_done(factory, handle, dlocki_seal_of(factory, lock));
         dlocki_settle(factory, lock);
         dlocki_store(&handle->_claim, DLOCKI_CLAIM_FREE);
         dlocki_factory_unlock(factory);
