@@ -5,6 +5,7 @@
 #include "base/descriptors.h"
 #include "base/posix.h"
 
+#ifdef DLOCKI_BSD
 #define DLOCKI_STREAM SOCK_STREAM
 /* A second kqueue for the timer would add a level of nesting. macOS then refuses to add dlock_fd to
  * a kqueue that is itself polled. */
@@ -99,3 +100,4 @@ static void dlocki_set_refresh(void *context, int set)
         }
     }
 }
+#endif

@@ -4,6 +4,7 @@
 #include "base/numbers.h"
 #include "base/descriptors.h"
 
+#ifndef DLOCKI_BSD
 #define DLOCKI_STREAM (SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC)
 #define dlocki_socket_prepare(fd) ((void)(fd))
 #define dlocki_set_refresh NULL
@@ -82,3 +83,4 @@ static void dlocki_timer_set(void *context, int timer, int64_t at)
 
     (void)timerfd_settime(timer, TFD_TIMER_ABSTIME, &when, NULL);
 }
+#endif

@@ -8,11 +8,8 @@
 #include "windows/system.h"
 #else
 #include "base/posix.h"
-#ifndef DLOCKI_BSD
 #include "base/linux.h"
-#else
 #include "base/bsd.h"
-#endif
 
 static int dlocki_wake_pair(void *context, int fds[2])
 {
