@@ -127,6 +127,21 @@ typedef struct dlock_error {
     char text[256];
 } dlock_error;
 
+/* What dlock_cause returns, and the code that usually comes with it. New causes are appended, so a
+ * later version may return one where this version returns NONE or OTHER. */
+enum dlock_cause_kind {
+    DLOCK_CAUSE_NONE = 0,           /* no more is known than the code says                     */
+    DLOCK_CAUSE_OTHER = 1,          /* a reply that only the error's text describes            */
+    DLOCK_CAUSE_NO_SCRIPTS = 2,     /* REFUSED: the server denies or lacks Lua scripts         */
+    DLOCK_CAUSE_NO_TIME = 3,        /* REFUSED: it does not allow TIME in scripts              */
+    DLOCK_CAUSE_DENIED = 4,         /* REFUSED: the ACL denies another command, or a key       */
+    DLOCK_CAUSE_WRONG_TYPE = 5,     /* REFUSED: one of the lock's keys holds another type      */
+    DLOCK_CAUSE_NO_EXPIRY = 6,      /* BUSY: the key holds a foreign value that never expires  */
+    DLOCK_CAUSE_SERVER_FULL = 7,    /* UNREACHABLE: the server is out of memory                */
+    DLOCK_CAUSE_FEW_REPLICAS = 8,   /* UNREACHABLE: too few replicas are there, or confirm     */
+    DLOCK_CAUSE_FAILOVER = 9        /* UNREACHABLE: a planned failover held the command back   */
+};
+
 /* Returns a description of a code. Accepts any number. Thread-safe, and needs no factory. */
 DLOCK_DEF const char *dlock_code_text(int code);
 
@@ -256,6 +271,7 @@ struct dlock_lock {
         uint64_t fence;
         int32_t seat;
         char owner[37];
+        unsigned char cause;          /* of _result; only here is there padding on every system   */
     } _grant;
     int _last_phase;                  /* replaces the record's phase; see dlocki_settle           */
     dlock_error _result;              /* of the last call                                         */
@@ -439,6 +455,22 @@ DLOCK_DEF const char *dlock_key(const dlock_lock *lock);
  * The result is valid until the next call on the handle. */
 DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock);
 
+/* Returns the enum dlock_cause_kind of the error in dlock_why(), so that a program need not search
+ * its text. Returns NONE while a call is pending, for LOST and TIMEOUT, and if the connection or
+ * its login has failed. As with dlock_why(), no other thread may begin a call on the handle. */
+DLOCK_DEF int dlock_cause(const dlock_lock *lock);
+
+/* How far an acquire has come. */
+typedef struct dlock_progress {
+    int64_t place;     /* in the queue, from 1, as the server last reported it; 0 = none       */
+    int cause;         /* of `why`, as from dlock_cause                                        */
+    dlock_error why;   /* of the last attempt; the code is OK until one has failed             */
+} dlock_progress;
+
+/* Returns true while an acquire, blocking or not, is under way on this handle. Fills in `progress`,
+ * which may be NULL; after false it has no place and no error. Thread-safe. */
+DLOCK_DEF bool dlock_progress_get(const dlock_lock *lock, dlock_progress *progress);
+
 /* ---------------------------------------------------------------------- public: guarded writes */
 
 /* Lua to put before your own script, for data on the lock's server and in its database. Pass the
@@ -520,6 +552,13 @@ typedef struct dlock_info {
  * Errors: UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_inspect(dlock_factory *factory, const char *key, size_t key_length,
                              dlock_info *info, dlock_error *error);
+
+/* The form of dlock_inspect for an event loop: see "event-loop calls". `request` is an unused
+ * handle, for dlock_why and dlock_abandon; it never holds a lock. `info` must not be NULL, and must
+ * stay in place until `done` or dlock_abandon. It is valid in `done` if the code is OK. */
+DLOCK_DEF bool dlock_inspect_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                                   size_t key_length, dlock_info *info, dlock_done *done,
+                                   void *user);
 
 /* As dlock_inspect, but for the holder of `seat`, or else of the next seat that is taken:
  * remaining_ms, owner and label are that holder's. To list all, start at 0 and continue with

@@ -345,6 +345,9 @@ static void dlocki_batch_perform(dlock_factory *factory, dlocki_batch *batch,
     if (failed != NULL) {
         *why = failed->_result;
         dlocki_append(why, " The call failed at keys[%d].", (int)(failed - batch->locks));
+        for (i = 0; i < batch->count; i++) {
+            batch->locks[i]._grant.cause = failed->_grant.cause;
+        }
     }
 }
 

@@ -19,9 +19,11 @@ static bool dlocki_perform_alone(dlock_factory *factory, const char *key, size_t
     dlock_options options = DLOCK_INIT;
     dlocki_request request = dlocki_key_request(call, factory, key, &options);
     bool answer;
+
     options.key_length = key_length;
     request.subject = subject;
     answer = dlocki_perform(&lock, request);
+
     if (dlocki_is_inherited(&lock._factory)) {
         return dlocki_say_argument(error, DLOCKI_SAYS_FORKED);
     }
@@ -34,33 +36,39 @@ static bool dlocki_perform_alone(dlock_factory *factory, const char *key, size_t
 /* Empties `bytes`, and returns a query whose reply goes there. */
 static dlocki_query dlocki_query_for(const char *command, int server, char *bytes, size_t size)
 {
-    dlocki_query query = {command, {bytes, size, 0, false}, 0, NULL, server, false, false, false};
+    dlocki_query query = DLOCK_INIT;
+    query.command = command;
+    query.server = server;
+    query.reply.bytes = bytes;
+    query.reply.size = size;
+
     bytes[0] = 0;
     return query;
 }
 
-/* Runs a query, or a break if `query` is NULL. The command dlock of version 0.4 calls it too. */
-static bool dlocki_question(dlock_factory *factory, const char *key, size_t key_length, int call,
-                            dlocki_query *query, dlock_error *error)
+/* `key` is the command's argument, or selects the server. It may be NULL. */
+static bool dlocki_query_run(dlock_factory *factory, const char *key, dlocki_query *query,
+                             dlock_error *error)
 {
     dlocki_subject subject = DLOCK_INIT;
     subject.query = query;
-    return dlocki_perform_alone(factory, key, key_length, call, &subject, error);
+    return dlocki_perform_alone(factory, key, 0, DLOCKI_EVENT_QUERY, &subject, error);
 }
 
-/* `seat` -1: the whole lock. `cause` is as in a subject. */
+/* `seat` -1: the whole lock. */
 static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_length, int32_t seat,
-                           dlock_info *info, dlock_error *error, int *cause)
+                           dlock_info *info, dlock_error *error)
 {
     dlocki_subject subject = DLOCK_INIT;
     dlock_info seen;
     dlock_error unwanted;
     dlock_error *why = error != NULL ? error : &unwanted;
     bool held;
+
     subject.info = &seen;
     subject.seat = seat;
-    subject.cause = cause;
     held = dlocki_perform_alone(factory, key, key_length, DLOCKI_EVENT_INSPECT, &subject, why);
+
     if (info != NULL && why->code == DLOCK_OK) {
         *info = seen;
     }
@@ -70,20 +78,39 @@ static bool dlocki_inspect(dlock_factory *factory, const char *key, size_t key_l
 DLOCK_DEF bool dlock_inspect(dlock_factory *factory, const char *key, size_t key_length,
                              dlock_info *info, dlock_error *error)
 {
-    return dlocki_inspect(factory, key, key_length, -1, info, error, NULL);
+    return dlocki_inspect(factory, key, key_length, -1, info, error);
 }
 
 DLOCK_DEF bool dlock_inspect_seat(dlock_factory *factory, const char *key, size_t key_length,
                                   int32_t seat, dlock_info *info, dlock_error *error)
 {
-    return seat >= 0 ? dlocki_inspect(factory, key, key_length, seat, info, error, NULL)
-                     : dlocki_say_argument(error, "The seat is negative.");
+    if (seat < 0) {
+        return dlocki_say_argument(error, "The seat is negative.");
+    }
+    return dlocki_inspect(factory, key, key_length, seat, info, error);
+}
+
+DLOCK_DEF bool dlock_inspect_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                                   size_t key_length, dlock_info *info, dlock_done *done,
+                                   void *user)
+{
+    dlock_options options = DLOCK_INIT;
+    options.key_length = key_length;
+
+    dlocki_subject subject = DLOCK_INIT;
+    subject.info = info;
+    subject.seat = -1;
+
+    dlocki_request inspect = dlocki_key_request(DLOCKI_EVENT_INSPECT, factory, key, &options);
+    inspect.subject = &subject;
+    return dlocki_start(request, inspect, done, user);
 }
 
 DLOCK_DEF bool dlock_break(dlock_factory *factory, const char *key, size_t key_length,
                            dlock_error *error)
 {
-    return dlocki_question(factory, key, key_length, DLOCKI_EVENT_BREAK, NULL, error);
+    const dlocki_subject subject = DLOCK_INIT;
+    return dlocki_perform_alone(factory, key, key_length, DLOCKI_EVENT_BREAK, &subject, error);
 }
 
 DLOCK_DEF bool dlock_break_force(dlock_factory *factory, const char *key, size_t key_length,
@@ -104,16 +131,20 @@ DLOCK_DEF bool dlock_server_command(dlock_factory *factory, const char *command,
     const bool keeps = reply != NULL && size > 0;
     dlocki_query query = dlocki_query_for(NULL, 0, keeps ? reply : &unwanted, keeps ? size : 1);
     size_t i;
+
     for (i = 0; command != NULL && i < sizeof allowed / sizeof allowed[0]; i++) {
-        query.command = strcmp(command, allowed[i]) == 0 ? command : query.command;
+        if (strcmp(command, allowed[i]) == 0) {
+            query.command = command;
+        }
     }
     if (query.command == NULL) {
         return dlocki_say_argument(
             error,
             "The command is not INFO, CONFIG GET, TIME, DEL, CLUSTER INFO or CLUSTER NODES.");
     }
+
     query.takes_key = strcmp(query.command, "DEL") == 0;
-    if (!dlocki_question(factory, argument, 0, DLOCKI_EVENT_QUERY, &query, error)) {
+    if (!dlocki_query_run(factory, argument, &query, error)) {
         dlocki_wipe(query.reply.bytes, query.reply.length);   /* an error may quote a password */
         return false;
     }

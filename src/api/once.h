@@ -10,12 +10,21 @@
 /* Returns the attempt, 0 if the job is done, or -1. */
 static int dlocki_once(dlock_lock *lock, const char *id, bool finishes, int64_t remember_ms)
 {
-    dlocki_job job = {id, finishes, remember_ms, -1};
+    dlocki_job job = DLOCK_INIT;
+    job.id = id;
+    job.finishes = finishes;
+    job.remember_ms = remember_ms;
+    job.attempt = -1;
+
     dlocki_request request = dlocki_held_request(DLOCKI_EVENT_EXTEND, 0);
     dlocki_subject subject = DLOCK_INIT;
     subject.job = &job;
     request.subject = &subject;
-    return dlocki_perform(lock, request) ? job.attempt : -1;
+
+    if (!dlocki_perform(lock, request)) {
+        return -1;
+    }
+    return job.attempt;
 }
 
 DLOCK_DEF int dlock_once_begin(dlock_lock *lock, const char *id, int64_t remember_ms)

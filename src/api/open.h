@@ -206,5 +206,5 @@ DLOCK_DEF size_t dlock_sizeof(const char *type)
 {
     return DLOCKI_SIZE(lock) + DLOCKI_SIZE(token) + DLOCKI_SIZE(options) + DLOCKI_SIZE(config) +
            DLOCKI_SIZE(error) + DLOCKI_SIZE(info) + DLOCKI_SIZE(client) + DLOCKI_SIZE(listing) +
-           DLOCKI_SIZE(stats) + DLOCKI_SIZE(event);
+           DLOCKI_SIZE(progress) + DLOCKI_SIZE(stats) + DLOCKI_SIZE(event);
 }

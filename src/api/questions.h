@@ -52,12 +52,14 @@ DLOCK_DEF const char *dlock_owner(const dlock_lock *lock)
 DLOCK_DEF const char *dlock_key(const dlock_lock *lock)
 {
     const dlocki_record *record = lock != NULL ? dlocki_record_lock(lock, NULL) : NULL;
-    char *copy;
     if (record == NULL) {
         return "";
     }
-    copy = dlocki_writable(lock)->_key;
-    if (memcmp(copy, record->_key, record->_key_length) != 0 || copy[record->_key_length] != 0) {
+
+    char *copy = dlocki_writable(lock)->_key;
+    const bool is_outdated =
+        memcmp(copy, record->_key, record->_key_length) != 0 || copy[record->_key_length] != 0;
+    if (is_outdated) {
         memcpy(copy, record->_key, record->_key_length);
         copy[record->_key_length] = 0;
     }
@@ -84,6 +86,7 @@ static const dlock_error *dlocki_loss_fetch(const dlock_lock *handle)
         }
         dlocki_factory_unlock(lock->_factory);
     }
+
     return handle->_loss.code != DLOCK_OK ? &handle->_loss : &dlocki_gone;
 }
 
@@ -98,10 +101,12 @@ DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)
     static const dlock_error parents_call = {DLOCK_ARGUMENT, -1, 0, DLOCKI_SAYS_FORKED};
     static const dlock_error parents_lock = {
         DLOCK_LOST, -1, 0, "The lock belongs to the parent process: fork() passes on no locks."};
+
     const dlocki_view view = dlocki_peek(lock, true);
     if (lock == NULL || (view.phase == DLOCKI_PHASE_UNUSED && !dlocki_is_handle(lock))) {
         return lock == NULL ? &null_handle : &no_handle;
     }
+
     if (view.phase == DLOCKI_PHASE_LOST) {
         return dlocki_loss_fetch(lock);
     }
@@ -111,12 +116,14 @@ DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)
     if (lock->_result.code != DLOCK_OK) {
         return &lock->_result;
     }
+
     if (view.gone || view.phase == DLOCKI_PHASE_RELEASED || view.phase == DLOCKI_PHASE_OWED) {
         return &dlocki_gone;
     }
     if (view.phase == DLOCKI_PHASE_UNUSED && view.names != DLOCKI_NAMES_NOTHING) {
         return view.names == DLOCKI_NAMES_INHERITED ? &parents_lock : &closed;
     }
+
     /* Without auto_renew and on_lost no timer notices that the lease has ended. */
     return DLOCKI_HOLDS(view.phase) && view.remaining_ms == 0 ? &expired : &lock->_result;
 }
@@ -130,10 +137,12 @@ DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
     if (dlocki_load(&lock->_has_on_lost) != 0) {
         dlocki_ref_unlock(dlocki_callbacks_end(lock));
     }
+
     phase = dlocki_peek(lock, false).phase;
     if (DLOCKI_HOLDS(phase) || phase == DLOCKI_PHASE_LOST) {
         (void)dlock_release(lock);
     }
+
     if (dlock_is_pending(lock) || dlocki_peek(lock, false).names == DLOCKI_NAMES_RECORD ||
         dlocki_load_instant(&lock->_told) != 0) {
         dlock_abandon(lock);   /* a callback may still get the handle */

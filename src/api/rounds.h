@@ -7,6 +7,7 @@
 #include "api/checks.h"
 #include "api/verbs.h"
 #include "api/batch.h"
+#include "api/progress.h"
 
 /* The last step is kept for single requests, so that they leave a round's results in place. */
 enum { DLOCKI_STEP_ALONE = DLOCKI_PROBES_MAX };
@@ -15,7 +16,6 @@ typedef struct dlocki_step {
     int call;             /* QUERY or INSPECT */
     dlocki_query query;
     dlock_info info;
-    int cause;
 } dlocki_step;
 
 typedef struct dlocki_round {
@@ -33,19 +33,22 @@ static void dlocki_step_add(dlocki_round *round, size_t at, const dlocki_query *
                             const char *key, size_t key_length)
 {
     dlocki_step *step = &round->steps[at];
-    dlock_options options = DLOCK_INIT;
-    dlocki_use use;
-    dlocki_query *own = query != NULL ? &step->query : NULL;
-    const dlocki_subject subject = {NULL, &step->info, own, &step->cause, -1, false, false, NULL};
-    dlocki_request request = dlocki_key_request(
-        query != NULL ? DLOCKI_EVENT_QUERY : DLOCKI_EVENT_INSPECT, round->factory, key, &options);
+    dlocki_subject subject = DLOCK_INIT;
+    subject.info = &step->info;
+    subject.seat = -1;
+    step->call = DLOCKI_EVENT_INSPECT;
     if (query != NULL) {
+        step->call = DLOCKI_EVENT_QUERY;
         step->query = *query;
+        subject.query = &step->query;
     }
-    step->call = request.call;
-    step->cause = DLOCKI_CAUSE_NONE;
+
+    dlock_options options = DLOCK_INIT;
     options.key_length = key_length;
+    dlocki_request request = dlocki_key_request(step->call, round->factory, key, &options);
     request.subject = &subject;
+
+    dlocki_use use;
     if (dlocki_life_is_ours(round->life) &&
         dlocki_call_enter(&round->handles[at], &request, &use) != NULL) {
         round->order[round->count++] = at;
@@ -62,6 +65,7 @@ static void dlocki_round_run(dlocki_round *round)
         return;
     }
     round->count = 0;
+
     dlocki_factory_lock(factory);
     factory->now = factory->kernel->now(factory->context);
     for (size_t i = 0; i < count; i++) {
@@ -69,6 +73,7 @@ static void dlocki_round_run(dlocki_round *round)
         dlocki_batch_begin(factory, round->handles[at]._record, round->steps[at].call);
     }
     dlocki_pump(factory);
+
     for (size_t i = 0; i < count; i++) {
         dlocki_record *lock = round->handles[round->order[i]]._record;
         if (lock->_call != DLOCKI_EVENT_NONE) {
@@ -79,6 +84,7 @@ static void dlocki_round_run(dlocki_round *round)
         }
         dlocki_settle(factory, lock);
     }
+
     round->width = dlocki_batch_width(factory);
     dlocki_factory_unlock(factory);
 }
@@ -88,6 +94,11 @@ static bool dlocki_step_result(const dlocki_round *round, size_t at, dlock_error
 {
     *why = round->handles[at]._result;
     return dlocki_life_is_ours(round->life) && why->code == DLOCK_OK;
+}
+
+static int dlocki_step_cause(const dlocki_round *round, size_t at)
+{
+    return dlocki_result_cause(&round->handles[at]);
 }
 
 static bool dlocki_step_is_cut(const dlocki_step *step)

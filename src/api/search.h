@@ -56,9 +56,13 @@ typedef struct dlocki_search {
 /* Call after each round or callback: it may have stopped the factory, or forked. */
 static bool dlocki_search_goes_on(dlocki_search *search)
 {
-    return dlocki_life_is_ours(search->round.life) &&
-           (dlocki_load(&search->round.factory->waits.stopped) == 0 ||
-            dlocki_say(&search->why, DLOCK_CANCELLED, 0, "%s", dlock_code_text(DLOCK_CANCELLED)));
+    if (!dlocki_life_is_ours(search->round.life)) {
+        return false;
+    }
+    if (dlocki_load(&search->round.factory->waits.stopped) != 0) {
+        return dlocki_say(&search->why, DLOCK_CANCELLED, 0, "%s", dlock_code_text(DLOCK_CANCELLED));
+    }
+    return true;
 }
 
 static void dlocki_command_add(dlocki_search *search, size_t at, int server, const char *command,
@@ -87,12 +91,15 @@ static bool dlocki_search_say(dlocki_search *search, const char *command)
 static bool dlocki_masters_learn(dlocki_search *search)
 {
     dlock_factory *factory = search->round.factory;
-    bool has_map;
     dlocki_factory_lock(factory);
-    has_map = dlocki_map_refresh(factory, search->has_masters);
+    const bool has_map = dlocki_map_refresh(factory, search->has_masters);
     dlocki_factory_unlock(factory);
-    search->has_masters = search->has_masters || has_map;
-    return !has_map || dlocki_search_say(search, "PING");
+    if (!has_map) {
+        return true;
+    }
+
+    search->has_masters = true;
+    return dlocki_search_say(search, "PING");
 }
 
 /* Lists the servers of a quorum, the masters of a cluster, or the only server. */
@@ -103,39 +110,51 @@ static bool dlocki_servers_find(dlocki_search *search, bool of_all_keys)
     if (of_all_keys && !dlocki_masters_learn(search)) {
         return false;
     }
+
     memset(stores, 0, sizeof *stores);
     dlocki_factory_lock(factory);
     if (factory->layout != NULL) {
         factory->layout->stores(factory, of_all_keys, stores);
     }
     dlocki_factory_unlock(factory);
+
     if (stores->count == 0 && (search->has_masters || stores->are_unknown)) {
         return dlocki_say(&search->why, DLOCK_REFUSED, 0,
                           "The cluster does not name its masters. To list locks, this user needs "
                           "the right to CLUSTER SLOTS: +cluster|slots.");
     }
-    stores->count += stores->count == 0;
+    if (stores->count == 0) {
+        stores->count = 1;   /* the only server, which has the number 0 */
+    }
+    return true;
+}
+
+static bool dlocki_keys_grow(dlocki_search *search)
+{
+    size_t room = search->key_room > 0 ? 2 * search->key_room : 16;
+    void *more = NULL;
+    if (room <= SIZE_MAX / sizeof *search->keys) {
+        more = dlocki_allocate(search->round.factory, room * sizeof *search->keys);
+    }
+    if (more == NULL) {
+        (void)dlocki_say_memory(&search->why);
+        return false;
+    }
+
+    if (search->keys != NULL) {
+        memcpy(more, search->keys, search->key_count * sizeof *search->keys);
+        dlocki_deallocate(search->round.factory, search->keys, 0);
+    }
+    search->keys = (dlocki_found_key *)more;
+    search->key_room = room;
     return true;
 }
 
 /* Returns room for one more key, or NULL. */
 static dlocki_found_key *dlocki_key_add(dlocki_search *search)
 {
-    if (search->key_count == search->key_room) {
-        size_t room = search->key_room > 0 ? 2 * search->key_room : 16;
-        void *more = room <= SIZE_MAX / sizeof *search->keys
-                         ? dlocki_allocate(search->round.factory, room * sizeof *search->keys)
-                         : NULL;
-        if (more == NULL) {
-            (void)dlocki_say_memory(&search->why);
-            return NULL;
-        }
-        if (search->keys != NULL) {
-            memcpy(more, search->keys, search->key_count * sizeof *search->keys);
-            dlocki_deallocate(search->round.factory, search->keys, 0);
-        }
-        search->keys = (dlocki_found_key *)more;
-        search->key_room = room;
+    if (search->key_count == search->key_room && !dlocki_keys_grow(search)) {
+        return NULL;
     }
     return &search->keys[search->key_count++];
 }
@@ -147,44 +166,69 @@ static bool dlocki_say_moving(dlock_error *why)
                       "A listing could miss locks.");
 }
 
-/* Reads the reply of scan.lua: the next cursors, and the keys. */
-static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, dlocki_scan *scan)
+static bool dlocki_say_bad_scan(dlock_error *why)
 {
-    dlocki_part rest = {reply->bytes, reply->bytes + reply->length};
-    const dlocki_part first = dlocki_part_next(&rest, '\n');
-    bool is_valid = reply->length + 1 < reply->size && first.from < first.to &&
-                    strspn(first.from, "0123456789 x") == dlocki_length(first) &&
-                    dlocki_length(first) < sizeof scan->cursors;
-    if (dlocki_begins(first, "offer") && !scan->is_untouched && scan->way == DLOCKI_LUA_SCAN_ASKS) {
-        scan->is_untouched = true;   /* a proxy may still refuse it, so the next round tries */
-        return true;
-    } else if (dlocki_begins(first, "denied")) {
-        return dlocki_say(&search->why, DLOCK_REFUSED, 0,
-                          "The server does not allow SCAN. To list locks, this user needs +scan.");
-    } else if (dlocki_begins(first, "long")) {
-        return dlocki_say(&search->why, DLOCK_REFUSED, 0,
-                          "A lock's key is longer than %d bytes. Raise DLOCK_KEY_MAX, or use a "
-                          "pattern that leaves it out.",
-                          DLOCK_KEY_MAX);
-    } else if (dlocki_begins(first, "moving")) {
-        return dlocki_say_moving(&search->why);
-    }
-    dlocki_part_print(first, scan->cursors, sizeof scan->cursors);
-    scan->way = scan->is_untouched ? DLOCKI_LUA_SCAN_UNTOUCHED : DLOCKI_LUA_SCAN_SPARING;
-    while (is_valid && rest.from < rest.to) {
-        dlocki_part line = dlocki_part_next(&rest, '\n');
+    return dlocki_say(why, DLOCK_PROTOCOL, 0,
+                      "The server's reply to SCAN is invalid, or too long.");
+}
+
+/* Adds the key in each line of `rest`. */
+static bool dlocki_keys_read(dlocki_search *search, dlocki_part rest)
+{
+    while (rest.from < rest.to) {
         dlocki_found_key *key = dlocki_key_add(search);
         if (key == NULL) {
             return false;
         }
         memset(key, 0, sizeof *key);   /* an invalid key of another server may have been here */
-        is_valid = dlocki_strip(&line, "k", "") &&
-                   dlocki_decode(line, false, key->bytes, DLOCK_KEY_MAX, &key->length) &&
-                   key->length > 0;
-        search->key_count -= !is_valid;
+
+        dlocki_part line = dlocki_part_next(&rest, '\n');
+        const bool is_valid = dlocki_strip(&line, "k", "") &&
+                              dlocki_decode(line, false, key->bytes, DLOCK_KEY_MAX, &key->length) &&
+                              key->length > 0;
+        if (!is_valid) {
+            search->key_count--;
+            return dlocki_say_bad_scan(&search->why);
+        }
     }
-    return is_valid || dlocki_say(&search->why, DLOCK_PROTOCOL, 0,
-                                  "The server's reply to SCAN is invalid, or too long.");
+    return true;
+}
+
+/* Reads the reply of scan.lua: the next cursors, and the keys. */
+static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, dlocki_scan *scan)
+{
+    dlocki_part rest = {reply->bytes, reply->bytes + reply->length};
+    const dlocki_part first = dlocki_part_next(&rest, '\n');
+
+    if (dlocki_begins(first, "offer") && !scan->is_untouched && scan->way == DLOCKI_LUA_SCAN_ASKS) {
+        scan->is_untouched = true;   /* a proxy may still refuse it, so the next round tries */
+        return true;
+    }
+    if (dlocki_begins(first, "denied")) {
+        return dlocki_say(&search->why, DLOCK_REFUSED, 0,
+                          "The server does not allow SCAN. To list locks, this user needs +scan.");
+    }
+    if (dlocki_begins(first, "long")) {
+        return dlocki_say(&search->why, DLOCK_REFUSED, 0,
+                          "A lock's key is longer than %d bytes. Raise DLOCK_KEY_MAX, or use a "
+                          "pattern that leaves it out.",
+                          DLOCK_KEY_MAX);
+    }
+    if (dlocki_begins(first, "moving")) {
+        return dlocki_say_moving(&search->why);
+    }
+
+    dlocki_part_print(first, scan->cursors, sizeof scan->cursors);
+    scan->way = scan->is_untouched ? DLOCKI_LUA_SCAN_UNTOUCHED : DLOCKI_LUA_SCAN_SPARING;
+
+    const bool is_complete = reply->length + 1 < reply->size;
+    const bool has_cursors = first.from < first.to &&
+                             strspn(first.from, "0123456789 x") == dlocki_length(first) &&
+                             dlocki_length(first) < sizeof scan->cursors;
+    if (!is_complete || !has_cursors) {
+        return dlocki_say_bad_scan(&search->why);
+    }
+    return dlocki_keys_read(search, rest);
 }
 
 /* Adds a server's steps to the round, in which it is number `place` of `count`. CLIENT NO-TOUCH is
@@ -194,17 +238,19 @@ static void dlocki_scan_add(dlocki_search *search, int server, size_t place, siz
                             const char *pattern)
 {
     dlocki_scan *scan = &search->scans[server];
-    size_t at = place * DLOCKI_SCAN_STEPS;
+    const int masters = search->has_masters ? search->stores.count : 0;
+    const char *cursors = scan->cursors[0] != 0 ? scan->cursors : "0 0";
+    (void)snprintf(scan->argument, sizeof scan->argument, "%d %d %d %d %s", DLOCK_KEY_MAX,
+                   (int)search->round.factory->prefix_length, masters, scan->way, cursors);
+
     size_t share = sizeof search->replies / count;
     dlocki_query query = dlocki_query_for("SCAN", server, search->replies + place * share, share);
-    (void)snprintf(scan->argument, sizeof scan->argument, "%d %d %d %d %s", DLOCK_KEY_MAX,
-                   (int)search->round.factory->prefix_length,
-                   search->has_masters ? search->stores.count : 0, scan->way,
-                   scan->cursors[0] != 0 ? scan->cursors : "0 0");
     query.script = DLOCKI_SCRIPT_SCAN;
     query.argument = scan->argument;
     query.takes_key = true;
     query.is_single = scan->is_untouched;
+
+    size_t at = place * DLOCKI_SCAN_STEPS;
     if (scan->is_untouched) {
         dlocki_command_add(search, at + DLOCKI_STEP_ON, server, "CLIENT NO-TOUCH", "ON");
     }
@@ -223,11 +269,12 @@ static bool dlocki_scan_conclude(dlocki_search *search, dlocki_scan *scan, size_
         return false;
     }
     if (!dlocki_step_result(&search->round, at + DLOCKI_STEP_SCAN, &search->why)) {
-        if (dlocki_is_vague(step->cause)) {
+        if (dlocki_is_vague(dlocki_step_cause(&search->round, at + DLOCKI_STEP_SCAN))) {
             dlocki_append(&search->why, " To list locks, a script must read undeclared keys.");
         }
         return false;
     }
+
     if (scan->is_untouched) {
         bool was_a_try = scan->way == DLOCKI_LUA_SCAN_ASKS;
         scan->is_untouched = dlocki_step_result(&search->round, at + DLOCKI_STEP_ON, &search->why);
@@ -236,6 +283,7 @@ static bool dlocki_scan_conclude(dlocki_search *search, dlocki_scan *scan, size_
             return true;
         }
     }
+
     if (dlocki_step_is_cut(step) && step->query.reply.size < sizeof search->replies) {
         search->scan_width = 1;   /* the same part is searched again, with all the room */
         return true;
@@ -248,10 +296,12 @@ static bool dlocki_server_drop(dlocki_search *search, int place)
 {
     dlocki_stores *stores = &search->stores;
     int code = search->why.code;
-    if (stores->enough == 0 || stores->count == stores->enough || code == DLOCK_CANCELLED ||
-        code == DLOCK_MEMORY) {
+    const bool is_needed = stores->enough == 0 || stores->count == stores->enough;
+    const bool is_local_error = code == DLOCK_CANCELLED || code == DLOCK_MEMORY;
+    if (is_needed || is_local_error) {
         return false;
     }
+
     stores->numbers[place] = stores->numbers[--stores->count];
     return true;
 }
@@ -260,8 +310,12 @@ static int dlocki_found_compare(const void *one, const void *other)
 {
     const dlocki_found_key *a = (const dlocki_found_key *)one;
     const dlocki_found_key *b = (const dlocki_found_key *)other;
+
     int order = memcmp(a->bytes, b->bytes, a->length < b->length ? a->length : b->length);
-    return order != 0 ? order : (a->length > b->length) - (a->length < b->length);
+    if (order != 0) {
+        return order;
+    }
+    return (a->length > b->length) - (a->length < b->length);
 }
 
 /* Searches all servers side by side, a part of their keys in each round. */
@@ -271,27 +325,35 @@ static bool dlocki_servers_scan(dlocki_search *search, const char *pattern)
     const dlocki_stores *stores = &search->stores;
     int places[DLOCKI_FLIGHT_MAX / DLOCKI_SCAN_STEPS];
     search->scan_width = sizeof places / sizeof *places;
+
     while (dlocki_search_goes_on(search)) {
         size_t count = 0;
         for (int place = 0; place < stores->count && count < search->scan_width; place++) {
-            places[count] = place;
-            count += strcmp(search->scans[stores->numbers[place]].cursors, "x x") != 0;
+            const bool has_more = strcmp(search->scans[stores->numbers[place]].cursors, "x x") != 0;
+            if (has_more) {
+                places[count++] = place;
+            }
         }
         if (count == 0) {
             return true;
         }
+
         for (size_t i = 0; i < count; i++) {
             dlocki_scan_add(search, stores->numbers[places[i]], i, count, pattern);
         }
         dlocki_round_run(&search->round);
+
         while (count-- > 0) {   /* backwards, because a drop moves the last server */
             dlocki_scan *scan = &search->scans[stores->numbers[places[count]]];
-            if (!dlocki_search_goes_on(search) ||
-                (!dlocki_scan_conclude(search, scan, count * DLOCKI_SCAN_STEPS) &&
-                 !dlocki_server_drop(search, places[count]))) {
+            if (!dlocki_search_goes_on(search)) {
+                return false;
+            }
+            if (!dlocki_scan_conclude(search, scan, count * DLOCKI_SCAN_STEPS) &&
+                !dlocki_server_drop(search, places[count])) {
                 return false;
             }
         }
+
         if (audience->progress != NULL && !audience->progress(search->key_count, audience->user)) {
             return dlocki_say(&search->why, DLOCK_CANCELLED, 0, "The listing was cancelled.");
         }
@@ -299,31 +361,43 @@ static bool dlocki_servers_scan(dlocki_search *search, const char *pattern)
     return false;
 }
 
-/* Collects and sorts the keys. No redirection would reveal that a plain URL leads into a cluster,
- * so the server is asked. A cluster's map must be the same afterwards. */
-static bool dlocki_keys_find(dlocki_search *search, const char *pattern)
+/* Sorts the keys, and keeps one of each. */
+static void dlocki_found_sort(dlocki_search *search)
 {
-    uint64_t map;
-    size_t kept = 0;
-    if (dlocki_may_be_cluster(search->round.factory) && !dlocki_search_say(search, "HELLO")) {
-        return false;
-    }
-    search->has_masters = strstr(search->words[DLOCKI_STEP_ALONE], "\nmode\ncluster\n") != NULL;
-    if (!dlocki_servers_find(search, true) || !dlocki_servers_scan(search, pattern)) {
-        return false;
-    }
-    map = search->stores.map;
-    if (search->has_masters && !dlocki_servers_find(search, true)) {
-        return false;
-    }
     if (search->key_count > 1) {
         qsort(search->keys, search->key_count, sizeof *search->keys, dlocki_found_compare);
     }
+
+    size_t kept = 0;
     for (size_t i = 0; i < search->key_count; i++) {   /* a key may have been found several times */
         if (kept == 0 || dlocki_found_compare(&search->keys[kept - 1], &search->keys[i]) != 0) {
             memmove(&search->keys[kept++], &search->keys[i], sizeof *search->keys);
         }
     }
     search->key_count = kept;
-    return map == search->stores.map || dlocki_say_moving(&search->why);
+}
+
+/* Collects and sorts the keys. No redirection would reveal that a plain URL leads into a cluster,
+ * so the server is asked. A cluster's map must be the same afterwards. */
+static bool dlocki_keys_find(dlocki_search *search, const char *pattern)
+{
+    if (dlocki_may_be_cluster(search->round.factory) && !dlocki_search_say(search, "HELLO")) {
+        return false;
+    }
+    search->has_masters = strstr(search->words[DLOCKI_STEP_ALONE], "\nmode\ncluster\n") != NULL;
+
+    if (!dlocki_servers_find(search, true) || !dlocki_servers_scan(search, pattern)) {
+        return false;
+    }
+
+    const uint64_t map = search->stores.map;
+    if (search->has_masters && !dlocki_servers_find(search, true)) {
+        return false;
+    }
+    if (map != search->stores.map) {
+        return dlocki_say_moving(&search->why);
+    }
+
+    dlocki_found_sort(search);
+    return true;
 }

@@ -6,13 +6,15 @@
 static bool dlocki_watch(dlock_lock *watch, dlocki_request request, dlock_info *info)
 {
     const dlock_options *given = request.options != NULL ? request.options : &dlocki_no_options;
-    dlocki_subject subject = DLOCK_INIT;
     dlock_options options = DLOCK_INIT;
     options.wait_ms = given->wait_ms != 0 ? given->wait_ms : DLOCK_FOREVER;
     options.key_length = given->key_length;
     options.cancel_token = given->cancel_token;
+
+    dlocki_subject subject = DLOCK_INIT;
     subject.info = info;
     subject.watches = true;
+
     request.subject = &subject;
     request.options = &options;
     return dlocki_perform(watch, request);

@@ -28,7 +28,6 @@ typedef struct dlocki_subject {
     const char *owner;     /* ADOPT; valid only until the call has begun         */
     dlock_info *info;      /* INSPECT: receives the result                       */
     dlocki_query *query;   /* QUERY                                              */
-    int *cause;            /* of each failure, while the record lives; or NULL   */
     int32_t seat;          /* INSPECT: -1 = the whole lock                       */
     bool watches;          /* INSPECT: repeat it until it differs from *info     */
     bool forces;           /* BREAK: even if the key holds data                  */
@@ -111,6 +110,7 @@ struct dlocki_record {
     const dlocki_stranger *_stranger; /* at a node that this acquire needs; NULL = none           */
     int64_t _score;                   /* of its place in line; 0 = none yet                       */
     int64_t _place;                   /* in line, from 1, at the last ask; 0 = none yet           */
+    int64_t _parts_place;             /* a parent: the last among its parts; -1 = they have none  */
     int64_t _refused_at;              /* when the last refused ask was sent                       */
     int64_t _refused_us;              /* the server's clock at the last refusal                   */
     unsigned _refused_on;             /* its connection; 0 = it cannot date a grant               */

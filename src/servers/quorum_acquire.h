@@ -142,7 +142,7 @@ static int64_t dlocki_quorum_queue(dlock_factory *factory, dlocki_quorum *quorum
 {
     dlocki_record *parent = quorum->parent;
     int64_t latest = 0;
-    int64_t place = 1;
+    int64_t place = 0;
     int placed = tally->yes;
     DLOCKI_EACH_PART (part, quorum) {
         latest = dlocki_most(latest, part->_refused_us);
@@ -162,7 +162,9 @@ static int64_t dlocki_quorum_queue(dlock_factory *factory, dlocki_quorum *quorum
         quorum->hinted = false;
         quorum->minority_until = 0;
     }
-    return place;
+
+    parent->_parts_place = place > 0 ? place : -1;
+    return dlocki_most(place, 1);
 }
 
 /* Counts the parts of an acquire. A part that has expired or was removed starts again, if it can

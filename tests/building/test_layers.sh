@@ -38,10 +38,10 @@ none 'the core does not look into a set-up' "$(
         src/machine/*.h src/factory/*.h src/tls/*.h src/net/*.h src/run/*.h
     grep -nE -e '->(_is_part|_whole|_lift|_detour)' src/machine/*.h
 )"
-none 'api/ looks into a set-up only to open and close a factory' "$(
+none 'api/ looks into a set-up only to open and close a factory, and for the command' "$(
     grep -nE -e '(->|\.)(cluster|member|quorums|_quorum|sentinels|is_cluster|is_sentinel)\b' \
         -e 'dlocki_(cluster|quorum|sentinel)' src/api/*.h |
-        grep -vE '^src/api/(settings|open|close)\.h'
+        grep -vE '^src/api/(settings|open|close|tool_[a-z]*)\.h'
 )"
 none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/base/')"
 none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' src/*/*.h)"
@@ -52,6 +52,23 @@ none 'nothing is decided by searching the text of an error' "$(
 none "the program's pointers are only passed back to it" "$(
     grep -nE '_options\.user|options(\.|->)user|_done_user|request(\.|->)user' src/*/*.h |
         grep -v '^src/cxx/' | grep -vE 'user = ([a-z]+->[a-z_]*)?user;|on_lost\(|\*_done_user;'
+)"
+
+# in_command OPTION... PATTERN: searches the command's sources.
+in_command() {
+    find cli -name '*.[ch]' -exec grep -E "$@" {} +
+}
+grep -oiE 'dlocki_tool[a-z0-9_]*' src/tool.h >"$work/interface"
+none 'the command uses no private name but those of src/tool.h' "$(
+    in_command -ohi 'dlocki_[a-z0-9_]*' | grep -vxFf "$work/interface" | sort -u
+)"
+none 'the command touches no private member' "$(in_command -n '(\.|->)_[a-z]')"
+none "the command's file that sees the implementation has no code" "$(
+    in_command -l 'DLOCK_IMPLEMENTATION' | xargs grep -HnvE '^(#|/\*| \*|$)'
+)"
+none 'the command has a use for each function of src/tool.h' "$(
+    in_command -oh 'dlocki_tool_[a-z_]*\(' >"$work/used"
+    grep -oE 'dlocki_tool_[a-z_]*\(' src/tool.h | grep -vxFf "$work/used"
 )"
 
 # uses FILE MEMBER: this member of a factory is used from that file on.

@@ -155,6 +155,40 @@ static void threads_that_share_a_factory_are_served_in_order(void **state)
     live_end(live);
 }
 
+static dlock_lock observed;
+
+static void *observed_body(void *factory)
+{
+    bool is_well = dlock_acquire(factory, &observed, "k", &patient) && dlock_release(&observed);
+    return is_well ? factory : NULL;
+}
+
+static void another_thread_sees_the_progress_of_a_blocking_acquire(void **state)
+{
+    struct live *live = live_of(state);
+    dlock_lock held = DLOCK_INIT;
+    pthread_t thread;
+    assert_yes(dlock_acquire(live->factory, &held, "k", &minute), &held);
+    assert_int_equal(pthread_create(&thread, NULL, observed_body, live->factory), 0);
+
+    dlock_progress progress = DLOCK_INIT;
+    for (int tries = 0; tries < 30000 && progress.place == 0; tries++) {
+        (void)dlock_progress_get(&observed, &progress);
+        usleep(1000);
+    }
+    assert_int_equal(progress.place, 1);
+
+    assert_yes(dlock_release(&held), &held);
+    while (dlock_progress_get(&observed, NULL)) {
+        usleep(100);
+    }
+
+    void *result;
+    assert_int_equal(pthread_join(thread, &result), 0);
+    assert_non_null(result);
+    live_end(live);
+}
+
 /* A waiter without fence keeps its place among the others, and is given no number. */
 static void a_waiter_without_fence_stands_in_the_same_line(void **state)
 {
@@ -1396,6 +1430,7 @@ int main(void)
         LIVE(the_line_grows_at_its_end_although_the_servers_clock_went_back),
         LIVE(two_tickets_of_one_microsecond_are_both_served),
         LIVE(threads_that_share_a_factory_are_served_in_order),
+        LIVE(another_thread_sees_the_progress_of_a_blocking_acquire),
         LIVE(a_waiter_without_fence_stands_in_the_same_line),
         LIVE(a_ticket_is_written_only_after_the_inbox_is_confirmed),
         LIVE(a_grant_that_overtakes_the_answer_to_its_ask_is_had),

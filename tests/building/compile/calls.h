@@ -30,6 +30,8 @@ static int calls(void)
     wrong += dlock_seat(&lock) != -1 || !dlock_acquire_all(factory, &lock, NULL, 0, NULL);
     wrong += dlock_adopt(factory, &lock, "key", "no owner", NULL);
     wrong += dlock_inspect_seat(factory, "key", 0, -1, NULL, NULL);
+    wrong += dlock_inspect_start(factory, &lock, "key", 0, NULL, NULL, NULL);
+    wrong += dlock_cause(&lock) != DLOCK_CAUSE_NONE || dlock_progress_get(&lock, NULL);
     dlock_cancel(&lock);
     dlock_forget(&lock);
     dlock_abandon(&lock);

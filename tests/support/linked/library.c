@@ -2,5 +2,6 @@
 #include <stdlib.h>
 
 #define DLOCK_ASSERT(condition) ((condition) ? (void)0 : abort())
+#define DLOCKI_TOOL
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"

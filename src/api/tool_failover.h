@@ -1,0 +1,61 @@
+/* For the command: tells a failover or a slow server from an outage. */
+#pragma once
+#include "tool.h"
+#include "servers/sentinel.h"
+#include "api/handles.h"
+
+/* Until a sentinel that has warned votes again, its failover may be one after a crash. */
+DLOCK_DEF bool dlocki_tool_is_paused(const dlock_factory *factory)
+{
+    const dlocki_sentinels *sentinels = factory->node.sentinels;
+    for (int i = 0; sentinels != NULL && i < sentinels->room; i++) {
+        const dlocki_sentinel *one = &sentinels->all[i];
+        if (one->state == DLOCKI_SENTINEL_VOTED && factory->now < one->warns_until) {
+            return true;
+        }
+    }
+    return false;
+}
+
+DLOCK_DEF int64_t dlocki_tool_longest_pause_ms(const dlock_factory *factory)
+{
+    return factory->node.sentinels != NULL ? DLOCKI_PLANNED_MS + DLOCKI_SILENCE_MS : 0;
+}
+
+DLOCK_DEF void dlocki_tool_renew(dlock_lock *lock)
+{
+    dlocki_record *record = dlocki_record_lock(lock, NULL);
+    if (record == NULL) {
+        return;
+    }
+
+    dlock_factory *factory = record->_factory;
+    factory->now = factory->kernel->now(factory->context);
+    if (record->_phase == DLOCKI_PHASE_HELD) {
+        dlocki_feed_kind(factory, record, DLOCKI_EVENT_FAILED_OVER, NULL);
+    }
+    dlocki_factory_unlock(factory);
+}
+
+/* The failure can be of any kind: CLIENT PAUSE makes the old master silent, the sentinels then cut
+ * its connections, and the new master may reject writes until a replica has joined it. */
+DLOCK_DEF bool dlocki_tool_is_failing_over(const dlock_factory *factory, int cause)
+{
+    return cause == DLOCK_CAUSE_FAILOVER || factory->node.planned_until != 0;
+}
+
+DLOCK_DEF bool dlocki_tool_saw_delay(const dlock_factory *factory)
+{
+    return factory->saw_delay;
+}
+
+DLOCK_DEF dlock_error dlocki_tool_renewal_error(const dlock_lock *lock)
+{
+    dlock_error error = DLOCK_INIT;
+    dlocki_record *record = dlocki_record_lock(lock, NULL);
+    if (record != NULL) {
+        error = record->_lost_why;
+        dlocki_factory_unlock(record->_factory);
+    }
+    return error;
+}

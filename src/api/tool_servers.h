@@ -1,0 +1,117 @@
+/* For the command: what a factory has learned about its sentinels and nodes. */
+#pragma once
+#include "tool.h"
+#include "servers/sentinel.h"
+#include "servers/cluster.h"
+
+static bool dlocki_has_answered_all(const dlocki_link *link)
+{
+    bool is_asked =
+        link->flight_count > 0 && link->flights[link->flight_first].kind != DLOCKI_COMMAND_PING;
+    return link->state == DLOCKI_LINK_UP && !is_asked;
+}
+
+static const dlocki_sentinel *dlocki_nth_sentinel(const dlocki_node *node, int number)
+{
+    DLOCKI_EACH_SENTINEL (each, node) {
+        if (number-- == 0) {
+            return each;
+        }
+    }
+    return NULL;
+}
+
+DLOCK_DEF bool dlocki_tool_sentinel_at(const dlock_factory *factory, int i,
+                                       dlocki_tool_sentinel *sentinel)
+{
+    const dlocki_sentinels *sentinels = factory->node.sentinels;
+    const dlocki_sentinel *one = sentinels != NULL ? dlocki_nth_sentinel(&factory->node, i) : NULL;
+    if (one == NULL) {
+        return false;
+    }
+
+    const dlocki_link *link = &one->link;
+    memset(sentinel, 0, sizeof *sentinel);
+    sentinel->host = link->place->host;
+    sentinel->port = (int)link->place->port;
+    sentinel->user = sentinels->username[0] != 0 ? sentinels->username : "default";
+    if (link->pin.length != 0) {
+        (void)getnameinfo((const struct sockaddr *)&link->pin.at, link->pin.length,
+                          sentinel->address, sizeof sentinel->address, NULL, 0, NI_NUMERICHOST);
+    }
+
+    sentinel->has_answered = dlocki_has_answered_all(link);
+    sentinel->denies_master = one->epoch < 0;
+    sentinel->denies_channel = one->cannot_warn;
+    return true;
+}
+
+DLOCK_DEF bool dlocki_tool_awaits_sentinel(const dlock_factory *factory)
+{
+    if (factory->node.sentinels == NULL) {
+        return false;
+    }
+
+    DLOCKI_EACH_SENTINEL (each, &factory->node) {
+        if (each->link.state != DLOCKI_LINK_DOWN && !dlocki_has_answered_all(&each->link)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+DLOCK_DEF dlocki_tool_sentinel_count dlocki_tool_count_sentinels(const dlock_factory *factory)
+{
+    dlocki_tool_sentinel_count count = DLOCK_INIT;
+    count.master = factory->url.master;
+    if (factory->node.sentinels == NULL) {
+        return count;
+    }
+
+    DLOCKI_EACH_SENTINEL (each, &factory->node) {
+        if (each->state != DLOCKI_SENTINEL_VOTED) {
+            continue;
+        }
+        if (!dlocki_sentinel_is_twin(each)) {
+            count.reached++;
+        }
+
+        dlocki_part field = dlocki_info_value(each->fields, "\nnum-other-sentinels\n");
+        int64_t others;
+        if (dlocki_number(field, INT16_MAX, &others)) {
+            count.known = (int)dlocki_most(count.known, others + 1);
+        }
+    }
+    return count;
+}
+
+DLOCK_DEF const char *dlocki_tool_next_stranger(const dlock_factory *factory, int *i)
+{
+    while (*i < factory->node_count) {
+        const dlocki_node *node = factory->nodes[(*i)++];
+        if (node->stranger.is_there) {
+            return node->stranger.why.text;
+        }
+    }
+    return NULL;
+}
+
+DLOCK_DEF void dlocki_tool_expect_cluster(dlock_factory *factory)
+{
+    if (factory->cluster == NULL && !factory->url.is_sentinel) {
+        (void)dlocki_cluster_start(factory);   /* without memory it knows no addresses */
+    }
+}
+
+DLOCK_DEF const char *dlocki_tool_node_address(const dlock_factory *factory, const char *id,
+                                               int *port)
+{
+    for (int i = 0; factory->cluster != NULL && i < factory->cluster->count; i++) {
+        const dlocki_member *member = &factory->cluster->members[i];
+        if (member->id[0] != 0 && strncmp(member->id, id, DLOCKI_ID_LENGTH) == 0) {
+            *port = (int)member->place.port;
+            return member->place.host;
+        }
+    }
+    return NULL;
+}
