@@ -73,8 +73,8 @@ DLOCK_DEF void dlocki_tool_relabel(dlock_lock *lock, const char *label);
 /* --- tool_looking.h */
 
 enum dlocki_tool_question {
-    DLOCKI_TOOL_ASK_EXPIRY,    /* PTTL                       */
-    DLOCKI_TOOL_ASK_VALUE,     /* GET                        */
+    DLOCKI_TOOL_ASK_EXPIRY,    /* PTTL                           */
+    DLOCKI_TOOL_ASK_VALUE,     /* GET                            */
     DLOCKI_TOOL_ASK_CLIENTS,   /* for dlocki_tool_read_clients() */
     DLOCKI_TOOL_ASK_SHARERS,   /* for dlocki_tool_next_sharer()  */
     DLOCKI_TOOL_ASK_NAMES      /* for dlocki_tool_read_name()    */
@@ -160,8 +160,8 @@ typedef struct dlocki_tool_tenure {
     char label[DLOCKI_TOOL_LABEL_MAX + 1];
     struct {
         char owner[DLOCKI_TOOL_OWNER_LENGTH + 1];   /* "": this server has not granted the lock */
-        int release;   /* the command that releases it there */
-    } servers[DLOCKI_TOOL_QUORUM_MAX];   /* without a quorum, only the first */
+        int release;                                /* the command that releases it there       */
+    } servers[DLOCKI_TOOL_QUORUM_MAX];              /* without a quorum, only the first         */
 } dlocki_tool_tenure;
 
 DLOCK_DEF void dlocki_tool_read_tenure(const dlock_lock *lock, dlocki_tool_tenure *tenure);

@@ -2,6 +2,7 @@
 #pragma once
 #include "tool.h"
 #include "servers/sentinel.h"
+#include "run/waits.h"
 #include "api/tool_urls.h"
 
 DLOCK_DEF bool dlocki_tool_secret_at(const dlock_factory *factory, int i,

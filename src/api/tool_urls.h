@@ -60,12 +60,12 @@ static const dlocki_url *dlocki_url_server_at(const dlocki_tool_url *url, int i)
     return dlocki_tool_is_quorum(url) ? &url->factory.quorums->urls[i] : &url->factory.url;
 }
 
-static bool dlocki_has_places_of(const dlocki_url *url, const dlocki_url *other)
+static bool dlocki_has_places_of(const dlocki_url *url, const dlocki_url *model)
 {
-    for (int i = 0; i < other->place_count; i++) {
+    for (int i = 0; i < model->place_count; i++) {
         bool is_found = false;
         for (int j = 0; j < url->place_count; j++) {
-            is_found = is_found || dlocki_is_place(&url->places[j], &other->places[i]);
+            is_found = is_found || dlocki_is_place(&url->places[j], &model->places[i]);
         }
         if (!is_found) {
             return false;
@@ -74,10 +74,10 @@ static bool dlocki_has_places_of(const dlocki_url *url, const dlocki_url *other)
     return true;
 }
 
-static bool dlocki_has_mappings_of(const dlocki_url *url, const dlocki_url *other)
+static bool dlocki_has_mappings_of(const dlocki_url *url, const dlocki_url *model)
 {
-    for (int i = 0; i < other->mapping_count; i++) {
-        const dlocki_mapping *mapping = &other->mappings[i];
+    for (int i = 0; i < model->mapping_count; i++) {
+        const dlocki_mapping *mapping = &model->mappings[i];
         if (!dlocki_is_place(dlocki_place_mapped(url, &mapping->announced), &mapping->real)) {
             return false;
         }
