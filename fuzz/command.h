@@ -136,7 +136,7 @@ dlock_factory *login_open(const char *url, dlock_config config, dlock_error *err
     return &world_replica;
 }
 
-bool login_former_password(int i, struct secret *secret)
+bool login_former_password(int i, dlocki_tool_secret *secret)
 {
     (void)i;
     (void)secret;
@@ -165,21 +165,21 @@ bool dlock_server_command(dlock_factory *factory, const char *command, const cha
     return replies;
 }
 
-struct ignored library_ignored(const dlock_factory *factory)
+dlocki_tool_ignored dlocki_tool_ignored_options(const dlock_factory *factory)
 {
     (void)factory;
-    return (struct ignored){""};
+    return (dlocki_tool_ignored){""};
 }
 
-struct setup library_setup(const dlock_factory *factory)
+dlocki_tool_setup dlocki_tool_setup_of(const dlock_factory *factory)
 {
     (void)factory;
-    return (struct setup){.quorum = 0};
+    return (dlocki_tool_setup){.quorum = 0};
 }
 
 /* The reply is the input after its first line. Without such a line, the server is away. */
-bool library_read_job(dlock_factory *factory, const char *key, const char *id, struct buffer reply,
-                      dlock_error *error)
+bool dlocki_tool_read_job(dlock_factory *factory, const char *key, const char *id,
+                          dlocki_tool_buffer reply, dlock_error *error)
 {
     (void)factory;
     (void)key;
@@ -192,39 +192,44 @@ bool library_read_job(dlock_factory *factory, const char *key, const char *id, s
     return text != NULL;
 }
 
-bool library_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
+bool dlocki_tool_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
 {
     (void)factory;
     snprintf(text, STRANGE_ERROR_MAX, "%s", world.strange_error != NULL ? world.strange_error : "");
     return text[0] != 0;
 }
 
-bool library_secret(const dlock_factory *factory, int i, struct secret *secret)
+bool dlocki_tool_secret_at(const dlock_factory *factory, int i, dlocki_tool_secret *secret)
 {
     (void)factory;
-    *secret = (struct secret){(const char *)world.password.at, world.password.left};
+    *secret = (dlocki_tool_secret){(const char *)world.password.at, world.password.left};
     return i == 0;
 }
 
 /* For look.c, each request succeeds at once. fuzz/wire.c has the library's parsers of clients. */
-bool library_inspect_start(dlock_factory *factory, dlock_lock *request, const char *key,
-                           dlock_info *info)
+bool dlock_inspect_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                         size_t key_length, dlock_info *info, dlock_done *done, void *user)
 {
     (void)factory;
     (void)request;
     (void)key;
+    (void)key_length;
+    (void)done;
+    (void)user;
     *info = (dlock_info){.held = true, .holders = 1};
     snprintf(info->owner, sizeof info->owner, "%s", world.value);
     return true;
 }
 
-bool library_question_start(dlock_factory *factory, dlock_lock *request, const char *key,
-                            enum question question, int server, struct buffer reply)
+bool dlocki_tool_question_start(dlock_factory *factory, dlock_lock *request, const char *key,
+                                enum dlocki_tool_question question, int server,
+                                dlocki_tool_buffer reply, dlock_done *done)
 {
     (void)factory;
     (void)request;
     (void)key;
     (void)question;
+    (void)done;
     (void)server;
     snprintf(reply.bytes, reply.size, "%s", world.value);
     return true;
@@ -243,27 +248,27 @@ const dlock_error *dlock_why(const dlock_lock *lock)
     return &fine;
 }
 
-bool library_next_sharer(const char **reply, dlock_client *sharer)
+bool dlocki_tool_next_sharer(const char **reply, dlock_client *sharer)
 {
     (void)reply;
     (void)sharer;
     return false;
 }
 
-struct clients library_read_clients(const char *reply, dlock_client *first)
+dlocki_tool_clients dlocki_tool_read_clients(const char *reply, dlock_client *first)
 {
     (void)reply;
     (void)first;
-    return (struct clients){.has_names = true};
+    return (dlocki_tool_clients){.has_names = true};
 }
 
-void library_read_name(const char *reply, dlock_client *client)
+void dlocki_tool_read_name(const char *reply, dlock_client *client)
 {
     (void)reply;
     (void)client;
 }
 
-int64_t library_granted_us(const dlock_info *info)
+int64_t dlocki_tool_granted_us(const dlock_info *info)
 {
     (void)info;
     return 0;
@@ -275,7 +280,7 @@ void outer_consider(struct outer_holder *outer, const dlock_client *holder)
     FUZZ_CHECK(fuzz_ends_with_nul(holder->owner, sizeof holder->owner));
 }
 
-void library_shorten_host(char *host, size_t most)
+void dlocki_tool_shorten_host(char *host, size_t most)
 {
     host[strnlen(host, most)] = 0;
 }

@@ -76,7 +76,7 @@ int status_of(const struct settings *settings, int code)
 
 void tell_ignored(const struct settings *settings, const dlock_factory *factory)
 {
-    struct ignored ignored = library_ignored(factory);
+    dlocki_tool_ignored ignored = dlocki_tool_ignored_options(factory);
     if (settings->verbose && ignored.names[0] != '\0') {
         complain(IGNORED_FORMAT, ignored.names);
     }

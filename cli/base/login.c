@@ -18,7 +18,7 @@ enum { FORMER_MAX = 2 * QUORUM_MAX };
 /* The files belong to the whole process. The guard's threads log in at the same time. */
 static pthread_mutex_t files_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct {
-    struct parsed_url *url;            /* with the last logins; NULL = there is no file to follow */
+    dlocki_tool_url *url;              /* with the last logins; NULL = there is no file to follow */
     char password[PASSWORD_MAX + 1];   /* the last one; "" = there is no password file            */
     struct reread url_file;
     struct reread password_file;
@@ -34,10 +34,10 @@ static bool has_password_file(void)
 
 /* ---------------------------------------------------------------------------- the first reading */
 
-static bool has_all_passwords(const struct parsed_url *url)
+static bool has_all_passwords(const dlocki_tool_url *url)
 {
-    struct login login;
-    for (int i = 0; library_login(url, i, &login); i++) {
+    dlocki_tool_login login;
+    for (int i = 0; dlocki_tool_login_at(url, i, &login); i++) {
         if (login.password[0] == '\0') {
             return false;
         }
@@ -46,7 +46,7 @@ static bool has_all_passwords(const struct parsed_url *url)
 }
 
 /* A job inherits the variable, and may run a dlock with the URL of another server. */
-static bool uses_password_file(const struct settings *settings, const struct parsed_url *url)
+static bool uses_password_file(const struct settings *settings, const dlocki_tool_url *url)
 {
     bool is_overridden =
         settings->is_password_file_variable && !settings->is_url_variable && has_all_passwords(url);
@@ -77,7 +77,7 @@ void login_prepare(const struct settings *settings)
     }
 
     files.wait_ms = earlier(WAIT_MS, settings->lease_ms / LEASE_PART);
-    files.url = library_parse_url(settings->url, settings->password_file != NULL);
+    files.url = dlocki_tool_parse_url(settings->url, settings->password_file != NULL);
     if (files.url == NULL) {
         return;   /* dlock_open reports the error */
     }
@@ -86,7 +86,7 @@ void login_prepare(const struct settings *settings)
         read_first_password(settings);
         reread_open(&files.password_file, settings->password_file);
     }
-    if (settings->url_file != NULL && library_has_text_logins(files.url)) {
+    if (settings->url_file != NULL && dlocki_tool_has_text_logins(files.url)) {
         reread_open(&files.url_file, settings->url_file);
     }
 }
@@ -110,23 +110,24 @@ static void reread_url(void)
         return;
     }
 
-    struct parsed_url *url = library_parse_url(text, has_password_file());
-    if (url != NULL && library_has_text_logins(url) && library_has_same_servers(url, files.url)) {
-        library_free_url(files.url);
+    dlocki_tool_url *url = dlocki_tool_parse_url(text, has_password_file());
+    if (url != NULL && dlocki_tool_has_text_logins(url) &&
+        dlocki_tool_has_same_servers(url, files.url)) {
+        dlocki_tool_free_url(files.url);
         files.url = url;
     } else {
-        library_free_url(url);
+        dlocki_tool_free_url(url);
     }
 }
 
 /* Only doctor connects to a server that a quorum's URL does not name: the replica of one of its
  * servers. It gets the login that its factory began with, which is that server's. */
-static struct login choose_login(const char *username, const char *password)
+static dlocki_tool_login choose_login(const char *username, const char *password)
 {
-    struct login login = {username, password};
-    (void)library_login(files.url, library_server_of_login(files.url, username), &login);
+    dlocki_tool_login login = {username, password};
+    (void)dlocki_tool_login_at(files.url, dlocki_tool_server_of_login(files.url, username), &login);
 
-    bool has_own_password = library_is_quorum(files.url) && login.password[0] != '\0';
+    bool has_own_password = dlocki_tool_is_quorum(files.url) && login.password[0] != '\0';
     if (has_password_file() && !has_own_password) {
         login.password = files.password;
     }
@@ -141,7 +142,7 @@ static void write_login(char *username, char *password, size_t size, void *user)
     reread_url();
     reread_password();
 
-    struct login login = choose_login(username, password);
+    dlocki_tool_login login = choose_login(username, password);
     if (strcmp(username, login.username) != 0) {
         snprintf(username, size, "%s", login.username);
     }
@@ -154,14 +155,14 @@ static void write_login(char *username, char *password, size_t size, void *user)
 
 void login_update_sentinels(dlock_factory *factory)
 {
-    struct sentinel first;
-    if (files.url_file.path == NULL || !library_sentinel(factory, 0, &first)) {
+    dlocki_tool_sentinel first;
+    if (files.url_file.path == NULL || !dlocki_tool_sentinel_at(factory, 0, &first)) {
         return;
     }
 
     pthread_mutex_lock(&files_mutex);
     reread_url();
-    library_copy_sentinel_login(factory, files.url);
+    dlocki_tool_copy_sentinel_login(factory, files.url);
     pthread_mutex_unlock(&files_mutex);
 }
 
@@ -197,14 +198,14 @@ dlock_factory *open_factory(const struct settings *settings)
 bool login_may_be_late(dlock_factory *factory, const dlock_error *error)
 {
     bool can_change = files.url_file.path != NULL || files.password_file.path != NULL;
-    return can_change && library_is_refused_login(factory, error);
+    return can_change && dlocki_tool_is_refused_login(factory, error);
 }
 
-bool login_former_password(int i, struct secret *secret)
+bool login_former_password(int i, dlocki_tool_secret *secret)
 {
     if (i >= FORMER_MAX) {
         return false;
     }
-    *secret = (struct secret){files.former[i], strlen(files.former[i])};
+    *secret = (dlocki_tool_secret){files.former[i], strlen(files.former[i])};
     return true;
 }

@@ -23,6 +23,6 @@ bool login_may_be_late(dlock_factory *factory, const dlock_error *error);
 
 /* The passwords that a newer one has replaced, from number 0 on. A server's error can still quote
  * them. False: there is no more. */
-bool login_former_password(int i, struct secret *secret);
+bool login_former_password(int i, dlocki_tool_secret *secret);
 
 #endif /* LOGIN_H */

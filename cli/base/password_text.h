@@ -2,9 +2,11 @@
 #ifndef PASSWORD_TEXT_H
 #define PASSWORD_TEXT_H
 
+#include "cli/base/library.h"
+
 #include <stddef.h>
 
-enum { PASSWORD_MAX = 4096 };
+enum { PASSWORD_MAX = DLOCKI_TOOL_SECRET_MAX };
 
 /* `text` has a NUL after its `length` bytes. Returns NULL after it has written the password.
  * Otherwise the password stays, and the error continues "the file of --password-file ...". */

@@ -23,7 +23,7 @@ static bool quotes(const char *text, const char *secret, size_t count)
     return true;
 }
 
-static void mark_secret(const char *text, bool *hidden, struct secret secret)
+static void mark_secret(const char *text, bool *hidden, dlocki_tool_secret secret)
 {
     size_t length = strlen(text);
     size_t piece = secret.length < PIECE ? secret.length : PIECE;
@@ -39,8 +39,8 @@ static void mark_secret(const char *text, bool *hidden, struct secret secret)
 
 static void mark_secrets(const char *text, bool *hidden, dlock_factory *factory)
 {
-    struct secret secret;
-    for (int i = 0; library_secret(factory, i, &secret); i++) {
+    dlocki_tool_secret secret;
+    for (int i = 0; dlocki_tool_secret_at(factory, i, &secret); i++) {
         mark_secret(text, hidden, secret);
     }
     for (int i = 0; login_former_password(i, &secret); i++) {
@@ -104,7 +104,7 @@ struct words words_take(dlock_factory *factory)
 {
     struct words words = {""};
     char text[STRANGE_ERROR_MAX];
-    if (factory == NULL || !library_take_strange_error(factory, text)) {
+    if (factory == NULL || !dlocki_tool_take_strange_error(factory, text)) {
         return words;
     }
 

@@ -2,10 +2,21 @@
 #include "cli/doctor/doctor.h"
 #include "cli/doctor/examine.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-static void check_sentinel(struct report *report, const struct sentinel *sentinel)
+/* Each connection has its own timeouts. The limit here is for a sentinel that is asked again. */
+static void await_sentinels(dlock_factory *factory)
+{
+    int64_t deadline = clock_ms() + dlocki_tool_setup_of(factory).request_ms;
+    while (dlocki_tool_awaits_sentinel(factory) && clock_ms() < deadline) {
+        (void)poll(NULL, 0, 5);
+        dlock_process(factory);
+    }
+}
+
+static void check_sentinel(struct report *report, const dlocki_tool_sentinel *sentinel)
 {
     if (!sentinel->has_answered) {
         say(report, LEVEL_WARNING, "sentinel",
@@ -24,7 +35,7 @@ static void check_sentinel(struct report *report, const struct sentinel *sentine
 /* Only the sentinel that leads a planned failover announces it in time. */
 static void check_sentinel_count(struct report *report)
 {
-    struct sentinel_count count = library_count_sentinels(report->server.factory);
+    dlocki_tool_sentinel_count count = dlocki_tool_count_sentinels(report->server.factory);
     if (count.reached >= count.known) {
         return;
     }
@@ -42,10 +53,10 @@ static void check_sentinel_count(struct report *report)
 static void check_sentinels(struct report *report)
 {
     enum level worst = report->worst;
-    struct sentinel sentinel;
+    dlocki_tool_sentinel sentinel;
 
-    library_await_sentinels(report->server.factory);
-    for (int i = 0; library_sentinel(report->server.factory, i, &sentinel); i++) {
+    await_sentinels(report->server.factory);
+    for (int i = 0; dlocki_tool_sentinel_at(report->server.factory, i, &sentinel); i++) {
         const char *host = sentinel.address[0] != '\0' ? sentinel.address : sentinel.host;
         report->name = address_text(host, sentinel.port);
         check_sentinel(report, &sentinel);
@@ -60,7 +71,7 @@ static bool check_all(struct report *report)
 {
     struct server *server = &report->server;
     char key[DLOCK_KEY_MAX + 1];
-    report->setup = library_setup(server->factory);
+    report->setup = dlocki_tool_setup_of(server->factory);
     if (report->setup.quorum > 0) {
         return check_quorum(report);
     }
@@ -93,8 +104,8 @@ int examine_server(const struct settings *settings)
 {
     struct report report = {.settings = settings};
     bool is_open = visit(&report, settings->url, (dlock_config){.host = NULL});
-    struct ignored ignored =
-        is_open ? library_ignored(report.server.factory) : (struct ignored){""};
+    dlocki_tool_ignored ignored =
+        is_open ? dlocki_tool_ignored_options(report.server.factory) : (dlocki_tool_ignored){""};
     bool examined = is_open && check_all(&report);
     if (ignored.names[0] != '\0' && examined) {   /* no warning: other clients may share the URL */
         report.name.text[0] = '\0';

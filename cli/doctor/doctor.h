@@ -17,7 +17,7 @@ enum { WORKS_EXCLUSION = 1, WORKS_FENCE = 2, WORKS_QUEUE = 4, WORKS_SHARING = 8,
 
 struct report {
     const struct settings *settings;
-    struct setup setup;
+    dlocki_tool_setup setup;
     bool in_cluster;             /* redirections are followed               */
     struct server server;        /* the one that is being checked           */
     struct value name;           /* its address, if it is one of several    */

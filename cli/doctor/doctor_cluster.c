@@ -51,9 +51,10 @@ static bool find_key(const struct report *report, const struct node *node,
     make_test_key(report, key);
     size_t length = strlen(key);
     const dlock_factory *factory = report->server.factory;
-    for (int tries = library_stored_key(factory, key).has_tag ? 1 : KEY_TRIES; tries > 0; tries--) {
+    for (int tries = dlocki_tool_stored_key(factory, key).has_tag ? 1 : KEY_TRIES; tries > 0;
+         tries--) {
         snprintf(key + length, DLOCK_KEY_MAX + 1 - length, "-%x", tries);
-        if (node->serves[library_stored_key(factory, key).slot]) {
+        if (node->serves[dlocki_tool_stored_key(factory, key).slot]) {
             return true;
         }
     }
@@ -86,7 +87,7 @@ static void check_master_slots(struct report *report, struct node *node)
 void check_strangers(struct report *report)
 {
     const char *why;
-    for (int i = 0; (why = library_next_stranger(report->server.factory, &i)) != NULL;) {
+    for (int i = 0; (why = dlocki_tool_next_stranger(report->server.factory, &i)) != NULL;) {
         say(report, LEVEL_PROBLEM, "identity", "%s", why);
     }
 }
@@ -116,7 +117,7 @@ static dlock_factory *read_map(const struct report *report)
     dlock_config config = report->config;
     dlock_factory *factory = login_open(report->settings->url, config, NULL);
     if (factory != NULL) {
-        library_expect_cluster(factory);
+        dlocki_tool_expect_cluster(factory);
         dlock_server_command(factory, "CLUSTER INFO", NULL, NULL, 0, NULL);
     }
     return factory;
@@ -126,7 +127,7 @@ static dlock_factory *read_map(const struct report *report)
 static bool check_master(struct report *report, struct node *node, const dlock_factory *map)
 {
     dlock_config config = {.host = NULL};
-    const char *host = map != NULL ? library_node_address(map, node->id, &node->port) : NULL;
+    const char *host = map != NULL ? dlocki_tool_node_address(map, node->id, &node->port) : NULL;
     if (host != NULL) {
         snprintf(node->host, sizeof node->host, "%s", host);
     }

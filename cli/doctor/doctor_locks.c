@@ -54,8 +54,9 @@ static bool lock_plainly(const struct report *report, const char *key, dlock_err
 bool accepts_key(struct report *report, const char *key)
 {
     dlock_error *why = &report->server.error;
-    struct cause cause = library_try_inspect(report->server.factory, key, why);
-    report->is_plain = report->lacks_scripts = library_lacks_scripts(why, cause);
+    int cause = dlocki_tool_try_inspect(report->server.factory, key, why);
+    report->lacks_scripts = why->code == DLOCK_REFUSED && cause == DLOCK_CAUSE_NO_SCRIPTS;
+    report->is_plain = report->lacks_scripts;
     return report->lacks_scripts ? lock_plainly(report, key, why) : why->code == DLOCK_OK;
 }
 
@@ -204,9 +205,9 @@ unsigned check_lock(struct report *report, const char *key)
 static void check_rights(struct report *report, unsigned works)
 {
     /* A test lock works without these two. */
-    bool cannot_follow =
-        report->in_cluster && (library_is_denied(report->server.factory, "ASKING", NULL) ||
-                               library_is_denied(report->server.factory, "CLUSTER SLOTS", NULL));
+    bool cannot_follow = report->in_cluster &&
+                         (dlocki_tool_is_denied(report->server.factory, "ASKING", NULL) ||
+                          dlocki_tool_is_denied(report->server.factory, "CLUSTER SLOTS", NULL));
     if (cannot_follow) {
         say(report, LEVEL_PROBLEM, "rights",
             "locks can fail in a failover or while a slot moves: allow +cluster|slots +asking");
@@ -217,7 +218,7 @@ static void check_rights(struct report *report, unsigned works)
             "forbidden: only exclusive locks without fence, queue and label work (--no-scripts)");
     } else if (report->is_plain) {
         return;
-    } else if (library_is_denied(report->server.factory, "EVAL return", "0")) {
+    } else if (dlocki_tool_is_denied(report->server.factory, "EVAL return", "0")) {
         say(report, LEVEL_PROBLEM, "rights",
             "locks work only until the server forgets its scripts: allow +eval");
     } else if (report->why_mute.text[0] != '\0') {
@@ -279,13 +280,13 @@ static bool check_sharing(struct report *report, const char *key)
 void delete_test_keys(struct report *report, const char *key)
 {
     static const char *const parts[] = {"fence", "label"};
-    const struct stored_key stored = library_stored_key(report->server.factory, key);
+    const dlocki_tool_key stored = dlocki_tool_stored_key(report->server.factory, key);
     char name[sizeof stored.text + 32];
-    bool deleted = library_delete(report->server.factory, stored.text);
+    bool deleted = dlocki_tool_delete(report->server.factory, stored.text);
     for (size_t i = 0; deleted && i < sizeof parts / sizeof parts[0]; i++) {
         snprintf(name, sizeof name, stored.has_tag ? "%s:dlock:%s" : "{%s}:%s", stored.text,
                  parts[i]);
-        library_delete(report->server.factory, name);
+        dlocki_tool_delete(report->server.factory, name);
     }
 }
 

@@ -8,7 +8,7 @@
 /* False: report->server.error says why the server cannot be used. */
 static bool visit_server(struct report *report, const dlock_factory *quorum, int i)
 {
-    struct quorum_server server = library_quorum_server(quorum, report->settings->url, i);
+    dlocki_tool_server server = dlocki_tool_server_at(quorum, report->settings->url, i);
     char *url = allocated(strndup(server.url, server.url_length));
     bool replies = visit(report, url, server.config) && server_replies(&report->server);
     free(url);

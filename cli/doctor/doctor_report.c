@@ -96,7 +96,7 @@ bool visit(struct report *report, const char *url, dlock_config config)
     dlock_close(report->server.factory);
     free(report->url);
     report->url = allocated(strdup(url));
-    /* A single server of a quorum may have no TLS: library_quorum_server decides for those. */
+    /* A single server of a quorum may have no TLS: dlocki_tool_server_at decides for those. */
     config.tls_insecure |= url == report->settings->url && report->settings->insecure;
     report->config = config;
     report->mute = false;

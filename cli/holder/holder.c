@@ -53,7 +53,7 @@ void holder_tell_lost(struct holder *holder, const char *why)
 
 void holder_tell_unrenewed(struct holder *holder)
 {
-    dlock_error error = library_renewal_error(&holder->lock);
+    dlock_error error = dlocki_tool_renewal_error(&holder->lock);
     if (error.code != DLOCK_OK) {
         holder_tell_lost(holder, error.text);
     } else if (holder->trouble[0] != '\0') {
@@ -101,11 +101,12 @@ static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struc
                              .label = no_scripts ? NULL : label,
                              .holders = holders_of(holder->settings)};
     holder->asked_at = clock_ms();
-    if (library_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options, done,
-                              &holder->cause) &&
+    if (dlock_acquire_start(holder->factory, &holder->lock, holder->settings->key, &options, done,
+                            NULL) &&
         !waiting_for_acquire(&holder->waiting, &holder->lock, until, signal)) {
         return false;
     }
+    holder->cause = dlock_cause(&holder->lock);
     waiting_note_failure(&holder->waiting, dlock_why(&holder->lock), holder->cause);
     return true;
 }
@@ -180,7 +181,7 @@ static bool tell_waiting(struct holder *holder, const dlock_error *error, int64_
 static bool is_late(const struct holder *holder, const dlock_error *error)
 {
     return error->code == DLOCK_TIMEOUT ||
-           (error->code == DLOCK_UNREACHABLE && library_saw_delay(holder->factory));
+           (error->code == DLOCK_UNREACHABLE && dlocki_tool_saw_delay(holder->factory));
 }
 
 /* A first login that is refused is more likely a mistake than a token that is late. */
@@ -205,7 +206,7 @@ static int64_t patience_ms(const struct holder *holder, const dlock_error *error
 
     bool may_wait = settings->wait_ms == DLOCK_FOREVER;
     bool may_pass = is_late(holder, error) || awaits_login(holder, error);
-    bool is_failing_over = library_is_failing_over(holder->factory, holder->cause);
+    bool is_failing_over = dlocki_tool_is_failing_over(holder->factory, holder->cause);
     if (!is_failing_over && !(may_wait && may_pass)) {
         return 0;
     }
@@ -240,8 +241,8 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
 
         *error = *why;
         if (settings->wait_ms != 0 && is_late(holder, error)) {
-            library_allow_late_replies(holder->factory,
-                                       earlier(LATE_REPLY_MS, settings->lease_ms / 4));
+            dlocki_tool_allow_late_replies(holder->factory,
+                                           earlier(LATE_REPLY_MS, settings->lease_ms / 4));
         }
 
         int64_t limit_ms = patience_ms(holder, error);
@@ -300,7 +301,7 @@ static bool acquire_in_time(struct holder *holder, struct signal *signal, dlock_
     if (!reach_server(holder, signal, error)) {
         return false;
     }
-    struct cause first_cause = holder->cause;
+    int first_cause = holder->cause;
     if (wait_ms == 0 ||
         (why->code != DLOCK_BUSY && (why->code != DLOCK_UNREACHABLE || wait_ms == DLOCK_FOREVER))) {
         return true;
@@ -373,8 +374,8 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
 
     bool may_drop_scripts = !settings->no_scripts && !wants_sharing(settings) &&
                             settings->once == NULL && !settings->reenter;
-    if ((library_lacks_scripts(error, holder->cause) || library_lacks_time(holder->cause)) &&
-        may_drop_scripts) {
+    bool lacks_scripts = error->code == DLOCK_REFUSED && holder->cause == DLOCK_CAUSE_NO_SCRIPTS;
+    if ((lacks_scripts || holder->cause == DLOCK_CAUSE_NO_TIME) && may_drop_scripts) {
         complain("if you need neither a fence nor a queue, try --no-scripts");
     }
 }
@@ -393,15 +394,16 @@ static bool prepare_factory(struct holder *holder, int *status)
         return false;
     }
 
-    if (settings->once != NULL && library_setup(holder->factory).quorum > 0) {
+    if (settings->once != NULL && dlocki_tool_setup_of(holder->factory).quorum > 0) {
         complain("--once does not work with a quorum: its servers could disagree on what is done");
         dlock_close(holder->factory);
         *status = STATUS_USAGE;
         return false;
     }
 
-    library_rename(holder->factory, job_name(settings));   /* readers and waiters have no label */
-    library_omit_advice(holder->factory);
+    /* Readers and waiters have no label. */
+    dlocki_tool_rename(holder->factory, job_name(settings));
+    dlocki_tool_omit_advice(holder->factory);
     tell_ignored(settings, holder->factory);
 
     if (dlock_fd(holder->factory) < 0 || !signals_open()) {
@@ -448,7 +450,7 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         tell_not_acquired(holder, &error);
     }
     if (!ended && settings->wait_ms > 0) {
-        library_limit_close(holder->factory, CLOSE_MS);
+        dlocki_tool_limit_close(holder->factory, CLOSE_MS);
     }
     dlock_close(holder->factory);
     *status = ended ? signal_status(&signal) : status_of(settings, error.code);
@@ -486,7 +488,7 @@ static bool keep(struct holder *holder, int64_t until)
     if (!holder->settings->no_scripts) {
         char label[LABEL_MAX + 1];
         write_label(label, holder->settings, FINISHED_SUFFIX);
-        library_relabel(&holder->lock, label);
+        dlocki_tool_relabel(&holder->lock, label);
     }
 
     for (;;) {
@@ -580,7 +582,7 @@ bool holder_close(struct holder *holder, bool is_success)
          * release the lock, and a late host would run the job again. */
         dlock_forget(&holder->lock);
     } else if (!released && holder->is_retrying) {
-        library_limit_close(holder->factory, CLOSE_MS);
+        dlocki_tool_limit_close(holder->factory, CLOSE_MS);
     }
     dlock_close(holder->factory);
     return released || why.code != DLOCK_LOST || holder->is_retrying;

@@ -15,7 +15,7 @@ struct holder {
     dlock_factory *factory;
     dlock_lock lock;
     int64_t asked_at;    /* on clock_ms(): when the acquire was started */
-    struct cause cause;  /* of its failure */
+    int cause;           /* of its failure: see dlock_cause() */
     struct waiting waiting;
     bool lost;
     bool told;           /* the loss has been printed */

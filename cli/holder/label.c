@@ -36,7 +36,7 @@ void write_label(char label[LABEL_MAX + 1], const struct settings *settings, con
     if ((int)strlen(host) > host_room && settings->label != NULL) {
         host[strcspn(host, ".")] = '\0';
     }
-    library_shorten_host(host, host_room > HOST_LEAST ? (size_t)host_room : HOST_LEAST);
+    dlocki_tool_shorten_host(host, host_room > HOST_LEAST ? (size_t)host_room : HOST_LEAST);
 
     bool is_cut = snprintf(label, (size_t)room + 1, "%s%s", host, rest) > room;
     if (is_cut && settings->label != NULL) {

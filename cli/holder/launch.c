@@ -33,12 +33,13 @@ bool launch_prepare(const struct settings *settings, const dlock_factory *factor
                     struct grant grant)
 {
     return outer_pass_on() && set_text("DLOCK_KEY", settings->key) &&
-           set_text("DLOCK_REDIS_KEY", library_stored_key(factory, settings->key).text) &&
+           set_text("DLOCK_REDIS_KEY", dlocki_tool_stored_key(factory, settings->key).text) &&
            set_text("DLOCK_OWNER", grant.owner) &&
            set_number("DLOCK_FENCE", (int64_t)grant.fence, 1) &&
            set_number("DLOCK_SEAT", grant.seat, 0) &&
            set_number("DLOCK_ATTEMPT", grant.attempt, 1) &&
-           set_text("DLOCK_IF_HELD", library_setup(factory).quorum == 0 ? DLOCK_IF_HELD : NULL);
+           set_text("DLOCK_IF_HELD",
+                    dlocki_tool_setup_of(factory).quorum == 0 ? DLOCK_IF_HELD : NULL);
 }
 
 void launch(const struct settings *settings)

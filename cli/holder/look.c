@@ -11,12 +11,21 @@ enum { NAMES_PAUSE_MS = 10000, REPLY_MAX = 256 * 1024 };
 
 static char reply_text[REPLY_MAX];
 
-static void ask(struct look *look, enum look_step step, enum question question)
+/* look_continue() reads the result once the request is no longer pending. */
+static void ignore_answer(dlock_lock *request, bool answer, void *user)
 {
-    int quorum = library_setup(look->factory).quorum;
-    bool started = library_question_start(look->factory, &look->request, look->settings->key,
-                                          question, quorum > 0 ? look->server % quorum + 1 : 0,
-                                          (struct buffer){reply_text, sizeof reply_text});
+    (void)request;
+    (void)answer;
+    (void)user;
+}
+
+static void ask(struct look *look, enum look_step step, enum dlocki_tool_question question)
+{
+    int quorum = dlocki_tool_setup_of(look->factory).quorum;
+    bool started = dlocki_tool_question_start(look->factory, &look->request, look->settings->key,
+                                              question, quorum > 0 ? look->server % quorum + 1 : 0,
+                                              (dlocki_tool_buffer){reply_text, sizeof reply_text},
+                                              ignore_answer);
     look->step = started ? step : LOOK_IDLE;
 }
 
@@ -30,9 +39,9 @@ void look_start(struct look *look, bool wants_holder)
     if (look->settings->no_scripts) {
         look->server = 0;
         look->without_expiry = 0;
-        ask(look, LOOK_EXPIRY, QUESTION_EXPIRY);
-    } else if (library_inspect_start(look->factory, &look->request, look->settings->key,
-                                     &look->reply)) {
+        ask(look, LOOK_EXPIRY, DLOCKI_TOOL_ASK_EXPIRY);
+    } else if (dlock_inspect_start(look->factory, &look->request, look->settings->key, 0,
+                                   &look->reply, ignore_answer, NULL)) {
         look->step = LOOK_LOCK;
     }
 }
@@ -40,7 +49,7 @@ void look_start(struct look *look, bool wants_holder)
 /* A quorum's lock never becomes free if the other servers are no majority. */
 static void note_expiry(struct look *look, bool has_reply)
 {
-    int quorum = library_setup(look->factory).quorum;
+    int quorum = dlocki_tool_setup_of(look->factory).quorum;
     if (has_reply && strcmp(reply_text, "-1") == 0) {
         look->without_expiry++;
     }
@@ -48,10 +57,10 @@ static void note_expiry(struct look *look, bool has_reply)
 
     look->server++;
     if (look->server < quorum && !look->never_expires) {
-        ask(look, LOOK_EXPIRY, QUESTION_EXPIRY);
+        ask(look, LOOK_EXPIRY, DLOCKI_TOOL_ASK_EXPIRY);
     } else if (look->seeks_outer) {
         look->server = 0;
-        ask(look, LOOK_VALUE, QUESTION_VALUE);
+        ask(look, LOOK_VALUE, DLOCKI_TOOL_ASK_VALUE);
     }
 }
 
@@ -74,15 +83,15 @@ static void note_value(struct look *look, bool has_reply)
     }
 
     look->server++;
-    if (look->server < library_setup(look->factory).quorum) {
-        ask(look, LOOK_VALUE, QUESTION_VALUE);
+    if (look->server < dlocki_tool_setup_of(look->factory).quorum) {
+        ask(look, LOOK_VALUE, DLOCKI_TOOL_ASK_VALUE);
     }
 }
 
 static void note_sharers(struct look *look)
 {
     dlock_client sharer;
-    for (const char *rest = reply_text; library_next_sharer(&rest, &sharer);) {
+    for (const char *rest = reply_text; dlocki_tool_next_sharer(&rest, &sharer);) {
         outer_consider(&look->outer, &sharer);
     }
     look->seeks_outer = false;
@@ -120,7 +129,7 @@ static void note_lock(struct look *look)
 
 static void note_clients(struct look *look)
 {
-    struct clients clients = library_read_clients(reply_text, &look->first);
+    dlocki_tool_clients clients = dlocki_tool_read_clients(reply_text, &look->first);
     look->offset_ms = clients.now_us > 0 ? clients.now_us / 1000 - clock_ms() : 0;
     if (!clients.has_names) {
         look->names_due_at = NEVER;
@@ -142,7 +151,7 @@ static void note_holders(struct look *look, enum look_step step)
 static void ask_about_holder(struct look *look)
 {
     if (look->seeks_outer) {
-        ask(look, LOOK_SHARERS, QUESTION_SHARERS);
+        ask(look, LOOK_SHARERS, DLOCKI_TOOL_ASK_SHARERS);
         return;
     }
     if (!look->wants_holder || !look->info.held || look->info.foreign) {
@@ -151,11 +160,11 @@ static void ask_about_holder(struct look *look)
 
     bool lacks_name = look->first.label[0] == '\0' && !look->has_read_names;
     if (!look->has_read_clients) {
-        ask(look, LOOK_CLIENTS, QUESTION_CLIENTS);
+        ask(look, LOOK_CLIENTS, DLOCKI_TOOL_ASK_CLIENTS);
     } else if (lacks_name && clock_ms() >= look->names_due_at) {
         look->has_read_names = true;
         look->names_due_at = clock_ms() + NAMES_PAUSE_MS;
-        ask(look, LOOK_NAMES, QUESTION_NAMES);
+        ask(look, LOOK_NAMES, DLOCKI_TOOL_ASK_NAMES);
     }
 }
 
@@ -190,7 +199,7 @@ bool look_continue(struct look *look)
     } else if (code != DLOCK_OK) {
         note_failure(look, step, code);
     } else if (step == LOOK_NAMES) {
-        library_read_name(reply_text, &look->first);
+        dlocki_tool_read_name(reply_text, &look->first);
     } else {
         note_holders(look, step);
         ask_about_holder(look);
@@ -211,7 +220,7 @@ bool look_reads_names(const struct look *look)
 
 int64_t look_held_ms(const struct look *look)
 {
-    int64_t granted_us = library_granted_us(&look->info);
+    int64_t granted_us = dlocki_tool_granted_us(&look->info);
     if (granted_us == 0 || look->offset_ms == 0) {
         return -1;
     }

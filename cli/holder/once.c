@@ -70,8 +70,8 @@ static int count_attempt(const struct settings *settings, dlock_lock *lock)
 static int64_t wait_ends(const struct holder *holder)
 {
     int64_t wait_ms = holder->settings->wait_ms;
-    struct cause cause = library_progress(&holder->lock).cause;
-    if (wait_ms == 0 && library_is_failing_over(holder->factory, cause)) {
+    int cause = dlock_cause(&holder->lock);
+    if (wait_ms == 0 && dlocki_tool_is_failing_over(holder->factory, cause)) {
         wait_ms = MAINTENANCE_MS;
     }
     return wait_ms == DLOCK_FOREVER ? NEVER : holder->waiting.began + wait_ms;

@@ -159,21 +159,23 @@ static void tell_no_expiry(struct waiting *waiting)
              settings->no_scripts ? "" : settings->key);
 }
 
-void waiting_note_failure(struct waiting *waiting, const dlock_error *why, struct cause cause)
+void waiting_note_failure(struct waiting *waiting, const dlock_error *why, int cause)
 {
     waiting->why = *why;
 
-    if (is_held(why) || library_is_rejected_for_now(why, cause)) {
+    /* A failed connection or login has no cause, so this server has accepted the login. */
+    bool is_rejected_for_now = why->code == DLOCK_UNREACHABLE && cause != DLOCK_CAUSE_NONE;
+    if (is_held(why) || is_rejected_for_now) {
         waiting->has_logged_in = true;
     }
-    if (is_held(why) && library_lacks_expiry(cause)) {
+    if (is_held(why) && cause == DLOCK_CAUSE_NO_EXPIRY) {
         tell_no_expiry(waiting);
     }
 }
 
 void waiting_note_pause(struct waiting *waiting)
 {
-    bool is_paused = library_is_paused(waiting->look.factory);
+    bool is_paused = dlocki_tool_is_paused(waiting->look.factory);
     if (is_paused && !waiting->is_paused && waiting->look.settings->verbose) {
         complain("waiting for a planned failover to end");
     }
@@ -248,8 +250,10 @@ bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t unti
                          struct signal *signal)
 {
     while (dlock_is_pending(lock)) {
-        struct progress progress = library_progress(lock);
-        waiting->place = progress.place;
+        dlock_progress progress;
+        if (dlock_progress_get(lock, &progress)) {
+            waiting->place = progress.place;
+        }
         if (progress.why.code != DLOCK_OK) {
             waiting_note_failure(waiting, &progress.why, progress.cause);
         }

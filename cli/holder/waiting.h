@@ -45,6 +45,6 @@ bool waiting_explain_skip(struct waiting *waiting, struct signal *signal);
 void waiting_note_pause(struct waiting *waiting);
 
 /* Call after each acquire that has failed. */
-void waiting_note_failure(struct waiting *waiting, const dlock_error *why, struct cause cause);
+void waiting_note_failure(struct waiting *waiting, const dlock_error *why, int cause);
 
 #endif /* WAITING_H */

@@ -28,7 +28,7 @@ struct orders {
     bool lost;
     bool finished;         /* dlock knows that the command has exited                   */
     int interrupted_by;    /* the signal after which no descendant may stay; 0 = none   */
-    struct tenure tenure;
+    dlocki_tool_tenure tenure;
 };
 
 /* From the guard to dlock. */

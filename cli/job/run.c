@@ -135,7 +135,7 @@ static bool start(struct run *run)
     guard->overdue_at = settings->max_hold_ms > 0 ? clock_ms() + settings->max_hold_ms : NEVER;
     guard->keep_until = run->holder.asked_at + settings->keep_ms;
     guard->orders.valid_until = holder_valid_until(&run->holder);
-    library_read_tenure(&run->holder.lock, &guard->orders.tenure);
+    dlocki_tool_read_tenure(&run->holder.lock, &guard->orders.tenure);
     sigemptyset(&run->received);
     if (run->terminal >= 0) {
         listener_prepare(&run->listener);
@@ -482,9 +482,9 @@ static void read_signals(struct run *run)
 static void update_lock(struct run *run)
 {
     struct orders *orders = &run->guard.orders;
-    struct tenure tenure;
+    dlocki_tool_tenure tenure;
     dlock_process(run->holder.factory);
-    library_read_tenure(&run->holder.lock, &tenure);
+    dlocki_tool_read_tenure(&run->holder.lock, &tenure);
     int64_t valid_until = holder_valid_until(&run->holder);
     bool is_renewed = valid_until > orders->valid_until + 5;   /* less is rounding */
     if (is_renewed || (run->holder.lost && !orders->lost) ||
@@ -502,7 +502,7 @@ static void update_lock(struct run *run)
 static int64_t early_renewal_due(const struct run *run)
 {
     int64_t lease_ms = run->holder.settings->lease_ms;
-    int64_t pause_ms = library_longest_pause_ms(run->holder.factory);
+    int64_t pause_ms = dlocki_tool_longest_pause_ms(run->holder.factory);
     int64_t due = guard_ends_command_at(&run->guard) - pause_ms;
     int64_t after_ms = due - (run->guard.orders.valid_until - lease_ms);
 
@@ -519,7 +519,7 @@ static void wait_for_end(struct run *run)
                      due != renewed_for ? due : NEVER);
         read_signals(run);
         if (due != renewed_for && clock_ms() >= due) {
-            library_renew(&run->holder.lock);
+            dlocki_tool_renew(&run->holder.lock);
             renewed_for = due;
         }
         update_lock(run);

@@ -18,12 +18,12 @@ enum { PATIENCE_MS = 5000 };
 static dlock_factory *open_server(const struct takeover *takeover, int server, dlock_error *error)
 {
     const struct settings *settings = takeover->settings;
-    if (library_setup(takeover->whole).quorum == 0) {
+    if (dlocki_tool_setup_of(takeover->whole).quorum == 0) {
         dlock_config config = {.tls_insecure = settings->insecure};
         return login_open(settings->url, config, error);
     }
 
-    struct quorum_server member = library_quorum_server(takeover->whole, settings->url, server);
+    dlocki_tool_server member = dlocki_tool_server_at(takeover->whole, settings->url, server);
     char *url = strndup(member.url, member.url_length);
     dlock_factory *factory = login_open(url, member.config, error);
     free(url);
@@ -114,8 +114,8 @@ static void *hold_on(void *user)
         return NULL;
     }
 
-    if (library_take_over(factory, &lock, settings->key, &options, &takeover->tenure, taken->server,
-                          takeover->valid_until - clock_ms())) {
+    if (dlocki_tool_take_over(factory, &lock, settings->key, &options, &takeover->tenure,
+                              taken->server, takeover->valid_until - clock_ms())) {
         renew(takeover, factory, &lock);
         if (takeover->is_done) {
             record(settings, factory, &lock);
@@ -132,7 +132,7 @@ static void *hold_on(void *user)
 }
 
 void takeover_start(struct takeover *takeover, const struct settings *settings,
-                    const struct tenure *tenure, int64_t valid_until)
+                    const dlocki_tool_tenure *tenure, int64_t valid_until)
 {
     dlock_config config = {.tls_insecure = settings->insecure};
     *takeover =

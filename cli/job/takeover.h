@@ -20,7 +20,7 @@ struct taken_lock {
 
 struct takeover {
     const struct settings *settings;
-    struct tenure tenure;
+    dlocki_tool_tenure tenure;
     int64_t valid_until;           /* on clock_ms()                                     */
     _Atomic int64_t keep_until;    /* the same; if it has passed, the lock is released  */
     _Atomic bool is_done;          /* the job of --once is yet to be recorded           */
@@ -32,7 +32,7 @@ struct takeover {
 
 /* Begins to renew the lock. If that is impossible, the lock expires with its lease. */
 void takeover_start(struct takeover *takeover, const struct settings *settings,
-                    const struct tenure *tenure, int64_t valid_until);
+                    const dlocki_tool_tenure *tenure, int64_t valid_until);
 
 /* Releases the lock, or lets it expire at `keep_until` if that is still to come. If the job
  * `is_done`, and is one of --once, it is recorded first. */

@@ -42,13 +42,13 @@ bool once_read_running(dlock_factory *factory, const char *key, const char *owne
                        struct running_job *job, dlock_error *error)
 {
     *job = (struct running_job){.attempt = 0};
-    if (library_setup(factory).quorum > 0) {
+    if (dlocki_tool_setup_of(factory).quorum > 0) {
         return true;
     }
 
     char reply[RECORD_REPLY_MAX];
     dlock_error why;
-    if (library_read_job(factory, key, "", (struct buffer){reply, sizeof reply}, &why)) {
+    if (dlocki_tool_read_job(factory, key, "", (dlocki_tool_buffer){reply, sizeof reply}, &why)) {
         *job = parse_running(reply, owner);
     } else if (why.code != DLOCK_REFUSED) {
         *error = why;
@@ -65,8 +65,8 @@ bool once_is_done(const struct settings *settings, dlock_factory *factory)
     }
 
     char reply[RECORD_REPLY_MAX];
-    struct buffer buffer = {reply, sizeof reply};
-    if (!library_read_job(factory, settings->key, settings->once, buffer, NULL)) {
+    dlocki_tool_buffer buffer = {reply, sizeof reply};
+    if (!dlocki_tool_read_job(factory, settings->key, settings->once, buffer, NULL)) {
         return false;
     }
     return strncmp(reply, "1\n", 2) == 0;

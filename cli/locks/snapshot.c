@@ -61,9 +61,9 @@ bool snapshot_of_key(struct snapshot *snapshot, dlock_factory *factory, const ch
                      int32_t first_seat)
 {
     struct search search = {.snapshot = snapshot};
-    const struct audience audience = {
+    const dlocki_tool_audience audience = {
         .each = add_lock, .user = &search, .shows_names = shows_names, .first_seat = first_seat};
-    return library_describe(factory, key, audience, error);
+    return dlocki_tool_describe(factory, key, audience, error);
 }
 
 bool snapshot_shows_no_names(const dlock_listing *lock)
@@ -82,7 +82,7 @@ bool snapshot_take(struct snapshot *snapshot, dlock_factory *factory,
                    const struct settings *settings, bool shows_progress, dlock_error *error)
 {
     struct search search = {.snapshot = snapshot, .began = clock_ms(), .shown_at = clock_ms()};
-    struct audience audience = {.each = add_lock, .user = &search};
+    dlocki_tool_audience audience = {.each = add_lock, .user = &search};
     if (shows_progress && isatty(STDERR_FILENO)) {
         audience.progress = show_progress;
     }
@@ -94,9 +94,9 @@ bool snapshot_take(struct snapshot *snapshot, dlock_factory *factory,
 
     bool known;
     if (settings->key != NULL) {
-        known = library_describe(factory, settings->key, audience, error);
+        known = dlocki_tool_describe(factory, settings->key, audience, error);
     } else {
-        known = library_list(factory, settings->match, audience, error);
+        known = dlocki_tool_list(factory, settings->match, audience, error);
     }
 
     if (search.shown_width > 0) {

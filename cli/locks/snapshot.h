@@ -11,7 +11,7 @@ struct snapshot {
     size_t capacity;
 };
 
-/* Adds this key's lock, even if it is free. The last two arguments are as in a struct audience. */
+/* Adds this key's lock, even if it is free. See dlocki_tool_audience for the last two arguments. */
 bool snapshot_of_key(struct snapshot *snapshot, dlock_factory *factory, const char *key,
                      dlock_error *error, bool (*shows_names)(const dlock_listing *),
                      int32_t first_seat);
