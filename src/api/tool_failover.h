@@ -41,7 +41,7 @@ DLOCK_DEF void dlocki_tool_renew(dlock_lock *lock)
  * its connections, and the new master may reject writes until a replica has joined it. */
 DLOCK_DEF bool dlocki_tool_is_failing_over(const dlock_factory *factory, int cause)
 {
-    return cause == DLOCK_CAUSE_FAILOVER || factory->node.planned_until != 0;
+    return cause == DLOCK_CAUSE_FAILOVER || factory->node.pause.planned_until != 0;
 }
 
 DLOCK_DEF bool dlocki_tool_saw_delay(const dlock_factory *factory)

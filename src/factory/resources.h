@@ -171,7 +171,7 @@ static bool dlocki_is_command_link(const dlocki_link *link)
 /* Is a planned failover about to replace this server? See servers/sentinel_pause.h. */
 static inline bool dlocki_is_paused(const dlocki_node *node)
 {
-    return node->factory->now < node->paused_until;
+    return node->factory->now < node->pause.until;
 }
 
 /* Is this an extend that does not wait for a sentinel's vote? Its lease might end in that wait, and
@@ -180,7 +180,7 @@ static inline bool dlocki_is_hasty(const dlocki_node *node, const dlocki_record 
 {
     bool extends = lock->_phase == DLOCKI_PHASE_RENEW || lock->_phase == DLOCKI_PHASE_EXTEND;
     bool is_short = lock->_lease_ms - lock->_options.margin_ms < DLOCKI_HASTY_MS;
-    return extends && is_short && !node->was_warned;
+    return extends && is_short && !node->pause.was_warned;
 }
 
 /* Links are read in the order of `active`. Sentinels come first, because their news decides whether

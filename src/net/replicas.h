@@ -86,15 +86,9 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) bool dlocki_pause_resume(dlocki_node *
                                                                    dlocki_record *lock,
                                                                    const dlocki_verdict *failure)
 {
-    int64_t now = node->factory->now;
-    if (now >= node->planned_until) {
+    if (!dlocki_pause_repeat(&node->pause, node->factory->now)) {
         return false;
     }
-
-    int64_t retry_at = dlocki_least(node->planned_until, now + DLOCKI_JOIN_MS);
-    node->paused_at = dlocki_most(node->paused_at, node->planned_until - DLOCKI_PLANNED_MS);
-    node->paused_until = dlocki_most(node->paused_until, retry_at);
-    node->was_warned = true;
 
     /* The server stores a lock, so fail_open must not apply if the call's time ends now. */
     if (DLOCKI_ACQUIRES(lock->_phase) && failure->kind != DLOCKI_VERDICT_LATER) {
