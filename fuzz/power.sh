@@ -51,7 +51,7 @@ is_found() {
         "$(grep -q INITED "$build/$target.log" && echo 'by a mutation' || echo 'by a seed')"
 }
 
-place "$work" && cd "$work" && rm cli fuzz && cp -RL "$here/cli" "$here/fuzz" . || exit 1
+place "$work" && cd "$work" && rm fuzz && cp -RL "$here/fuzz" . || exit 1
 read_checks . plant "$(echo "$*" | tr ' ' ,)" >out/listed && sh tools/header.sh || exit 1
 [ -s out/listed ] || die 'fuzz/checks.txt has no such check'
 passed=0

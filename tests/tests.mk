@@ -140,7 +140,7 @@ tsan:  ## run the tests that use threads under ThreadSanitizer
 	@DLOCK_SEEDS=1000 $(RUNNER) build/tsan/log $^
 
 $(call TARGET,mutants,support model openssl lua54 $(NEEDS_cc) $(NEEDS_compilers) $(NEEDS_cxx) \
-    $(NEEDS_redis) $(NEEDS_certificates) musl-gcc=musl-tools luac5.1=lua5.1)
+    $(NEEDS_redis) $(NEEDS_cli) musl-gcc=musl-tools luac5.1=lua5.1)
 mutants: deps  ## check that the tests catch planted bugs (QUICK=1, MUTANTS_FLAGS)
 	@sh tools/mutants.sh $(if $(QUICK),--quick) $(MUTANTS_FLAGS)
 

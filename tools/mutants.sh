@@ -1,12 +1,14 @@
 #!/bin/sh
-# Checks that the tests catch bugs. Plants small bugs (mutants) in a copy of src/, and runs tests
-# with one mutant at a time until a test fails.
+# Checks that the tests catch bugs. Plants small bugs (mutants) in a copy of src/ and cli/, and runs
+# tests with one mutant at a time until a test fails.
 #
 #     mutants.sh [option...]
-#         --quick         only the mutants that share one build, and have a unit or engine test
+#         --quick         only the mutants that share one build, and have a unit or engine test;
+#                         and those of the command that have a quick suite
 #         --since REV     only the mutants whose file differs from this git revision; with --quick,
 #                         adds up to 20 of them that need a build of their own
-#         --in LIST       only the mutants in these folders or files of src/: net,run/waits.h
+#         --in LIST       only the mutants in these folders or files of src/: net,run/waits.h;
+#                         or of the command: cli,cli/job
 #         --room LIST     the same by topic: configuration, platform, text, scripts, wire, machine,
 #                         transport, books, debts, calls, tls, links, talk, sentinels, cluster,
 #                         quorum, waits, crew, drivers, scope
@@ -23,12 +25,14 @@
 #
 # tests/mutants/ lists the mutants, and docs/testing.md explains their format. A mutant is caught if
 # a test that passes on the unchanged sources fails or hangs. It is an error if a mutant's text is
-# not in src/ exactly once, if the mutant does not compile, or if its stored test does not catch it.
+# not found exactly once, if the mutant does not compile, or if its stored test does not catch it.
 # The last line is "N passed, N failed", where a caught mutant has passed.
 
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
 . "$here/tests/support/load.sh"
+. "$here/tests/support/choice.sh"
 . "$here/tools/mutants/suites.sh"
+. "$here/tools/mutants/command.sh"
 . "$here/tools/mutants/workers.sh"
 . "$here/tools/mutants/judge.sh"
 unset DLOCK_TEST DLOCK_MUTANT DLOCK_SEED
@@ -90,7 +94,8 @@ select_paths() {
     # shellcheck disable=SC2046 # words and patterns
     for path in $(cd "$here/src" && printf '%s\n' $(echo "$1" | tr , ' ')); do
         path=${path#src/}
-        [ -e "$here/src/$path" ] || die "there is no src/$path"
+        case $path in cli | cli/*) full=$path ;; *) full=src/$path ;; esac
+        [ -e "$here/$full" ] || die "there is no $full"
         paths="$paths ${path%/}"
     done
 }
@@ -147,7 +152,7 @@ read_lists() (
     cd "$1" || exit 1
     # shellcheck disable=SC2046 # the names have no blanks
     LC_ALL=C awk -v mode="$2" -v only="$3" -v paths="$paths" -f tools/mutants.awk \
-        $(find src -name '*.h' -o -name '*.lua') tests/mutants/*.txt
+        $(find src cli -name '*.[ch]' -o -name '*.lua') $(find tests/mutants/ -name '*.txt' | sort)
 )
 
 if [ "$show" ]; then
@@ -175,9 +180,11 @@ check_suites_and_tests() {
 # why_left_out FILE NUMBER SUITE: sets `why`, which is empty if the mutant is to run.
 why_left_out() {
     why=
-    case $changed in *" src/$1 "*) is_changed=yes ;; *) is_changed= ;; esac
+    case $changed in *" src/$1 "* | *" $1 "*) is_changed=yes ;; *) is_changed= ;; esac
     if [ -z "$quick" ]; then
         [ -z "$since" ] || [ "$is_changed" ] || why="their file is the same as in $since"
+    elif is_command "$3"; then
+        is_quick "$3" && [ "${1%%/*}" = cli ] || why='their test of the command is slow'
     elif ! is_steady "$3"; then
         why='their first suite is not in tests/unit or tests/engine'
     elif [ "$2" -eq 0 ] && [ -z "$is_changed" ]; then
@@ -208,7 +215,8 @@ first_programs() {
 }
 
 store_learned_tests() {
-    for list in "$here"/tests/mutants/*.txt; do
+    for list in "$here"/tests/mutants/*.txt "$here"/tests/mutants/cli/*.txt; do
+        [ -f "$list" ] || continue
         awk -v learned="$work/learned" -f "$here/tools/mutants/learn.awk" "$list" >"$work/new" &&
             { cmp -s "$work/new" "$list" || cat "$work/new" >"$list"; } || return
     done
@@ -222,7 +230,7 @@ done
 suites=${suites:-$known}
 changed=
 if [ "$since" ]; then
-    git -C "$here" diff --relative --name-only "$since" -- src/ >"$work/changed" ||
+    git -C "$here" diff --relative --name-only "$since" -- src/ cli/ >"$work/changed" ||
         die "git cannot compare with $since"
     changed=" $(tr '\n' ' ' <"$work/changed")"
 fi

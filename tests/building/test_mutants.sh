@@ -5,13 +5,14 @@
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
 project=$work/project
-mkdir -p "$project/src/base" && cp -R tools "$project"
-for folder in engine live model mutants servers support/linked unit; do
+mkdir -p "$project/src/base" "$project/cli" && cp -R tools "$project"
+for folder in cli engine live model mutants/cli servers/programs support/linked unit; do
     mkdir -p "$project/tests/$folder"
 done
-cp tests/support/choice.[ch] tests/support/load.sh "$project/tests/support"
+cp tests/support/choice.* tests/support/load.sh tests/support/checks.sh "$project/tests/support"
 cd "$project" || exit 1
 touch tests/model/model.c tests/servers/none.c tests/live/test_live_any.c tests/engine/test_any.c
+touch tests/cli/test_command.sh
 # shellcheck disable=SC2016 # the script expands it
 echo 'cd "$(dirname "$0")/.." && awk -f tools/amalgamate.awk >dlock.h' >tools/header.sh
 echo '#include "dlock.h"' >tests/support/linked/library.c
@@ -49,8 +50,9 @@ int main(void)
 }
 END
 
+list=tests/mutants/list.txt
 # mutant FIRST_LINE OLD NEW
-mutant() { printf '%s\n    A rule.\n-   %s\n+   %s\n\n' "$@" >>tests/mutants/list.txt; }
+mutant() { printf '%s\n    A rule.\n-   %s\n+   %s\n\n' "$@" >>"$list"; }
 mutants() { run 300 sh tools/mutants.sh "$@"; }
 ends() { is "$status $(tail -n 1 "$out")" "$1 $2"; }
 refuses() { is "$status" 2 && says "$1"; }
@@ -101,6 +103,32 @@ check 'a wrong stored test fails, and its line is named' \
 check 'a stored test must pass without a mutant' says 'it_is_second fails alone, without a mutant'
 check '--quick: the end of a time limit catches nothing' says 'sums:it_doubles did not end'
 
+# The command. Its text is also in src/, and its suite clears the environment.
+mkdir cli/base
+echo '#define START 3' >cli/base/start.h
+echo 'int doubled(int number) { return number * 2; }' >cli/base/doubled.c
+printf '#include "cli/base/start.h"\nint doubled(int);\n%s\n' \
+    'int main(void) { return doubled(START); }' >cli/main.c
+touch tests/servers/nodes.c tests/servers/members.c tests/servers/fleet.c
+for name in nodes sentinels; do
+    echo 'int main(void) { return 0; }' >tests/servers/programs/$name.c
+done
+cat >tests/cli/test_command.sh <<'END'
+. tests/support/checks.sh
+run 20 env -i "$1"
+check '--double: status 6' is "$status" 6
+[ "$failed" -eq 0 ]
+END
+list=tests/mutants/cli/base.txt
+mutant 'in-source command' 'number * 2' 'number * 3'
+mutant 'in-header command:double_status_6' 'START 3' 'START 4'
+mutant 'harmless command:double_status_6' 'number * 2' 'number + number'
+mutants --learn --in cli
+check 'the command: mutants of a source and a header are caught' ends 1 '2 passed, 1 failed'
+check 'the command: a harmless mutant is not' says 'not caught: harmless'
+check 'the command: --learn stores a check' grep -qx 'in-source command:double_status_6' $list
+
+list=tests/mutants/list.txt
 mutant 'garbled sums' 'number * 2' 'number * * 2'
 mutants --only garbled,thrice
 check "the compiler's error names the mutant" refuses 'mutant garbled:'

@@ -86,7 +86,10 @@ prepare() {
     esac
     if is_script "$1"; then
         tree=$work/base
-        once place_base base && once build_base "$1"
+        once place_base base || return
+        # The command's suites share one program, which only one worker may build.
+        ! is_command "$1" || once build_base command || return
+        once build_base "$1"
     else
         once build_planted "$1"
     fi
@@ -129,7 +132,9 @@ control() {
 # syntax error, so that is an error of the list.
 place_mutant() {
     [ ! -d "$tree" ] || return 0
-    place "$tree" && read_lists "$tree" apply "$name" && sh "$tree/tools/header.sh" || return
+    place "$tree" && read_lists "$tree" apply "$name" || return
+    [ "${path%%/*}" != cli ] || { once place_base base && cp "$work/base/dlock.h" "$tree"; return; }
+    sh "$tree/tools/header.sh" || return
     [ "${path%%/*}" = scripts ] || return 0
     sh "$tree/tools/header.sh" --scripts "$tree/out" && luac5.1 -p "$tree"/out/*.lua
 }
@@ -180,7 +185,8 @@ order_suites() {
 # Runs whole suites. Sets `by` to those that catch the mutant, and `words` to the first failure.
 try_suites() {
     for suite in $order; do
-        [ -z "$quick" ] || is_steady "$suite" || continue
+        [ -z "$quick" ] || is_quick "$suite" || continue
+        [ "${path%%/*}" != cli ] || is_command "$suite" || [ "$suite" = replay ] || continue
         if catches "$suite"; then
             [ "$by" ] || words=$(describe_failure)
             by=$by${by:+,}$suite
@@ -192,7 +198,7 @@ try_suites() {
 
 # After a whole suite has caught the mutant: stores the test, if it also does so when run alone.
 learn_test() {
-    target=$by:$(failed_test)
+    target=$by:$(as_one_word "$(failed_test)")
     if [ -z "${target#*:}" ] || ! tests_of "$by" >/dev/null || ! catches "$target"; then
         target=$by
     fi

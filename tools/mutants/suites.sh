@@ -20,6 +20,10 @@ known() {
         suite=${file##*/test_}
         echo "${suite%.c}"
     done
+    for file in "$here"/tests/cli/test_command*.sh; do
+        suite=${file##*/test_}
+        echo "${suite%.sh}"
+    done
 }
 
 # source_of SUITE: the file that it begins with.
@@ -40,27 +44,35 @@ source_of() (
 # is_steady SUITE: succeeds if the suite is short, and does not depend on the machine's speed.
 is_steady() { [ -f "$here/tests/unit/test_$1.c" ] || [ -f "$here/tests/engine/test_$1.c" ]; }
 
-# is_script SUITE: succeeds if the suite compiles or reads the header while it runs.
-is_script() { [ "$1" = kqueue ] || [ -f "$here/tests/building/test_$1.sh" ]; }
+is_command() { [ -f "$here/tests/cli/test_$1.sh" ]; }
+
+# is_quick SUITE: succeeds if --quick may run it. The command's suite here waits for nothing.
+is_quick() { is_steady "$1" || [ "$1" = command_slips ]; }
+
+# is_script SUITE: succeeds if the suite compiles or reads the header while it runs, or tests the
+# command. It cannot use the shared build.
+is_script() { [ "$1" = kqueue ] || [ -f "$here/tests/building/test_$1.sh" ] || is_command "$1"; }
 
 # tests_of SUITE: the file with its main(), if DLOCK_TEST can choose among its tests.
 tests_of() {
     case $1 in
     lua54) set -- engine_features ;;
+    command_flock) return 1 ;;
     esac
-    for file in "$here"/tests/*/"test_$1".c "$here"/tests/*/"test_$1".cc; do
+    for file in "$here"/tests/*/"test_$1".c "$here"/tests/*/"test_$1".cc \
+        "$here/tests/cli/test_$1.sh"; do
         [ ! -f "$file" ] || { echo "${file#"$here"/}" && return; }
     done
     return 1
 }
 
-# place DIRECTORY: makes a directory that looks like the project, with its own src/ and no header.
+# place DIRECTORY: makes a directory that looks like the project, with its own sources and no header.
 # tools/ is a copy too, so that the generator cannot follow a link back into the project.
 place() {
     mkdir -p "$1/out"
     ln -s "$here"/* "$1/" 2>/dev/null
-    rm -f "$1/dlock.h" "$1/build" "$1/src" "$1/tools"
-    cp -RL "$here/src" "$here/tools" "$1/"
+    rm -f "$1/dlock.h" "$1/build" "$1/src" "$1/cli" "$1/tools"
+    cp -RL "$here/src" "$here/cli" "$here/tools" "$1/"
 }
 
 # read_checks DIRECTORY MODE NAMES: reads the list of fuzz/power.sh; see mutants.awk.
@@ -136,6 +148,7 @@ build() (
     */kqueue.sh)
         script "$2" "exec sh $file tests/unit/test_transport.c tests/live/test_live_descriptors.c"
         ;;
+    tests/cli/*) build_command && script "$2" "exec sh $file out/cli/dlock" ;;
     *.sh) script "$2" "exec sh $file" ;;
     tests/cxx/*)
         # shellcheck disable=SC2086 # flags are words

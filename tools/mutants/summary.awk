@@ -28,7 +28,8 @@ END {
     }
     close("sort")
     for (folder in listed) {
-        printf "src/%-22s caught %3d of %3d\n", folder, caught_in[folder], listed[folder] | "sort"
+        path = folder == "cli" ? folder : "src/" folder
+        printf "%-26s caught %3d of %3d\n", path, caught_in[folder], listed[folder] | "sort"
     }
     close("sort")
     printf "%s", failures
