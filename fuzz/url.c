@@ -247,13 +247,30 @@ static void url_check(const dlocki_url *url)
     FUZZ_CHECK(dlocki_url_parse(text, again, &error) && again->ignored[0] == 0);
     FUZZ_CHECK(fuzz_is_printable(url->ignored, sizeof url->ignored));
     memcpy(again->ignored, url->ignored, sizeof url->ignored);
+    FUZZ_CHECK(!again->may_be_swapped);   /* its hosts have ports */
+    again->may_be_swapped = url->may_be_swapped;
     FUZZ_CHECK(memcmp(url, again, sizeof *url) == 0);
     free(text);
     free(again);
 }
 
+/* The spelling that a refusal suggests for a prefix is valid, and has no login or other option. */
+static void spelling_check(const char *option)
+{
+    char text[300];
+    dlocki_url *url = (dlocki_url *)calloc(1, sizeof *url);
+    size_t length = strcspn(option, "\"");
+    FUZZ_CHECK(url != NULL && option[length] == '"');
+
+    snprintf(text, sizeof text, "redis://h?%.*s", (int)length, option);
+    FUZZ_CHECK(dlocki_url_parse(text, url, NULL));
+    FUZZ_CHECK(strchr(url->prefix, '$') != NULL && strpbrk(url->prefix, "@=") == NULL);
+    free(url);
+}
+
 /* Does the text repeat 16 bytes, or more, of the URL? The only words of the library that are so
- * long are examples of URLs and the name of an option. A refusal may end with a name from it. */
+ * long are examples of URLs and the name of an option. A refusal may end with a name from it, or
+ * with its prefix. */
 static void repeats_check(const char *says, const char *url)
 {
     static const char *const words[] = {
@@ -283,6 +300,11 @@ static void repeats_check(const char *says, const char *url)
     char *name = strstr(text, " The option is \"");
     if (name != NULL) {
         *name = 0;
+    }
+    char *spelling = strstr(text, "\"prefix=");
+    if (spelling != NULL) {
+        spelling_check(spelling + 1);
+        *spelling = 0;
     }
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         char *word = strstr(text, words[i]);
@@ -325,6 +347,8 @@ static void forms_check(const dlocki_url *url)
     for (int i = 0; i < 2; i++) {
         memset(again, 0, sizeof *again);
         FUZZ_CHECK(dlocki_url_parse(forms[i], again, NULL));
+        FUZZ_CHECK(!again->may_be_swapped);   /* these forms name each part */
+        again->may_be_swapped = url->may_be_swapped;
         FUZZ_CHECK(memcmp(url, again, sizeof *url) == 0);
     }
     free(again);

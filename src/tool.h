@@ -27,7 +27,7 @@ typedef struct dlocki_tool_setup {
 typedef struct dlocki_tool_server {
     const char *url;       /* does not end with NUL         */
     size_t url_length;
-    const char *host;      /* or the socket's path          */
+    const char *host;      /* or the path; only for display */
     int port;              /* 0 = a socket                  */
     dlock_config config;   /* the quorum's common settings  */
 } dlocki_tool_server;

@@ -41,10 +41,11 @@ struct settings {
     bool is_url_variable;             /* the same for the URL                                   */
     const char *label;    /* --label; NULL = not given                                          */
     const char *key;      /* ACTION_DOCTOR: the prefix of its test key, or NULL                 */
-                       /* ACTION_STATUS: NULL = all locks                                    */
+                         /* ACTION_STATUS: NULL = all locks                                    */
     const char *match;    /* --match; NULL = not given                                          */
     char **command;       /* ends with NULL                                                     */
     int64_t wait_ms;      /* 0 = one attempt; DLOCK_FOREVER. With --keep: only for the server   */
+    char typed_wait[64];  /* the option and its value, such as "-w 5m"                          */
     int64_t lease_ms;
     int64_t keep_ms;      /* --keep; 0 = release the lock when the command ends                 */
     const char *once;     /* --once: the job's id; NULL = not given                             */

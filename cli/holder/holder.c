@@ -7,6 +7,7 @@
 #include "cli/base/words.h"
 #include "cli/holder/label.h"
 #include "cli/holder/reenter.h"
+#include "cli/holder/time_limit.h"
 #include "cli/locks/describe.h"
 #include "cli/locks/once_record.h"
 #include "cli/system/system.h"
@@ -351,7 +352,7 @@ static void tell_gave_up(const struct holder *holder)
     } else if (settings->wait_ms == 0) {
         complain("-n does not wait; -w TIME does");
     } else if (settings->wait_ms != DLOCK_FOREVER) {
-        complain("the %.3f s of -w have passed", (double)settings->wait_ms / 1000);
+        complain("the time of %s has passed", settings->typed_wait);
     }
 }
 
@@ -365,7 +366,7 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
     const struct settings *settings = holder->settings;
     bool is_held = is_busy(error);
     if (settings->verbose || !is_held) {
-        complain("%s", error->text);
+        complain_with_limit(settings, error);
         words_tell(settings, holder->factory);
     }
     if (settings->verbose && is_held) {

@@ -106,28 +106,39 @@ static void refuse_descriptor(void)
           "dlock hold KEY, as in the example of man dlock");
 }
 
-/* Names the option without its value, which may be a URL with a password. */
-static void refuse_option(int problem, char **argv)
+/* The latest option as the user has spelled it. It lacks the value, which may be a URL with a
+ * password. */
+static char typed_option[41];
+
+/* As getopt_long(), and sets typed_option. */
+static int next_option(int argc, char **argv)
 {
-    const char *word = argv[optind - 1];
-    bool is_letter = optopt > 0 && optopt < OPTION_LEASE;
-    if (!is_letter && strcmp(word, "--unlock") == 0) {
+    const char *word = argv[optind > 0 ? optind : 1];
+    int option = getopt_long(argc, argv, letters, names, NULL);
+    if (option == -1) {
+        return option;
+    }
+
+    bool is_refused = option == '?' || option == ':';
+    if (strncmp(word, "--", 2) == 0) {
+        snprintf(typed_option, sizeof typed_option, "%.*s", (int)strcspn(word, "="), word);
+    } else {
+        snprintf(typed_option, sizeof typed_option, "-%c", is_refused ? optopt : option);
+    }
+    return option;
+}
+
+static void refuse_option(int problem)
+{
+    if (strcmp(typed_option, "--unlock") == 0) {
         refuse_descriptor();
     }
-
-    const char *reason;
     if (problem == ':') {
-        reason = "needs a value";
-    } else if (optopt == 0 || is_letter) {
-        reason = "is not an option";
-    } else {
-        reason = "takes no value";
+        usage("%s needs a value", typed_option);
     }
 
-    if (is_letter) {
-        usage("-%c %s", optopt, reason);
-    }
-    usage("%.*s %s", (int)strcspn(word, "="), word, reason);
+    bool is_known_name = strlen(typed_option) > 2 && optopt != 0;
+    usage("%s %s", typed_option, is_known_name ? "takes no value" : "is not an option");
 }
 
 /* Returns 0 if the text is not a unit. */
@@ -144,14 +155,14 @@ static int64_t unit_ms(const char *text)
 }
 
 /* Returns milliseconds, rounded up. A double would make 2008 ms of "2.007". */
-static int64_t read_time(const char *option, const char *text, int64_t least_ms)
+static int64_t read_time(const char *text, int64_t least_ms)
 {
     size_t whole = strspn(text, digits);
     const char *fraction = text + whole + (text[whole] == '.');
     size_t decimals = strspn(fraction, digits);
     int64_t unit = unit_ms(fraction + decimals);
     if (whole + decimals == 0 || unit == 0) {
-        usage("%s needs a time, such as 10, 0.5, 90s, 5m, 2h or 1d", option);
+        usage("%s needs a time, such as 10, 0.5, 90s, 5m, 2h or 1d", typed_option);
     }
 
     int64_t ms = 0;
@@ -169,10 +180,10 @@ static int64_t read_time(const char *option, const char *text, int64_t least_ms)
     ms += fraction_ms;
 
     if (ms + has_rest > MS_MAX) {
-        usage("the time of %s is too long", option);
+        usage("the time of %s is too long", typed_option);
     }
     if (ms < least_ms) {
-        usage("%s must be at least %g seconds", option, (double)least_ms / 1000);
+        usage("%s must be at least %g seconds", typed_option, (double)least_ms / 1000);
     }
     return ms + has_rest;
 }
@@ -182,7 +193,7 @@ static int read_number(const char *demand, const char *text, int least, int most
     char *end;
     long number = strtol(text, &end, 10);
     if (*text < '0' || *text > '9' || *end != '\0' || number < least || number > most) {
-        usage("%s from %d to %d", demand, least, most);
+        usage("%s needs %s from %d to %d", typed_option, demand, least, most);
     }
     return (int)number;
 }
@@ -239,19 +250,19 @@ static bool read_holder_option(struct settings *settings, int option)
 {
     switch (option) {
     case OPTION_HOLDERS:
-        settings->seats = read_number("--holders needs a number", optarg, 1, DLOCK_HOLDERS_MAX);
+        settings->seats = read_number("a number", optarg, 1, DLOCK_HOLDERS_MAX);
         return true;
     case OPTION_LEASE:
-        settings->lease_ms = read_time("--lease", optarg, LEASE_MIN_MS);
+        settings->lease_ms = read_time(optarg, LEASE_MIN_MS);
         return true;
     case OPTION_KEEP:
-        settings->keep_ms = read_time("--keep", optarg, 1);
+        settings->keep_ms = read_time(optarg, 1);
         return true;
     case OPTION_GRACE:
-        settings->grace_ms = read_time("--grace", optarg, 0);
+        settings->grace_ms = read_time(optarg, 0);
         return true;
     case OPTION_MAX_HOLD:
-        settings->max_hold_ms = read_time("--max-hold", optarg, 1);
+        settings->max_hold_ms = read_time(optarg, 1);
         return true;
     case OPTION_LABEL:
         settings->label = *optarg != '\0' ? optarg : NULL;
@@ -266,7 +277,7 @@ static bool read_holder_option(struct settings *settings, int option)
         settings->once = optarg;
         return true;
     case OPTION_REMEMBER:
-        settings->remember_ms = read_time("--remember", optarg, 0);
+        settings->remember_ms = read_time(optarg, 0);
         return true;
     default:
         return false;
@@ -290,7 +301,7 @@ static bool read_tool_option(struct settings *settings, int option)
         settings->prometheus = true;
         return true;
     case OPTION_MAX_LOCKS:
-        settings->max_locks = read_number("--max-locks needs a number", optarg, 0, 1000000);
+        settings->max_locks = read_number("a number", optarg, 0, 1000000);
         return true;
     case OPTION_FORCE:
         settings->force = true;
@@ -300,7 +311,7 @@ static bool read_tool_option(struct settings *settings, int option)
     }
 }
 
-static void read_option(struct settings *settings, int option, char **argv, char **line)
+static void read_option(struct settings *settings, int option, char **line)
 {
     if (read_server_option(settings, option) || read_holder_option(settings, option) ||
         read_tool_option(settings, option)) {
@@ -313,10 +324,12 @@ static void read_option(struct settings *settings, int option, char **argv, char
         settings->wait_ms = 0;
         break;
     case 'w':
-        settings->wait_ms = read_time("-w", optarg, 0);
+        settings->wait_ms = read_time(optarg, 0);
+        snprintf(settings->typed_wait, sizeof settings->typed_wait, "%s %.22s", typed_option,
+                 optarg);
         break;
     case 'E':
-        settings->busy_status = read_number("-E needs an exit status", optarg, 0, 255);
+        settings->busy_status = read_number("an exit status", optarg, 0, 255);
         break;
     case 'c':
         *line = optarg;
@@ -342,7 +355,7 @@ static void read_option(struct settings *settings, int option, char **argv, char
     case 'F':
         usage("--no-fork is not supported: dlock must keep running to renew the lock");
     default:
-        refuse_option(option, argv);
+        refuse_option(option);
     }
 }
 
@@ -351,8 +364,8 @@ static const char *next_word(struct settings *settings, int argc, char **argv, c
                              bool *is_plain)
 {
     int option;
-    while ((option = getopt_long(argc, argv, letters, names, NULL)) != -1) {
-        read_option(settings, option, argv, line);
+    while ((option = next_option(argc, argv)) != -1) {
+        read_option(settings, option, line);
     }
 
     *is_plain = optind > 1 && strcmp(argv[optind - 1], "--") == 0;

@@ -57,7 +57,7 @@ static const char *dlocki_options_fault(const dlock_options *options)
     }
 
     if (options->label != NULL && !dlocki_label_is_legal(options->label)) {
-        return "The label has a control byte, or is longer than 64 bytes.";
+        return "The label must be printable ASCII, and at most 64 bytes.";
     }
     if (options->holders < DLOCK_SHARED || options->holders > DLOCK_HOLDERS_MAX) {
         return "holders must be 0 to " DLOCKI_QUOTED(DLOCK_HOLDERS_MAX) ", or DLOCK_SHARED.";

@@ -49,7 +49,7 @@ static bool dlocki_config_check(const dlock_config *config, dlock_error *error)
     if (config->client_name != NULL && !dlocki_is_client_name(config->client_name)) {
         return dlocki_say(
             error, DLOCK_ARGUMENT, 0,
-            "The client name has a space or a control byte, or is longer than %d bytes.",
+            "The client name must be printable ASCII without spaces, and at most %d bytes.",
             DLOCKI_NAME_MAX);
     }
     return true;
@@ -74,6 +74,7 @@ static bool dlocki_config_host(dlocki_url *url, const dlock_config *config, dloc
     }
     url->is_sentinel = false;
     url->is_cluster = false;
+    url->may_be_swapped = false;
     url->place_count = 1;
     url->places->is_unix = false;
     url->places->port = config->port > 0 ? config->port : 6379;

@@ -32,7 +32,7 @@ DLOCK_DEF bool dlocki_tool_sentinel_at(const dlock_factory *factory, int i,
 
     const dlocki_link *link = &one->link;
     memset(sentinel, 0, sizeof *sentinel);
-    sentinel->host = link->place->host;
+    sentinel->host = dlocki_place_shown(&factory->url, link->place);
     sentinel->port = (int)link->place->port;
     sentinel->user = sentinels->username[0] != 0 ? sentinels->username : "default";
     if (link->pin.length != 0) {

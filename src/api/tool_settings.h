@@ -45,7 +45,7 @@ DLOCK_DEF dlocki_tool_server dlocki_tool_server_at(const dlock_factory *factory,
     dlocki_tool_server server = DLOCK_INIT;
     server.url = urls[i].from;
     server.url_length = dlocki_length(urls[i]);
-    server.host = parsed->places->host;
+    server.host = dlocki_place_shown(parsed, parsed->places);
     server.port = parsed->places->is_unix ? 0 : (int)parsed->places->port;
 
     server.config.connect_timeout_ms = factory->connect_timeout_ms;

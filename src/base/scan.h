@@ -216,7 +216,8 @@ static bool dlocki_among(const char *words, dlocki_part name)
 
 /* URLs are often typed or pasted, so any form with one reasonable meaning is accepted. Otherwise
  * the error names the cause and the correct form. Any part may be a misplaced password, so errors
- * quote nothing from the URL except conflicting database numbers, and plain names of options. */
+ * quote nothing from the URL except conflicting database numbers, plain names of options, and a
+ * prefix with a variable. */
 #define DLOCKI_URL_FORM "redis://user:password@host:6379/0"
 #define DLOCKI_SENTINEL_FORM "redis+sentinel://host:26379,host:26379/name"
 #define DLOCKI_CLUSTER_FORM "redis+cluster://host:6379,host:6379"

@@ -125,10 +125,11 @@ static bool dlocki_random_draw(dlock_factory *factory, unsigned char *bytes)
 static void dlocki_say_place(const dlocki_node *node, const dlocki_place *place, const char *what,
                              dlock_error *error, int code, int os_errno, const char *says)
 {
+    const char *host = dlocki_place_shown(node->url, place);
     if (place->is_unix) {
-        dlocki_say(error, code, os_errno, "The %s at %.64s %s.", what, place->host, says);
+        dlocki_say(error, code, os_errno, "The %s at %.64s %s.", what, host, says);
     } else {
-        dlocki_say(error, code, os_errno, "The %s at %.64s, port %d, %s.", what, place->host,
+        dlocki_say(error, code, os_errno, "The %s at %.64s, port %d, %s.", what, host,
                    (int)place->port, says);
     }
     error->node = node->index;

@@ -34,6 +34,7 @@ typedef struct dlocki_url {
     bool sentinel_plain;                      /* sentinel_tls=false was given       */
     bool sentinel_tls;                        /* sentinel_tls=true was given        */
     bool has_password;
+    bool may_be_swapped;                      /* the hosts may be the password      */
     bool is_literal;                          /* while parsing: no percent codes    */
     bool follows_password;                    /* while parsing: see url/options.h   */
     int64_t database;

@@ -17,6 +17,7 @@ enum dlocki_option_meaning {
     DLOCKI_OPTION_DATABASE,
     DLOCKI_OPTION_CLIENT_NAME,
     DLOCKI_OPTION_PREFIX,
+    DLOCKI_OPTION_FOREIGN_PREFIX,
     DLOCKI_OPTION_ADDRESS_MAP,
     DLOCKI_OPTION_USER,
     DLOCKI_OPTION_PASSWORD,
@@ -59,6 +60,7 @@ static const struct dlocki_option {
      "lifetime interval delay wait max family persistent lazy buffer decode encod charset errors "
      "context identity ready offline pipelin subscri socket_type socket_read allow weight alias "
      "client_class"},
+    {DLOCKI_OPTION_FOREIGN_PREFIX, "*prefix namespace"},
     {DLOCKI_OPTION_UNKNOWN, NULL},
 };
 
@@ -143,6 +145,9 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
     static const char unknown_item[] =
         "The connection string has an unknown option. Keep user, password, ssl, defaultDatabase "
         "and serviceName, or write " DLOCKI_URL_FORM ".";
+    static const char foreign_prefix[] =
+        "The URL has an unknown option after '?' or a comma. To put a text before every key, write "
+        "?prefix= and that text.";
 
     const struct dlocki_setting *setting = dlocki_setting_find(name);
     if (setting != NULL) {
@@ -157,6 +162,8 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
         return true;
     case DLOCKI_OPTION_PREFIX:
         return dlocki_url_prefix(url, value, error);
+    case DLOCKI_OPTION_FOREIGN_PREFIX:
+        return dlocki_url_refuse(url, name, value.from < value.to, foreign_prefix, error);
     case DLOCKI_OPTION_ADDRESS_MAP:
         return dlocki_url_address_map(url, value, error);
     case DLOCKI_OPTION_USER:

@@ -4,6 +4,7 @@
 #include "base/errors.h"
 #include "base/scan.h"
 #include "url/fields.h"
+#include "url/slips.h"
 
 #define DLOCKI_SETTING(field) #field, offsetof(dlocki_url, field)
 
@@ -87,7 +88,7 @@ static bool dlocki_url_prefix(dlocki_url *url, dlocki_part value, dlock_error *e
     bool is_read =
         is_first && dlocki_decode_text(value, url->is_literal, url->prefix, sizeof url->prefix);
     if (is_read && url->prefix[0] != 0) {
-        return true;
+        return dlocki_variable_check(url, value, error);
     }
 
     return dlocki_say(error, DLOCK_ARGUMENT, 0,

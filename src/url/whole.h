@@ -4,6 +4,7 @@
 #include "base/errors.h"
 #include "base/scan.h"
 #include "url/fields.h"
+#include "url/slips.h"
 #include "url/hosts.h"
 #include "url/options.h"
 
@@ -104,7 +105,8 @@ static bool dlocki_url_fill(dlocki_part rest, dlocki_url *url, dlock_error *erro
     options = rest;
     options.from = dlocki_url_server_end(rest);
     rest.to = options.from;
-    return dlocki_url_server(url, rest, error) && dlocki_url_options(url, options, error) &&
+    return dlocki_url_server(url, rest, error) && dlocki_swap_check(url, rest, error) &&
+           dlocki_url_options(url, options, error) &&
            (fragment.from == NULL || dlocki_url_master(url, fragment, error));
 }
 

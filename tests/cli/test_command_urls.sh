@@ -14,16 +14,7 @@ cd "$(dirname "$0")/../.." || exit 1
 server_program=${DLOCK_TEST_SERVER-}
 . tests/cli/command.sh
 
-# serve NAME PORT-OPTION ARGUMENT...: sets port. Another program may have the port, so it retries.
-serve() {
-    name=$1 option=$2
-    shift 2
-    for _ in 1 2 3 4 5 6 7 8; do
-        port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 9000))
-        launch_server "$name" --port 0 --bind 127.0.0.1 --save '' "$option" "$port" "$@" && break
-    done
-    children="$children $server_pid"
-}
+serve() { serve_on_port "$@" --save ''; }
 # locks URL OPTION...
 locks() {
     run 20 "$dlock" -n -u "$@" job true
