@@ -321,8 +321,6 @@ static void fake_freeaddrinfo(struct addrinfo *list)
 #define read fake_read
 #define close fake_close
 #define clock_gettime fake_clock_gettime
-#define DLOCK_ASSERT(condition) ((condition) ? (void)0 : abort())
-#define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 #include "tests/support/record.h"
 #undef getrandom
