@@ -354,7 +354,8 @@ static void a_server_whose_scripts_are_renamed_is_refused(void **state)
     live_end(live);
 }
 
-/* A plain SET would do, but not the release: better no lock than one that nobody can give back. */
+/* A plain SET would do, but not the release: better no lock than one that nobody can give back.
+ * -@string denies DELEX and DELIFEQ, with which newer servers can release. */
 static void where_scripts_are_forbidden_a_lock_without_fence_is_refused_too(void **state)
 {
     static const char *const renamed[] = {"--rename-command", "EVAL", "",  "--rename-command",
@@ -368,7 +369,7 @@ static void where_scripts_are_forbidden_a_lock_without_fence_is_refused_too(void
         char url[SERVER_URL_MAX + 32];
         server_stop(&live->server);
         server_start(&live->server, false, rights[i] == NULL ? renamed : NULL);
-        (void)snprintf(rule, sizeof rule, "ACL SETUSER bob reset on >pw ~* &* %s",
+        (void)snprintf(rule, sizeof rule, "ACL SETUSER bob reset on >pw ~* &* %s -@string +set",
                        rights[i] == NULL ? "+@all" : rights[i]);
         server_do(&live->server, rule);
         (void)snprintf(url, sizeof url, "unix://bob:pw@%s", live->server.socket);

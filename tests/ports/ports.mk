@@ -7,9 +7,10 @@ QUICK_PARSING := test_live_acquire test_live_queue test_wire test_transport test
 PARSING := $(QUICK_PARSING) \
     $(if $(QUICK),,$(filter-out $(QUICK_PARSING),$(call TESTS_IN,unit engine)))
 SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue test_live_tools
-# Those that also run on servers with DELEX and DELIFEQ.
-NEWEST := test_live_scripts test_live_features
-NEWEST += test_command_scriptless test_command_urls
+# Those that run on the newest servers, which have DELEX and DELIFEQ. QUICK=1 keeps a few.
+QUICK_NEWEST := test_live_scripts test_live_features test_live_server test_live_listing \
+    test_command_scriptless test_command_urls
+NEWEST := $(QUICK_NEWEST) $(if $(QUICK),,$(filter-out $(QUICK_NEWEST),$(call TESTS_IN,live)))
 # Those that run the scripts in Lua 5.4, with each form of scores. The simulator does, too.
 PORTABLE := $(addprefix test_engine_,features order queue grant quorum_healing)
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
@@ -43,14 +44,15 @@ $(patsubst %.c,build/hiredis/%.o,$(filter %.c,$(SOURCES))): | build/matrix/ready
 MATRIX_WAITING := kqueue redis valkey hiredis newest-redis newest-valkey kvrocks twemproxy haproxy \
     alternatives
 MATRIX_COMPUTING := lua54 macos freebsd openssl actionlint
-# $(call MATRIX_LISTS,suites for the other hiredis) and $(call MATRIX_USES,the same,systems)
-MATRIX_LISTS = PARSING='$(1)' SERVED='$(SERVED)' NEWEST='$(NEWEST)' PORTABLE='$(PORTABLE)'
-MATRIX_USES = $(addprefix build/debug/,$(SERVED) $(NEWEST) dlock) $(1:%=build/hiredis/%) \
+# $(call MATRIX_LISTS,suites for the other hiredis,suites for the newest servers) and
+# $(call MATRIX_USES,the same,the same,systems)
+MATRIX_LISTS = PARSING='$(1)' SERVED='$(SERVED)' NEWEST='$(2)' PORTABLE='$(PORTABLE)'
+MATRIX_USES = $(addprefix build/debug/,$(SERVED) $(2) dlock) $(1:%=build/hiredis/%) \
     $(addprefix build/lua54/,$(PORTABLE) sim) lua54 libuv libevent $(NEEDS_certificates) \
     xz=xz-utils shellcheck=shellcheck /usr/sbin/nutcracker=nutcracker /usr/sbin/haproxy=haproxy \
-    $(shell sh tests/ports/linux.sh --needs $(2))
+    $(shell sh tests/ports/linux.sh --needs $(3))
 
-$(call TARGET,matrix,$(call MATRIX_USES,$(PARSING),$(PORTS)))
+$(call TARGET,matrix,$(call MATRIX_USES,$(PARSING),$(NEWEST),$(PORTS)))
 matrix:  ## test other versions and systems (PORTS)
-	@DLOCK_SEEDS=1000 $(call MATRIX_LISTS,$(PARSING)) \
+	@DLOCK_SEEDS=1000 $(call MATRIX_LISTS,$(PARSING),$(NEWEST)) \
 	    sh tools/matrix.sh run build/matrix $(MATRIX_WAITING) $(PORTS) $(MATRIX_COMPUTING)

@@ -64,7 +64,7 @@ CHECK_QUEUE := $(CHECK_WAITING) $(CHECK_COMPUTING)
 $(call TARGET,check,build/matrix/ready \
     $(filter-out build/matrix build/check-fuzz,$(call BUILT_FOR,$(CHECK_QUEUE))) \
     $(call UNNAMED,debug) $(call UNNAMED,check-asan,no examples) $(TARGETS:%=build/check-fuzz/%) \
-    $(call MATRIX_USES,$(QUICK_PARSING),$(CHECK_PORTS)) $(NEEDS_rest) \
+    $(call MATRIX_USES,$(QUICK_PARSING),$(QUICK_NEWEST),$(CHECK_PORTS)) $(NEEDS_rest) \
     $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint) ld.lld=lld)
 CHECK_BEGAN := $(shell date +%s)
 check: FATAL := -Werror
@@ -78,5 +78,5 @@ build/debug/examples/%.o: override CXX := clang++
 endif
 check: header-is-fresh  ## run everything that CI runs after make test, and show the times
 	@rm -rf build/check-fuzz/corpus
-	@FUZZ_FLAGS='$(CHECK_FUZZ_FLAGS)' $(call MATRIX_LISTS,$(QUICK_PARSING)) \
+	@FUZZ_FLAGS='$(CHECK_FUZZ_FLAGS)' $(call MATRIX_LISTS,$(QUICK_PARSING),$(QUICK_NEWEST)) \
 	    $(RUNNER) build/check --before "build $(CHECK_BEGAN) $$PPID" $(CHECK_QUEUE)
