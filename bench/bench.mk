@@ -10,7 +10,7 @@ $(call LIBRARY,redis++,,$$(call PKG_CONFIG_OR,--cflags redis++), \
 BENCH = $(call PROGRAM,$(basename $(1)),$(1),$(2) $(NEEDS_redis))
 $(foreach file,$(wildcard bench/*.c bench/*.cc),$(call BENCH,$(file),benchmark))
 $(call BENCH,bench/uncontended.cc,benchmark openssl $(NEEDS_certificates))
-$(call BENCH,bench/several.cc,node-servers)
+$(call BENCH,bench/several.cc,node-servers relay)
 $(call BENCH,bench/many_keys.cc,node-servers relay)
 $(call BENCH,bench/quick.cc,valgrind=valgrind)
 $(foreach file,$(wildcard bench/peers/*.cc),$(call BENCH,$(file)))

@@ -7,6 +7,7 @@
 #include "dlock.h"
 
 #include "pairs.h"
+#include "peers/proxy.h"
 #include "tests/servers/nodes.h"
 
 #include <atomic>
@@ -29,7 +30,7 @@ enum {
 const char USAGE[] =
     "usage: several [--seconds N] [--check]\n"
     "What does a lock cost on a Redis Cluster, and on a quorum of five servers?\n"
-    "  --seconds N  the time for each of four comparisons (default 4)\n"
+    "  --seconds N  the time for each of five comparisons (default 4)\n"
     "  --check      exit status 1 if a target is missed\n"
     "  --help       this text\n"
     "It always starts its own servers, on loopback TCP. With --url it measures nothing.\n";
@@ -253,7 +254,10 @@ void measure_quorum(double seconds)
 /* Two threads with a factory each pass one lock back and forth. */
 class rally {
 public:
-    rally(const std::string &url, const char *key) : clients_{{url, key}, {url, key}} {}
+    rally(const std::string &url, const char *key, int hold_ms = HOLD_MS)
+        : clients_{{url, key}, {url, key}}, hold_ms_(hold_ms)
+    {
+    }
 
     /* Adds the median time from the call of a release to the return of the other's acquire. */
     bool play(series *medians)
@@ -282,7 +286,7 @@ private:
             if (releaser_ == 1 - me) {
                 gaps->push_back(1e6 * (bench::now_seconds() - released_at_));
             }
-            bench::pause_ms(HOLD_MS);
+            bench::pause_ms(hold_ms_);
             releaser_ = me;
             released_at_ = bench::now_seconds();
             if (!dlock_release(lock)) {
@@ -293,6 +297,7 @@ private:
     }
 
     client clients_[2];
+    int hold_ms_;
     std::atomic<int> releaser_{-1};
     std::atomic<double> released_at_{0};
 };
@@ -305,6 +310,67 @@ void measure_handoff(double seconds)
     time_in_turns({[&](int) { return five.play(&us[0]); }, [&](int) { return one.play(&us[1]); }},
                   1, seconds);
     print_row("five servers, hand-off", us[0], "one server", us[1], 4);
+}
+
+/* ------------------------------------------------------------------------------ distant servers */
+
+enum { SITES = 3, SETTLE_MS = 300 };   /* by then the farthest server has replied to everything */
+
+/* Three servers, with round trips of 2, 20 and 120 ms. */
+struct sites {
+    sites() : servers(&nodes_plan::servers, SITES)
+    {
+        const int trips_us[SITES] = {2000, 20000, 120000};
+        for (int i = 0; i < SITES && failure.empty(); i++) {
+            if (!proxies[i].start_both_ways(servers.members[i].port, trips_us[i])) {
+                failure = std::string("cannot start a proxy: ") + strerror(errno);
+            }
+        }
+    }
+
+    std::string url_of(int i) const
+    {
+        return "redis://127.0.0.1:" + std::to_string(proxies[i].port());
+    }
+    std::string url() const
+    {
+        return url_of(0) + " " + url_of(1) + " " + url_of(2) + "?abstain_ms=0";
+    }
+
+    group servers;
+    peers::proxy proxies[SITES];
+};
+
+double time_new_key(const client &who, size_t number)
+{
+    const std::string key = "orders:" + std::to_string(number);
+    bench::pause_ms(SETTLE_MS);
+
+    double start = bench::now_seconds();
+    run_pairs(who.factory.get(), key.c_str(), nullptr, 1);
+    return 1e6 * (bench::now_seconds() - start);
+}
+
+/* The baseline is one round trip to the second server, which completes the nearest majority. */
+void measure_sites(double seconds)
+{
+    sites three;
+    client quorum(three.url(), "warm"), second(three.url_of(1), "trip");
+    rally turns(three.url(), "turns", SETTLE_MS);
+
+    series pairs, trips, handoffs;
+    batch both = [&](int) {
+        pairs.push_back(time_new_key(quorum, 2 * trips.size()));
+        trips.push_back(time_new_key(second, 2 * trips.size() + 1) / 2);
+        return failure.empty();
+    };
+    time_in_turns({both}, 1, seconds);
+    print_row("2, 20, 120 ms away, new key", pairs, "a trip to the second", trips, 2.75);
+
+    if (failure.empty() && turns.play(&handoffs)) {
+        print_row("2, 20, 120 ms away, hand-off", handoffs, "a trip to the second",
+                  {bench::median(trips)}, 1.75);
+    }
 }
 
 /* ---------------------------------------------------------------------------------- the program */
@@ -339,6 +405,7 @@ int main(int argc, char **argv)
     print_heading(wanted);
     measure_quorum(wanted.seconds);
     measure_handoff(wanted.seconds);
+    measure_sites(wanted.seconds);
     bench::pin(); /* where the scheduler puts a server matters more than the 5 % in question */
     measure_cluster(wanted.seconds);
     measure_many_masters(wanted.seconds);

@@ -1,7 +1,7 @@
 /* A proxy that makes a server on loopback seem to be a network's round trip away.
  *
  * It delays only what the server sends. All clients have the same delay, so they cannot tell this
- * from half of the delay in each direction. */
+ * from half of the delay in each direction. The servers of a quorum can: see start_both_ways. */
 #ifndef PEERS_PROXY_H
 #define PEERS_PROXY_H
 
@@ -50,17 +50,33 @@ public:
         return good;
     }
 
+    /* The same, with half of the delay in each direction. */
+    bool start_both_ways(int server_port, int trip_us)
+    {
+        relay_.on_request = delay_request;
+        return start(server_port, trip_us / 2);
+    }
+
     int port() const { return port_; }
     double processor_seconds() const { return process_.processor_seconds(); }
 
 private:
     enum { CONNECTIONS = 256 };
 
+    void delay(stream *bytes)
+    {
+        bytes->due = relay_clock_us() + delay_us_;
+        due_.push_back(bytes->due);
+    }
+
+    static void delay_request(void *self, pair *both)
+    {
+        static_cast<proxy *>(self)->delay(&both->up);
+    }
+
     static void delay_reply(void *self, pair *both)
     {
-        auto *owner = static_cast<proxy *>(self);
-        both->down.due = relay_clock_us() + owner->delay_us_;
-        owner->due_.push_back(both->down.due);
+        static_cast<proxy *>(self)->delay(&both->down);
     }
 
     void run()
@@ -93,7 +109,7 @@ private:
     }
 
     relay relay_ = {};
-    std::deque<int64_t> due_;   /* when the delayed replies are due, the earliest first */
+    std::deque<int64_t> due_;   /* when the delayed bytes are due, the earliest first */
     int delay_us_ = 0;
     int port_ = 0;
     bench::children process_;

@@ -38,7 +38,10 @@ static bool dlocki_quorum_fence(dlock_factory *factory, dlocki_quorum *quorum, u
     DLOCKI_EACH_PART (part, quorum) {
         fences[part - quorum->parts] =
             DLOCKI_HOLDS(part->_phase) ? (int64_t)part->_fence : INT64_MAX;
-        is_near = is_near || dlocki_part_is_near(part, span_ms);
+
+        /* To wait for a far server would take longer than the ask and that extend together. */
+        bool is_far = part->_home->link.trip_ms > 2 * span_ms;
+        is_near = is_near || (!is_far && dlocki_part_is_near(part, span_ms));
     }
     *fence = (uint64_t)dlocki_middle(factory, fences);
     DLOCKI_EACH_PART (part, quorum) {

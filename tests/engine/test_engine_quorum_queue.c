@@ -625,6 +625,24 @@ static void clients_that_start_together_all_get_their_turns(void **state)
     }
 }
 
+/* The two near servers have different fences, and an extend raises that of the nearest. */
+static void the_fence_does_not_wait_for_a_server_that_is_known_to_be_far(void **state)
+{
+    enum { NEAR_TRIP = 2 * (10 + LATENCY) };
+    (void)state;
+    dlock_factory *factory = quorum_begin("...", 1);
+    set_distances("016", 10);
+    set_clocks("010");
+    for (int i = 0; i < 3; i++) {
+        works_again(factory, "warm");
+        run(REPLY);
+    }
+
+    struct call *call = ask_for(0, ONCE);
+    assert_succeeds(NEAR_TRIP + NEAR_TRIP / 2, call);
+    quorum_end();
+}
+
 static void the_wait_for_a_silent_server_does_not_outlast_a_short_lease(void **state)
 {
     (void)state;
@@ -670,6 +688,7 @@ int main(void)
         cmocka_unit_test(no_single_fault_breaks_a_hand_off),
         cmocka_unit_test(calls_of_one_factory_that_queue_at_the_same_instant_keep_their_order),
         cmocka_unit_test(clients_that_start_together_all_get_their_turns),
+        cmocka_unit_test(the_fence_does_not_wait_for_a_server_that_is_known_to_be_far),
         cmocka_unit_test(the_wait_for_a_silent_server_does_not_outlast_a_short_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

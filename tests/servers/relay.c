@@ -114,9 +114,10 @@ static void pair_watch(struct relay *relay, struct pair *pair)
 {
     uint64_t tag = 2 * (uint64_t)(pair - relay->pairs);
     bool blocked = pair->down.length > 0 && pair->down.due <= relay->now;
+    bool has_request = pair->up.length > 0 && pair->up.due == 0;
     uint32_t client = (pair->up.length == 0 ? EPOLLIN : 0u) | (blocked ? EPOLLOUT : 0u);
-    uint32_t server = (pair->down.length == 0 ? EPOLLIN : 0u) |
-                      (pair->connecting || pair->up.length > 0 ? EPOLLOUT : 0u);
+    uint32_t server =
+        (pair->down.length == 0 ? EPOLLIN : 0u) | (pair->connecting || has_request ? EPOLLOUT : 0u);
     if (client != pair->client_events) {
         watch(relay, EPOLL_CTL_MOD, pair->up.from, client, tag);
         pair->client_events = client;
@@ -154,7 +155,7 @@ static void pair_go_on(struct relay *relay, struct pair *pair, bool of_server, u
         pair->connecting = false;
     }
     bool good = of_server || (events & EPOLLIN) == 0 || pull_up(relay, pair);
-    if (!pair->connecting && !pair->ended) {
+    if (!pair->connecting && !pair->ended && pair->up.due == 0) {
         good = stream_write(&pair->up, RELAY_ROOM) && good;
     }
     good = good && deliver(relay, pair);
@@ -215,6 +216,7 @@ void relay_adopt(struct relay *relay, int client, int server)
     pair->up.from = pair->down.to = client;
     pair->up.to = pair->down.from = server;
     pair->up.length = pair->down.length = 0;
+    pair->up.due = 0;
     if (relay->on_open != NULL) {
         relay->on_open(relay->owner, pair);
     }
@@ -224,11 +226,27 @@ void relay_adopt(struct relay *relay, int client, int server)
     pair_watch(relay, pair);
 }
 
-/* Delivers the delayed replies that are due. Returns the milliseconds until the next one. */
+/* Passes a delayed request on if it is due, and otherwise lowers `next` to that time. */
+static void pass_delayed_request(struct relay *relay, struct pair *pair, int64_t *next)
+{
+    if (!pair->used || pair->up.due == 0) {
+        return;
+    }
+
+    if (pair->up.due <= relay->now) {
+        pair->up.due = 0;
+        pair_go_on(relay, pair, false, 0);
+    } else if (pair->up.due < *next) {
+        *next = pair->up.due;
+    }
+}
+
+/* Delivers the delayed bytes that are due. Returns the milliseconds until the next one. */
 static int do_what_is_due(struct relay *relay, int limit_ms)
 {
     int64_t next = relay->now + limit_ms * INT64_C(1000);
     for (struct pair *pair = relay->pairs; pair < relay->pairs + relay->reached; pair++) {
+        pass_delayed_request(relay, pair, &next);
         bool waits = pair->used && pair->down.length > 0 && pair->down.due > 0;
         if (waits && pair->down.due <= relay->now) {
             pair_go_on(relay, pair, false, 0);

@@ -19,7 +19,7 @@ struct stream {
     int to;
     size_t start;
     size_t length;
-    int64_t due;   /* replies are not delivered before this time */
+    int64_t due;   /* they are not delivered before this time */
     char bytes[RELAY_ROOM];
 };
 
