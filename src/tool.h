@@ -51,6 +51,10 @@ DLOCK_DEF void dlocki_tool_allow_late_replies(dlock_factory *factory, int64_t ti
 /* Lets dlock_close() wait for replies for this long at most. */
 DLOCK_DEF void dlocki_tool_limit_close(dlock_factory *factory, int32_t limit_ms);
 
+/* If this pending acquire times out, its error has `name` instead of a number: one -w spans several
+ * calls. Later acquires may use the name too, so it must outlive the factory. */
+DLOCK_DEF void dlocki_tool_name_limit(dlock_lock *lock, const char *name);
+
 /* Keeps the advice that names the options of C programs out of the factory's errors. */
 DLOCK_DEF void dlocki_tool_omit_advice(dlock_factory *factory);
 

@@ -7,7 +7,6 @@
 #include "cli/base/words.h"
 #include "cli/holder/label.h"
 #include "cli/holder/reenter.h"
-#include "cli/holder/time_limit.h"
 #include "cli/locks/describe.h"
 #include "cli/locks/once_record.h"
 #include "cli/system/system.h"
@@ -366,7 +365,7 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
     const struct settings *settings = holder->settings;
     bool is_held = is_busy(error);
     if (settings->verbose || !is_held) {
-        complain_with_limit(settings, error);
+        complain("%s", error->text);
         words_tell(settings, holder->factory);
     }
     if (settings->verbose && is_held) {

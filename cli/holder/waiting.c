@@ -249,6 +249,10 @@ static int64_t follow_holder(struct waiting *waiting)
 bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t until,
                          struct signal *signal)
 {
+    if (waiting->look.settings->wait_ms > 0) {
+        dlocki_tool_name_limit(lock, waiting->look.settings->typed_wait);
+    }
+
     while (dlock_is_pending(lock)) {
         dlock_progress progress;
         if (dlock_progress_get(lock, &progress)) {

@@ -118,6 +118,15 @@ DLOCK_DEF void dlocki_tool_relabel(dlock_lock *lock, const char *label)
     }
 }
 
+DLOCK_DEF void dlocki_tool_name_limit(dlock_lock *lock, const char *name)
+{
+    dlocki_record *record = dlocki_record_lock(lock, NULL);
+    if (record != NULL) {
+        record->_limit_name = name;
+        dlocki_factory_unlock(record->_factory);
+    }
+}
+
 DLOCK_DEF void dlocki_tool_omit_advice(dlock_factory *factory)
 {
     factory->omits_advice = true;

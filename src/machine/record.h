@@ -137,4 +137,5 @@ struct dlocki_record {
     int64_t _valid_before_extend;
     dlock_error _why;
     dlock_error _lost_why;            /* LOST: why; before that, why the last extend failed       */
+    const char *_limit_name;          /* see dlocki_tool_name_limit; NULL = none                  */
 };

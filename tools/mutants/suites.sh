@@ -66,7 +66,7 @@ tests_of() {
     return 1
 }
 
-# place DIRECTORY: makes a directory that looks like the project, with its own sources and no header.
+# place DIRECTORY: makes a directory like the project, with its own sources and no header.
 # tools/ is a copy too, so that the generator cannot follow a link back into the project.
 place() {
     mkdir -p "$1/out"
