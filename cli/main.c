@@ -8,6 +8,7 @@
 #include "cli/doctor/examine.h"
 #include "cli/holder/break.h"
 #include "cli/holder/hold.h"
+#include "cli/holder/once.h"
 #include "cli/job/run.h"
 #include "cli/options/arguments.h"
 #include "cli/options/slips.h"
@@ -33,7 +34,7 @@ int main(int argc, char **argv)
     static int (*const actions[])(const struct settings *) = {
         [ACTION_RUN] = run_command,       [ACTION_HOLD] = hold_lock,
         [ACTION_STATUS] = show_status,    [ACTION_BREAK] = break_lock,
-        [ACTION_DOCTOR] = examine_server,
+        [ACTION_DOCTOR] = examine_server, [ACTION_FORGET] = once_forget,
     };
     struct settings settings;
     occupy_standard_descriptors();

@@ -117,7 +117,7 @@ static int secrets_in(const struct arguments *arguments)
 /* Writes the arguments that mean these settings, in one fixed form. */
 static void settings_write(const struct settings *is, struct arguments *to)
 {
-    static const char *const actions[] = {NULL, "hold", "status", "break", "doctor"};
+    static const char *const actions[] = {NULL, "hold", "status", "break", "doctor", "--forget"};
     static const char *const on_lost[] = {"term", "kill", "ignore"};
     const struct {
         bool is_given;
@@ -139,7 +139,7 @@ static void settings_write(const struct settings *is, struct arguments *to)
       times[] = {{is->wait_ms >= 0, "wait", is->wait_ms},
                  {true, "lease", is->lease_ms},
                  {is->keep_ms > 0, "keep", is->keep_ms},
-                 {is->once != NULL, "remember", is->remember_ms},
+                 {is->once != NULL && is->action == ACTION_RUN, "remember", is->remember_ms},
                  {is->max_hold_ms > 0, "max-hold", is->max_hold_ms},
                  {true, "grace", is->grace_ms}};
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
@@ -195,7 +195,9 @@ static void settings_check(const struct settings *is)
     FUZZ_CHECK(is->key != NULL ? is->key[0] != 0
                                : is->action == ACTION_STATUS || is->action == ACTION_DOCTOR);
     FUZZ_CHECK((is->action == ACTION_RUN) == (is->command != NULL && is->command[0] != NULL));
-    FUZZ_CHECK(is->once == NULL || (is->action == ACTION_RUN && is->keep_ms == 0 &&
+    bool takes_id = is->action == ACTION_RUN || is->action == ACTION_STATUS || is->forget;
+    FUZZ_CHECK(is->forget == (is->action == ACTION_FORGET));
+    FUZZ_CHECK(is->once == NULL || (takes_id && is->key != NULL && is->keep_ms == 0 &&
                                     !wants_sharing(is) && !is->no_scripts));
     argument_add(&again, "dlock");
     settings_write(is, &again);
@@ -523,20 +525,22 @@ static void process_try(char *text)
     FUZZ_CHECK(process.parent_id == 41 && process.started == 4300 && !process.is_dead);
 }
 
-/* A job that is shown is the holder's, and is what the reply ends with. */
+/* A job that is shown has the id and the attempts that are in the reply. */
 static void job_try(const char *text)
 {
     const struct settings settings = {.key = "k", .once = "v1", .remember_ms = 1, .verbose = true};
-    struct running_job job;
+    struct job_record job;
     dlock_error error;
-    char end[sizeof job.id + 16];
-    bool is_read = once_read_running(&world_master, "k", "dl1-0", &job, &error);
-    FUZZ_CHECK(is_read ? job.attempt >= 0 : job.attempt == 0 && error.code != DLOCK_OK);
-    snprintf(end, sizeof end, "%d %s", job.attempt, job.id);
-    FUZZ_CHECK(memchr(job.id, 0, sizeof job.id) != NULL);
-    FUZZ_CHECK(job.attempt == 0 || (strstr(text, "\ndl1-0 ") != NULL && strstr(text, end) != NULL));
+    bool is_read = once_read(&(struct settings){.key = "k"}, &world_master, &job, &error);
+    FUZZ_CHECK(is_read ? job.attempts >= 0 : job.state == JOB_NONE && error.code != DLOCK_OK);
+    FUZZ_CHECK(memchr(job.id, 0, sizeof job.id) != NULL && strstr(text, job.id) != NULL);
+    FUZZ_CHECK((job.attempts > 0) == (job.state == JOB_RUNNING || job.state == JOB_FAILED));
+
+    char attempts[16];
+    snprintf(attempts, sizeof attempts, "%d", job.attempts);
+    FUZZ_CHECK(job.attempts == 0 || strstr(text, attempts) != NULL);
     if (once_is_done(&settings, &world_master)) {
-        FUZZ_CHECK(text[0] == '1');
+        FUZZ_CHECK(strncmp(text, "done\n", 5) == 0);
         once_tell_done(&settings);
     }
 }

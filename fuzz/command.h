@@ -192,6 +192,28 @@ bool dlocki_tool_read_job(dlock_factory *factory, const char *key, const char *i
     return text != NULL;
 }
 
+/* No input makes the command write a record. */
+bool dlock_once_finish(dlock_lock *lock, const char *id, int64_t remember_ms)
+{
+    (void)lock;
+    (void)id;
+    (void)remember_ms;
+    return false;
+}
+
+bool dlocki_tool_settle_job(dlock_factory *factory, const char *key,
+                            const dlocki_tool_tenure *former, const char *id, int64_t remember_ms,
+                            dlock_error *error)
+{
+    (void)factory;
+    (void)key;
+    (void)former;
+    (void)id;
+    (void)remember_ms;
+    (void)error;
+    return false;
+}
+
 bool dlocki_tool_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
 {
     (void)factory;

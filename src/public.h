@@ -84,8 +84,12 @@
 /* The most keys in one dlock_acquire_all. */
 #define DLOCK_KEYS_MAX 1024
 
-/* The longest id of a job, in bytes: see dlock_once_begin. */
-#define DLOCK_ONCE_ID_MAX 64
+/* The longest id of a job, in bytes: see dlock_once_begin. "sha256:" and 64 digits fit. */
+#define DLOCK_ONCE_ID_MAX 71
+
+/* A `remember_ms` of 0 has two meanings. With 0 in both calls, every host runs the job. */
+#define DLOCK_ONCE_DEFAULT 0   /* only for dlock_once_begin: remember the attempt for 30 days */
+#define DLOCK_ONCE_FORGET 0    /* only for dlock_once_finish: delete the job's record         */
 
 /* The longest lease: 30 days. */
 #define DLOCK_EXPIRY_MAX_MS INT64_C(2592000000)
@@ -378,13 +382,15 @@ DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms);
 /* For a job that must succeed once: acquire an exclusive lock, begin, work, finish, and release.
  * Returns 0 if the job `id` is done already, and -1 on failure. Otherwise it returns this holder's
  * attempt, from 1; above 1 means that earlier holders began the job and did not finish it.
- * The server remembers the attempt until `remember_ms` after the present lease; 0 = the maximum,
- * 30 days. Both functions extend the lock as dlock_extend(lock, 0) does, and may be repeated.
+ * The server remembers the attempt until `remember_ms` after the lease. DLOCK_ONCE_DEFAULT (0) is
+ * the maximum, 30 days. Renewals and extends move that time for the job that was begun last.
+ * Both functions extend the lock as dlock_extend(lock, 0) does, and may be repeated.
  * Readers, seats, a quorum, a degraded lock and a server without scripts give ARGUMENT.
  * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF int dlock_once_begin(dlock_lock *lock, const char *id, int64_t remember_ms);
 
-/* Records the job as done for `remember_ms`, if the lock is still held; 0 only forgets the job.
+/* Records the job as done for `remember_ms`, if the lock is still held. Here 0 is no default:
+ * DLOCK_ONCE_FORGET (0) deletes the record, so the next holder runs the job again.
  * A crash between the work and this call makes the job run again. So may a result of false, or a
  * server that loses its data. Errors: as for dlock_once_begin. */
 DLOCK_DEF bool dlock_once_finish(dlock_lock *lock, const char *id, int64_t remember_ms);

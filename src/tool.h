@@ -91,10 +91,6 @@ DLOCK_DEF bool dlocki_tool_question_start(dlock_factory *factory, dlock_lock *re
                                           const char *key, enum dlocki_tool_question question,
                                           int server, dlocki_tool_buffer reply, dlock_done *done);
 
-/* Reads the record of the job `id`, and the key's running job: see src/scripts/once.lua. */
-DLOCK_DEF bool dlocki_tool_read_job(dlock_factory *factory, const char *key, const char *id,
-                                    dlocki_tool_buffer reply, dlock_error *error);
-
 typedef struct dlocki_tool_clients {
     int64_t now_us;   /* the server's time; 0 = unknown */
     bool has_names;   /* this user may ask for them     */
@@ -171,6 +167,23 @@ DLOCK_DEF void dlocki_tool_read_tenure(const dlock_lock *lock, dlocki_tool_tenur
 DLOCK_DEF bool dlocki_tool_take_over(dlock_factory *factory, dlock_lock *lock, const char *key,
                                      const dlock_options *options, const dlocki_tool_tenure *tenure,
                                      int server, int64_t remaining_ms);
+
+/* --- tool_jobs.h */
+
+/* Reads the record of the job `id`, and the key's latest job: see src/scripts/once.lua. With the id
+ * "" it reads only the latter. REFUSED: this user may not. */
+DLOCK_DEF bool dlocki_tool_read_job(dlock_factory *factory, const char *key, const char *id,
+                                    dlocki_tool_buffer reply, dlock_error *error);
+
+/* Reads the policy by which the key's server can evict keys. False: it cannot, or does not tell. */
+DLOCK_DEF bool dlocki_tool_read_eviction(dlock_factory *factory, const char *key,
+                                         dlocki_tool_buffer policy);
+
+/* As dlock_once_finish, for a former holder. It needs no lock, and changes none. True also if the
+ * job is done already. LOST: the record no longer names that holder's attempt. */
+DLOCK_DEF bool dlocki_tool_settle_job(dlock_factory *factory, const char *key,
+                                      const dlocki_tool_tenure *former, const char *id,
+                                      int64_t remember_ms, dlock_error *error);
 
 /* --- tool_servers.h */
 

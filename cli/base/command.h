@@ -12,7 +12,7 @@
 enum {
     STATUS_FINE = 0,
     STATUS_BUSY = 1,          /* -E changes it                                                  */
-    STATUS_FREE = 1,          /* of status and break                                            */
+    STATUS_FREE = 1,          /* of status, break and --forget                                  */
     STATUS_USAGE = 64,
     STATUS_NO_SERVER = 69,
     STATUS_SYSTEM = 71,       /* no process, no descriptor, no memory                           */
@@ -23,7 +23,7 @@ enum {
     STATUS_SIGNALLED = 128    /* plus the signal's number                                       */
 };
 
-enum action { ACTION_RUN, ACTION_HOLD, ACTION_STATUS, ACTION_BREAK, ACTION_DOCTOR };
+enum action { ACTION_RUN, ACTION_HOLD, ACTION_STATUS, ACTION_BREAK, ACTION_DOCTOR, ACTION_FORGET };
 
 /* What happens to the user's command when the lock is lost. */
 enum on_lost { ON_LOST_TERM, ON_LOST_KILL, ON_LOST_IGNORE };
@@ -63,6 +63,7 @@ struct settings {
     bool watch;
     bool prometheus;
     bool force;
+    bool forget;
     bool reenter;
     bool is_two_words;    /* KEY COMMAND, without "--", -c or arguments                         */
     char *title;          /* the memory of argv, which ps shows                                 */

@@ -134,11 +134,13 @@ static void check_memory(struct report *report)
     } else if (strcmp(policy, "noeviction") != 0 && most > 0) {
         report->at_risk = true;
         say(report, LEVEL_PROBLEM, "eviction",
-            "%s may remove a lock that is held: set maxmemory-policy noeviction %s", policy,
-            how_to_set(report));
+            "%s may remove a lock that is held, or the record of a --once job: "
+            "set maxmemory-policy noeviction %s",
+            policy, how_to_set(report));
     } else if (strcmp(policy, "noeviction") != 0) {
         say(report, LEVEL_WARNING, "eviction",
-            "%s will remove locks once maxmemory is set: set maxmemory-policy noeviction %s",
+            "%s will remove locks and the records of --once jobs when maxmemory is set: "
+            "set maxmemory-policy noeviction %s",
             policy, how_to_set(report));
     } else {
         say(report, LEVEL_OK, "eviction", "noeviction");

@@ -17,6 +17,7 @@ struct holder {
     int64_t asked_at;    /* on clock_ms(): when the acquire was started */
     int cause;           /* of its failure: see dlock_cause() */
     struct waiting waiting;
+    dlocki_tool_tenure job_tenure;   /* under which the job of --once was begun */
     bool lost;
     bool told;           /* the loss has been printed */
     char trouble[256];   /* why the last connection ended; "": none did */

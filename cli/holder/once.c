@@ -9,16 +9,13 @@
 
 enum { RETRY_MS = 200 };
 
-/* Decides after a failed call whether to repeat it, and pauses first. Renewals go on meanwhile.
- * `why` receives the call's error. */
-static bool tries_again(struct holder *holder, int64_t until, dlock_error *why)
+/* Decides after a failed call whether to repeat it, and pauses first. Renewals go on meanwhile. */
+static bool tries_again(struct holder *holder, int64_t until, const dlock_error *why, bool is_first)
 {
     const struct settings *settings = holder->settings;
     struct signal signal;
-    bool is_first = why->code == DLOCK_OK;
-    *why = *dlock_why(&holder->lock);
     if (why->code == DLOCK_LOST) {
-        holder_tell_lost(holder, why->text);
+        holder_tell_lost(holder, dlock_why(&holder->lock)->text);
     }
 
     bool may_pass = status_of(settings, why->code) == STATUS_NO_SERVER ||
@@ -55,15 +52,15 @@ static int close_with(struct holder *holder, int status)
  * With --remember 0 no success counts, not even one that a run with another time has recorded. */
 static int count_attempt(const struct settings *settings, dlock_lock *lock)
 {
-    int attempt = dlock_once_begin(lock, settings->once, 0);
+    int attempt = dlock_once_begin(lock, settings->once, DLOCK_ONCE_DEFAULT);
     if (attempt != 0 || settings->remember_ms > 0) {
         return attempt;
     }
 
-    if (!dlock_once_finish(lock, settings->once, 0)) {
+    if (!dlock_once_finish(lock, settings->once, DLOCK_ONCE_FORGET)) {
         return -1;
     }
-    return dlock_once_begin(lock, settings->once, 0);
+    return dlock_once_begin(lock, settings->once, DLOCK_ONCE_DEFAULT);
 }
 
 /* The start of a job is part of the wait, so -n and -w limit it as they limit the acquire. */
@@ -77,21 +74,40 @@ static int64_t wait_ends(const struct holder *holder)
     return wait_ms == DLOCK_FOREVER ? NEVER : holder->waiting.began + wait_ms;
 }
 
+static void warn_of_eviction(const struct holder *holder)
+{
+    const struct settings *settings = holder->settings;
+    char policy[32];
+    dlocki_tool_buffer buffer = {policy, sizeof policy};
+
+    bool is_remembered = settings->remember_ms > 0;
+    if (is_remembered && dlocki_tool_read_eviction(holder->factory, settings->key, buffer)) {
+        complain("job %s may run again, because the server's policy %s can evict its record: "
+                 "set maxmemory-policy noeviction",
+                 settings->once, policy);
+    }
+}
+
 int once_begin(struct holder *holder, int *status)
 {
     const struct settings *settings = holder->settings;
     int64_t until = holder_valid_until(holder);
-    dlock_error why = {.code = DLOCK_OK};
+    dlock_error why;
     int attempt;
+    int tries = 0;
 
+    dlocki_tool_read_tenure(&holder->lock, &holder->job_tenure);
     do {
         attempt = count_attempt(settings, &holder->lock);
-    } while (attempt < 0 && tries_again(holder, earlier(until, wait_ends(holder)), &why));
+        why = *dlock_why(&holder->lock);
+    } while (attempt < 0 &&
+             tries_again(holder, earlier(until, wait_ends(holder)), &why, tries++ == 0));
 
     if (attempt > 0) {
         if (settings->verbose) {
             complain("starting attempt %d of job %s", attempt, settings->once);
         }
+        warn_of_eviction(holder);
         return attempt;
     }
 
@@ -105,6 +121,18 @@ int once_begin(struct holder *holder, int *status)
     words_tell(settings, holder->factory);
     *status = close_with(holder, status_of(settings, why.code));
     return 0;
+}
+
+/* Until when dlock tries to record a job that has just ended. */
+static int64_t recording_ends(const struct holder *holder)
+{
+    int64_t lease_ends = holder_valid_until(holder);
+    if (holder->settings->wait_ms == DLOCK_FOREVER) {
+        return lease_ends;
+    }
+
+    int64_t patience_ends = clock_ms() + holder->settings->wait_ms;
+    return patience_ends > lease_ends ? patience_ends : lease_ends;
 }
 
 /* Many programs exit with 0 after TERM, although their work is not done. To run the job again is
@@ -122,17 +150,46 @@ int once_finish(struct holder *holder, int interrupted_by)
     }
 
     holder_await_call(holder);
-    int64_t until = holder_valid_until(holder);
-    while (!dlock_once_finish(&holder->lock, settings->once, settings->remember_ms)) {
-        if (!tries_again(holder, until, &why)) {
+    int64_t until = recording_ends(holder);
+    int tries = 0;
+    while (
+        !once_record_success(settings, holder->factory, &holder->lock, &holder->job_tenure, &why)) {
+        if (!tries_again(holder, until, &why, tries++ == 0)) {
             complain(UNRECORDED_FORMAT, settings->once, why.text);
             words_tell(settings, holder->factory);
             return close_with(holder, STATUS_LOST);
         }
     }
 
-    if (settings->verbose) {
+    if (!dlock_is_acquired(&holder->lock)) {
+        holder_tell_lost(holder, dlock_why(&holder->lock)->text);
+    }
+    if (settings->verbose || holder->told) {   /* a loss alone would read as a failure */
         complain("job %s is done", settings->once);
     }
     return close_with(holder, STATUS_FINE);
+}
+
+int once_forget(const struct settings *settings)
+{
+    struct holder holder;
+    int status;
+    if (!holder_open(&holder, settings, &status)) {
+        return status;
+    }
+
+    struct job_record job;
+    dlock_error why;
+    if (once_read(settings, holder.factory, &job, &why) && job.state == JOB_NONE) {
+        complain("job %s of %s has no record", settings->once, settings->key);
+        return close_with(&holder, STATUS_FREE);
+    }
+
+    if (!dlock_once_finish(&holder.lock, settings->once, DLOCK_ONCE_FORGET)) {
+        why = *dlock_why(&holder.lock);
+        complain("cannot forget job %s: %s", settings->once, why.text);
+        words_tell(settings, holder.factory);
+        return close_with(&holder, status_of(settings, why.code));
+    }
+    return close_with(&holder, STATUS_FINE);
 }

@@ -13,4 +13,8 @@ int once_begin(struct holder *holder, int *status);
  * or 0. Closes the holder, and returns the exit status. */
 int once_finish(struct holder *holder, int interrupted_by);
 
+/* --forget: deletes the job's record, and returns the exit status. It acquires the lock for that,
+ * because a job that is running would write its record again. */
+int once_forget(const struct settings *settings);
+
 #endif /* ONCE_H */

@@ -1,7 +1,7 @@
 /* The terminal signals only one process group, and the kernel tells no process outside that group.
  * So if dlock has a terminal, it keeps a process in the command's group: the listener. The signals
  * that the listener gets appear in dlock's own queue, with the origin FROM_LISTENER. They show that
- * the job needs the terminal, or that a key was typed while the job had it. */
+ * the job needs the terminal, or that a key was typed or the line hung up while the job had it. */
 #ifndef LISTENER_H
 #define LISTENER_H
 

@@ -7,6 +7,7 @@
 #include "cli/holder/launch.h"
 #include "cli/holder/once.h"
 #include "cli/holder/outer.h"
+#include "cli/job/cut_short.h"
 #include "cli/job/guard.h"
 #include "cli/job/listener.h"
 #include "cli/system/terminal.h"
@@ -25,6 +26,8 @@ struct run {
     struct guard guard;
     struct listener listener;
     int attempt;           /* at the job of --once; 0 = there is none                    */
+    struct cut_short cut;
+    bool exited_first;     /* the command had exited before the guard began to end it    */
     int terminal;
     bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
     bool lent_terminal;    /* the command has had it                                     */
@@ -154,7 +157,7 @@ static bool start(struct run *run)
 /* The signal that has caused the command's exit; 0 if it has exited by itself. TERM and INT to
  * dlock always mean "end". Other signals may mean "reload", so they count only if the exit status
  * names them. A command that has the terminal may be interactive, so there Ctrl-C counts only if
- * the command fails, or if --once would otherwise record it as done. */
+ * the command fails, or if --once would otherwise record it as done: see cut_short.h. */
 static int interrupting_signal(const struct run *run)
 {
     if (WIFSIGNALED(run->wait_status)) {
@@ -175,8 +178,10 @@ static int interrupting_signal(const struct run *run)
         return named;
     }
 
-    bool counts = run->wait_status != 0 || run->holder.settings->once != NULL;
-    return counts && signal_ends(run->typed) ? run->typed : 0;
+    if (run->wait_status == 0) {
+        return cut_short_by(&run->cut);
+    }
+    return signal_ends(run->typed) ? run->typed : 0;
 }
 
 static void read_signals(struct run *run);
@@ -223,6 +228,7 @@ static void read_news(struct run *run)
             run->stop_signal = news.continues == run->guard.orders.continues ? news.value : 0;
             break;
         case NEWS_EXITED:
+            run->exited_first = !run->ending;
             command_exited(run, news.value);
             break;
         case NEWS_ENDING:
@@ -405,6 +411,7 @@ static void pass_on(struct run *run, const struct signal *signal)
         run->typed_stop = number == SIGTSTP && signal->origin == FROM_KERNEL;
     }
     sigaddset(&run->received, number);
+    cut_short_note(&run->cut, number, run->holder.settings, run->command);
     switch (number) {
     case SIGCHLD:
         break;
@@ -459,9 +466,12 @@ static void hear(struct run *run, const struct signal *signal)
         if (number == SIGWINCH) {
             run->inner_dlock = signal->sender;
         }
+    } else if (number == SIGHUP) {   /* a hang-up may reach only the group that has the terminal */
+        cut_short_note(&run->cut, number, run->holder.settings, run->command);
     } else if (!has_terminal && run->lent_terminal && !terminal_controls_jobs(run->command)) {
         if (number != SIGWINCH) {
             run->typed = number;
+            cut_short_note(&run->cut, number, run->holder.settings, run->command);
         }
         signal_others(number);
     }
@@ -590,7 +600,8 @@ int run_command(const struct settings *settings)
     listener_stop(&run.listener);
     bool had_terminal = take_terminal_back(&run);
     bool is_success = run.wait_status == 0 && !run.ending;
-    if (is_success && settings->once != NULL) {
+    bool has_run_to_end = is_success || (run.wait_status == 0 && run.exited_first);
+    if (has_run_to_end && settings->once != NULL) {
         return once_finish(&run.holder, run.guard.orders.interrupted_by);
     }
     run.holder.lost = !holder_close(&run.holder, is_success) || run.holder.lost;

@@ -58,14 +58,16 @@ static bool may_pass(dlock_factory *factory, const dlock_error *error)
     return error->code == DLOCK_UNREACHABLE || login_may_be_late(factory, error);
 }
 
-static void record(const struct settings *settings, dlock_factory *factory, dlock_lock *lock)
+static void record(const struct takeover *takeover, dlock_factory *factory, dlock_lock *lock)
 {
+    const struct settings *settings = takeover->settings;
     const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
     int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
 
-    while (!dlock_once_finish(lock, settings->once, settings->remember_ms)) {
-        if (!may_pass(factory, dlock_why(lock)) || clock_ms() >= gives_up_at) {
-            complain(UNRECORDED_FORMAT, settings->once, dlock_why(lock)->text);
+    dlock_error why;
+    while (!once_record_success(settings, factory, lock, &takeover->tenure, &why)) {
+        if (!may_pass(factory, &why) || clock_ms() >= gives_up_at) {
+            complain(UNRECORDED_FORMAT, settings->once, why.text);
             return;
         }
 
@@ -118,7 +120,7 @@ static void *hold_on(void *user)
                               taken->server, takeover->valid_until - clock_ms())) {
         renew(takeover, factory, &lock);
         if (takeover->is_done) {
-            record(settings, factory, &lock);
+            record(takeover, factory, &lock);
         }
         release(takeover, factory, &lock);
     }

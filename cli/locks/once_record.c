@@ -1,60 +1,95 @@
-/* See once_record.h. The reply is "1" for done or else "0", a line break, and the running job:
- * "OWNER ATTEMPT ID". */
+/* See once_record.h. The reply is a job's state, such as "done" or "failed 2", a line break, and
+ * the latest job: "OWNER ATTEMPT ID". */
 #include "cli/locks/once_record.h"
 
-#include "cli/base/library.h"
-
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { RECORD_REPLY_MAX = 256, ATTEMPT_DIGITS_MAX = 10 };
+enum { RECORD_REPLY_MAX = 256 };
 
-/* The server keeps the job of a holder that has failed, so the owner must match. */
-static struct running_job parse_running(const char *reply, const char *owner)
+/* The id stays empty if the reply has no valid one. */
+static void parse_latest_id(const char *reply, struct job_record *job)
 {
-    struct running_job job = {.attempt = 0};
-
-    const char *line = strchr(reply, '\n');
-    size_t length = strlen(owner);
-    if (line == NULL || strncmp(line + 1, owner, length) != 0 || line[1 + length] != ' ') {
-        return job;
+    const char *separator = strchr(reply, '\n');
+    for (int words = 0; words < 2 && separator != NULL; words++) {
+        separator = strchr(separator + 1, ' ');
     }
 
-    const char *number = line + 1 + length + 1;
-    size_t count = strspn(number, "0123456789");
-    if (count > ATTEMPT_DIGITS_MAX || number[count] != ' ') {
-        return job;
+    const char *id = separator != NULL ? separator + 1 : "";
+    if (strlen(id) < sizeof job->id) {
+        memcpy(job->id, id, strlen(id));
     }
-
-    const char *id = number + count + 1;
-    long long attempt = strtoll(number, NULL, 10);
-    bool has_attempt = count > 0 && attempt <= INT32_MAX;
-    bool has_id = id[0] != '\0' && strlen(id) < sizeof job.id;
-    if (has_attempt && has_id) {
-        job.attempt = (int)attempt;
-        memcpy(job.id, id, strlen(id));
-    }
-    return job;
 }
 
-bool once_read_running(dlock_factory *factory, const char *key, const char *owner,
-                       struct running_job *job, dlock_error *error)
+static bool begins_with(const char *text, const char *start)
 {
-    *job = (struct running_job){.attempt = 0};
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+static void parse_job_state(const char *reply, struct job_record *job)
+{
+    if (begins_with(reply, "done\n")) {
+        job->state = JOB_DONE;
+        return;
+    }
+
+    bool is_running = begins_with(reply, "running ");
+    if (!is_running && !begins_with(reply, "failed ")) {
+        return;
+    }
+
+    long long attempts = strtoll(reply + strcspn(reply, " "), NULL, 10);
+    if (attempts > 0 && attempts <= INT32_MAX) {
+        job->state = is_running ? JOB_RUNNING : JOB_FAILED;
+        job->attempts = (int)attempts;
+    }
+}
+
+bool once_read(const struct settings *settings, dlock_factory *factory, struct job_record *job,
+               dlock_error *error)
+{
+    *job = (struct job_record){.state = JOB_NONE};
     if (dlocki_tool_setup_of(factory).quorum > 0) {
-        return true;
+        *error = (dlock_error){.code = DLOCK_REFUSED, .text = "A quorum records no jobs."};
+        return false;
     }
 
     char reply[RECORD_REPLY_MAX];
-    dlock_error why;
-    if (dlocki_tool_read_job(factory, key, "", (dlocki_tool_buffer){reply, sizeof reply}, &why)) {
-        *job = parse_running(reply, owner);
-    } else if (why.code != DLOCK_REFUSED) {
-        *error = why;
+    dlocki_tool_buffer buffer = {reply, sizeof reply};
+    if (settings->once != NULL) {
+        snprintf(job->id, sizeof job->id, "%s", settings->once);
+    } else if (dlocki_tool_read_job(factory, settings->key, "", buffer, error)) {
+        parse_latest_id(reply, job);
+    } else {
         return false;
     }
+    if (job->id[0] == '\0') {
+        return true;
+    }
+
+    /* Only the record decides whether the job runs again, and the server may have evicted it. */
+    if (!dlocki_tool_read_job(factory, settings->key, job->id, buffer, error)) {
+        return false;
+    }
+    parse_job_state(reply, job);
     return true;
+}
+
+bool once_record_success(const struct settings *settings, dlock_factory *factory, dlock_lock *lock,
+                         const dlocki_tool_tenure *tenure, dlock_error *error)
+{
+    if (dlock_once_finish(lock, settings->once, settings->remember_ms)) {
+        return true;
+    }
+
+    *error = *dlock_why(lock);
+    if (error->code != DLOCK_LOST) {
+        return false;
+    }
+    return dlocki_tool_settle_job(factory, settings->key, tenure, settings->once,
+                                  settings->remember_ms, error);
 }
 
 bool once_is_done(const struct settings *settings, dlock_factory *factory)
@@ -64,12 +99,9 @@ bool once_is_done(const struct settings *settings, dlock_factory *factory)
         return false;
     }
 
-    char reply[RECORD_REPLY_MAX];
-    dlocki_tool_buffer buffer = {reply, sizeof reply};
-    if (!dlocki_tool_read_job(factory, settings->key, settings->once, buffer, NULL)) {
-        return false;
-    }
-    return strncmp(reply, "1\n", 2) == 0;
+    struct job_record job;
+    dlock_error unwanted;
+    return once_read(settings, factory, &job, &unwanted) && job.state == JOB_DONE;
 }
 
 void once_tell_done(const struct settings *settings)

@@ -24,6 +24,7 @@ enum {
     OPTION_KEEP,
     OPTION_ONCE,
     OPTION_REMEMBER,
+    OPTION_FORGET,
     OPTION_HOLDERS,
     OPTION_NO_SCRIPTS,
     OPTION_INSECURE,
@@ -89,6 +90,10 @@ static const struct option names[] = {
     {"max-", required_argument, NULL, OPTION_MAX_LOCKS},
     {"reenter", no_argument, NULL, OPTION_REENTER},
     {"force", no_argument, NULL, OPTION_FORCE},
+    {"f", no_argument, NULL, OPTION_FORCE},   /* these three are older than --forget */
+    {"fo", no_argument, NULL, OPTION_FORCE},
+    {"for", no_argument, NULL, OPTION_FORCE},
+    {"forget", no_argument, NULL, OPTION_FORGET},
     {NULL, 0, NULL, 0},
 };
 
@@ -265,6 +270,9 @@ static bool read_holder_option(struct settings *settings, int option)
     case OPTION_ONCE:
         settings->once = optarg;
         return true;
+    case OPTION_FORGET:
+        settings->forget = true;
+        return true;
     case OPTION_REMEMBER:
         settings->remember_ms = read_time("--remember", optarg, 0);
         return true;
@@ -300,8 +308,44 @@ static bool read_tool_option(struct settings *settings, int option)
     }
 }
 
+/* Is this word one of dlock's options, such as -n, --wait or --wait=5, or the "--" after them? */
+static bool is_option(const char *word)
+{
+    if (word[0] != '-') {
+        return false;
+    }
+    if (word[1] != '-') {
+        return isalpha((unsigned char)word[1]) && word[2] == '\0' &&
+               strchr(letters, word[1]) != NULL;
+    }
+
+    const char *name = word + 2;
+    size_t length = strcspn(name, "=");
+    for (const struct option *known = names; known->name != NULL; known++) {
+        if (strlen(known->name) == length && strncmp(known->name, name, length) == 0) {
+            return true;
+        }
+    }
+    return *name == '\0';
+}
+
+/* `--once $UNSET -n KEY` would give every version of the job the same id. */
+static void refuse_option_as_id(char **argv)
+{
+    bool is_separate = optarg == argv[optind - 1];
+    if (is_separate && is_option(optarg)) {
+        usage("--once needs an id, but the option %.*s follows it; is a variable empty? If that is "
+              "the id, write --once=ID",
+              (int)strcspn(optarg, "="), optarg);
+    }
+}
+
 static void read_option(struct settings *settings, int option, char **argv, char **line)
 {
+    if (option == OPTION_ONCE) {
+        refuse_option_as_id(argv);
+    }
+
     if (read_server_option(settings, option) || read_holder_option(settings, option) ||
         read_tool_option(settings, option)) {
         return;
@@ -521,6 +565,16 @@ static void read_command(struct settings *settings, char **rest, char *line)
     settings->command = rest;
 }
 
+/* --forget is an option, because a word for this action could no longer be used as a key. */
+static void read_forget(struct settings *settings, char **rest, const char *line)
+{
+    bool has_only_key = settings->action == ACTION_RUN && *rest == NULL && line == NULL;
+    if (!has_only_key || settings->once == NULL) {
+        usage("--forget needs an id and a key, and runs no command: dlock --once ID --forget KEY");
+    }
+    settings->action = ACTION_FORGET;
+}
+
 /* The error does not name the file, because that argument may be the URL itself. */
 static void read_url_file(struct settings *settings)
 {
@@ -610,7 +664,7 @@ static void init_settings(struct settings *settings, int argc, char **argv)
 static void add_default_times(struct settings *settings)
 {
     if (settings->remember_ms < 0) {
-        settings->remember_ms = REMEMBER_MS;
+        settings->remember_ms = settings->forget ? DLOCK_ONCE_FORGET : REMEMBER_MS;
     }
     if (settings->grace_ms < 0) {
         settings->grace_ms = earlier(settings->lease_ms / 4, GRACE_MS);
@@ -627,7 +681,9 @@ void read_arguments(struct settings *settings, int argc, char **argv)
     if (needs_key || settings->key != NULL) {
         check_key(settings->key);
     }
-    if (settings->action == ACTION_RUN) {
+    if (settings->forget) {
+        read_forget(settings, argv + optind, line);
+    } else if (settings->action == ACTION_RUN) {
         read_command(settings, argv + optind, line);
     }
 

@@ -98,9 +98,17 @@ static void check_once(const struct settings *settings)
         usage("--remember must be at most 30 days");
     }
 
-    if (settings->action != ACTION_RUN) {
-        usage("--once works only with a command");
+    bool shows_key = settings->action == ACTION_STATUS && settings->key != NULL;
+    if (settings->action != ACTION_RUN && settings->action != ACTION_FORGET && !shows_key) {
+        usage("--once works only with a command, with --forget, or with status KEY");
     }
+    if (settings->action != ACTION_RUN && settings->remember_ms >= 0) {
+        usage("--remember works only with a command");
+    }
+    if (settings->watch || settings->prometheus) {
+        usage("--once cannot be combined with --watch or --prometheus");
+    }
+
     if (settings->keep_ms > 0) {
         usage("--once cannot be combined with --keep, which would not let another host take over");
     }

@@ -17,6 +17,7 @@ local -a options_of_dlock=(
     '--keep=[keep the lock after the command has succeeded]:time:'
     '--once=[skip the command if this job is done]:id:'
     '--remember=[how long a success of --once counts]:time:'
+    '--forget[delete the record of the job of --once]'
     '--on-lost=[what happens to the command if the lock is lost]:signal:(term kill ignore)'
     '--grace=[time from TERM to KILL]:time:'
     '--max-hold=[end the command after this time]:time:'

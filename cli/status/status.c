@@ -73,6 +73,21 @@ static bool text_shows_names(const dlock_listing *lock)
     return lock->waiter_count > 0 || !describe_is_finished(lock);
 }
 
+/* A failure here leaves the rest of the status valid. A user who has no right to records and has
+ * asked for none gets no message. */
+static void read_job(struct status *status, dlock_factory *factory, const struct settings *settings)
+{
+    dlock_error why;
+    if (once_read(settings, factory, &status->job, &why)) {
+        return;
+    }
+
+    status->job = (struct job_record){.state = JOB_NONE};
+    if (why.code != DLOCK_REFUSED || settings->once != NULL) {
+        status->job_error = why;
+    }
+}
+
 bool status_read(struct status *status, dlock_factory *factory, const struct settings *settings,
                  dlock_error *error)
 {
@@ -83,6 +98,7 @@ bool status_read(struct status *status, dlock_factory *factory, const struct set
     }
     status->details = *status->snapshot.locks;
     status->lock = status->details.info;
+    read_job(status, factory, settings);
     if (is_shared(&status->lock)) {
         return read_sharers(status, factory, key, error);
     }
@@ -91,10 +107,6 @@ bool status_read(struct status *status, dlock_factory *factory, const struct set
         if (dlock_inspect(factory, key, 0, &now, error) && now.foreign) {
             memcpy(status->lock.owner, now.owner, sizeof now.owner);
         }
-    }
-    if (status->lock.held && !status->lock.foreign &&
-        !once_read_running(factory, key, status->lock.owner, &status->job, error)) {
-        return false;
     }
     if (status->lock.held) {
         status->lock.seat = 0;   /* as in DLOCK_SEAT */
@@ -119,6 +131,27 @@ static void print_json_holder(const dlock_info *holder)
     printf(", \"remaining_ms\": %" PRId64, holder->remaining_ms);
 }
 
+/* Scripts take the member "once" to mean that a job is running. */
+static void print_json_job(const struct job_record *job)
+{
+    static const char *const states[] = {[JOB_NONE] = "none",
+                                         [JOB_RUNNING] = "running",
+                                         [JOB_FAILED] = "failed",
+                                         [JOB_DONE] = "done"};
+
+    if (job->state == JOB_RUNNING) {
+        fputs("\"once\": {\"id\": ", stdout);
+        text_print_json(job->id, strlen(job->id));
+        printf(", \"attempt\": %d}, ", job->attempts);
+    }
+
+    if (job->id[0] != '\0') {
+        fputs("\"job\": {\"id\": ", stdout);
+        text_print_json(job->id, strlen(job->id));
+        printf(", \"state\": \"%s\", \"attempts\": %d}, ", states[job->state], job->attempts);
+    }
+}
+
 static void print_json(const char *key, const struct status *status)
 {
     const dlock_info *lock = &status->lock;
@@ -136,11 +169,7 @@ static void print_json(const char *key, const struct status *status)
         printf(", \"finished\": %s}", status->seats[i].finished ? "true" : "false");
     }
     fputs("], ", stdout);
-    if (status->job.attempt > 0) {
-        fputs("\"once\": {\"id\": ", stdout);
-        text_print_json(status->job.id, strlen(status->job.id));
-        printf(", \"attempt\": %d}, ", status->job.attempt);
-    }
+    print_json_job(&status->job);
     describe_json_details(&status->details);
     puts("}");
 }
@@ -232,6 +261,28 @@ static void print_no_expiry(FILE *out, const dlock_info *lock)
     }
 }
 
+static void print_job(FILE *out, const struct job_record *job)
+{
+    char *id = text_escape(job->id, strlen(job->id));
+    fprintf(out, "  once     %s, ", id);
+    free(id);
+
+    switch (job->state) {
+    case JOB_NONE:
+        fputs("no record\n", out);
+        break;
+    case JOB_RUNNING:
+        fprintf(out, "attempt %d\n", job->attempts);
+        break;
+    case JOB_FAILED:
+        fprintf(out, "failed %d %s\n", job->attempts, job->attempts == 1 ? "time" : "times");
+        break;
+    case JOB_DONE:
+        fputs("done\n", out);
+        break;
+    }
+}
+
 void status_print(FILE *out, const char *key, const struct status *status)
 {
     const dlock_info *lock = &status->lock;
@@ -241,11 +292,6 @@ void status_print(FILE *out, const char *key, const struct status *status)
     free(escaped);
     if (lock->held) {
         print_holders(out, status);
-        if (status->job.attempt > 0) {
-            char *id = text_escape(status->job.id, strlen(status->job.id));
-            fprintf(out, "  once     %s, attempt %d\n", id, status->job.attempt);
-            free(id);
-        }
         if (held_ms >= 0) {
             fprintf(out, "  since    %s, %s ago\n", text_time(held_ms).text,
                     text_duration(held_ms).text);
@@ -256,6 +302,9 @@ void status_print(FILE *out, const char *key, const struct status *status)
             fprintf(out, "  for      %.3f s more, or longer if it is renewed\n",
                     (double)lock->remaining_ms / 1000);
         }
+    }
+    if (status->job.id[0] != '\0') {
+        print_job(out, &status->job);
     }
     if (lock->fence != 0) {
         fprintf(out, "  fence    %" PRIu64 "\n", lock->fence);
@@ -273,6 +322,9 @@ int status_show(const struct settings *settings)
     bool held = status.lock.held;
     if (status.incomplete.code != DLOCK_OK) {
         complain("cannot list the holders: %s", status.incomplete.text);
+    }
+    if (status.job_error.code != DLOCK_OK) {
+        complain("cannot read the job of --once: %s", status.job_error.text);
     }
     if (!known) {
         complain("%s", error.text);

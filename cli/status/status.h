@@ -13,7 +13,8 @@ struct status {
     dlock_info *seats;   /* allocated; one for each holder that has a seat */
     int64_t seat_count;
     int64_t readers;
-    struct running_job job;
+    struct job_record job;   /* of --once; the id "" = there is none to show */
+    dlock_error job_error;   /* why it is unknown; the code OK = it is not */
     dlock_listing details;   /* names, times and waiters; points into `snapshot` */
     struct snapshot snapshot;
     dlock_error incomplete;   /* why holders are missing; the code OK = they are not */

@@ -93,7 +93,7 @@ void signals_exclude(int number)
 
 void signals_listen(int lifeline)
 {
-    static const int heard[] = {SIGINT, SIGQUIT, SIGWINCH, SIGTTIN, SIGTTOU};
+    static const int heard[] = {SIGHUP, SIGINT, SIGQUIT, SIGWINCH, SIGTTIN, SIGTTOU};
     struct pollfd end = {lifeline, POLLIN, 0};
 
     is_listener = true;

@@ -8,11 +8,12 @@
 #include "api/verbs.h"
 
 /* Returns the attempt, 0 if the job is done, or -1. */
-static int dlocki_once(dlock_lock *lock, const char *id, bool finishes, int64_t remember_ms)
+static int dlocki_once(dlock_lock *lock, enum dlocki_job_verb verb, const char *id,
+                       int64_t remember_ms)
 {
     dlocki_job job = DLOCK_INIT;
     job.id = id;
-    job.finishes = finishes;
+    job.verb = verb;
     job.remember_ms = remember_ms;
     job.attempt = -1;
 
@@ -29,10 +30,11 @@ static int dlocki_once(dlock_lock *lock, const char *id, bool finishes, int64_t 
 
 DLOCK_DEF int dlock_once_begin(dlock_lock *lock, const char *id, int64_t remember_ms)
 {
-    return dlocki_once(lock, id, false, remember_ms != 0 ? remember_ms : DLOCK_EXPIRY_MAX_MS);
+    int64_t span_ms = remember_ms != DLOCK_ONCE_DEFAULT ? remember_ms : DLOCK_EXPIRY_MAX_MS;
+    return dlocki_once(lock, DLOCKI_JOB_BEGIN, id, span_ms);
 }
 
 DLOCK_DEF bool dlock_once_finish(dlock_lock *lock, const char *id, int64_t remember_ms)
 {
-    return dlocki_once(lock, id, true, remember_ms) == 0;
+    return dlocki_once(lock, DLOCKI_JOB_FINISH, id, remember_ms) == 0;
 }

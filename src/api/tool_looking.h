@@ -44,16 +44,6 @@ DLOCK_DEF bool dlocki_tool_question_start(dlock_factory *factory, dlock_lock *re
     return dlocki_start(request, call, done, NULL);
 }
 
-DLOCK_DEF bool dlocki_tool_read_job(dlock_factory *factory, const char *key, const char *id,
-                                    dlocki_tool_buffer reply, dlock_error *error)
-{
-    dlocki_query query = dlocki_query_for("EVAL", 0, reply.bytes, reply.size);
-    query.script = DLOCKI_SCRIPT_ONCE;
-    query.argument = id;
-    query.by_key = true;
-    return dlocki_query_run(factory, key, &query, error);
-}
-
 DLOCK_DEF bool dlocki_tool_next_sharer(const char **reply, dlock_client *sharer)
 {
     dlocki_part rest = {*reply, *reply + strlen(*reply)};

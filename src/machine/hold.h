@@ -124,6 +124,21 @@ static void dlocki_lengthen(dlocki_record *lock, int64_t begins)
     dlocki_renewal_plan(lock);
 }
 
+/* After a begin or a finish has succeeded: which attempt must later extends keep? */
+static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_attempt_note(dlocki_record *lock,
+                                                                   const dlocki_job *job)
+{
+    if (job->attempt > 0) {
+        (void)snprintf(lock->_attempt_id, sizeof lock->_attempt_id, "%s", job->id);
+        lock->_attempt = *job;
+        lock->_attempt.id = lock->_attempt_id;
+        lock->_attempt.verb = DLOCKI_JOB_KEEP;
+        lock->_has_attempt = true;
+    } else if (lock->_has_attempt && strcmp(job->id, lock->_attempt_id) == 0) {
+        lock->_has_attempt = false;
+    }
+}
+
 static unsigned dlocki_extend_replied(dlocki_record *lock, const dlocki_event *in)
 {
     bool renewal = lock->_phase == DLOCKI_PHASE_RENEW;
@@ -133,10 +148,11 @@ static unsigned dlocki_extend_replied(dlocki_record *lock, const dlocki_event *i
     }
     if (lock->_phase == DLOCKI_PHASE_EXTEND && lock->_subject.job != NULL) {
         if (!in->verdict->has_attempt ||
-            (lock->_subject.job->finishes && in->verdict->attempt != 0)) {
+            (lock->_subject.job->verb != DLOCKI_JOB_BEGIN && in->verdict->attempt != 0)) {
             return dlocki_command_fail(lock, in, DLOCK_PROTOCOL);
         }
         lock->_subject.job->attempt = in->verdict->attempt;
+        dlocki_attempt_note(lock, lock->_subject.job);
     } else if (lock->_phase == DLOCKI_PHASE_LEAVE) {
         bool holds = (in->traits & DLOCKI_TRAIT_LEAVE_HOLDS) != 0;
         return (holds ? DLOCKI_GO(HELD) : DLOCKI_GO(RELEASED)) | dlocki_finish(lock, true);

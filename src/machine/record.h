@@ -78,6 +78,7 @@ struct dlocki_record {
     bool _leaves;                     /* its last call was a delayed release                      */
     bool _listens;                    /* it is counted among the handles that need the inbox      */
     bool _needs_recheck;              /* a connection has ended since its last renewal            */
+    bool _has_attempt;                /* it has begun a job, and has not finished it              */
     /* The call. */
     bool _answer;
     bool _unsure;                     /* a command may have had an effect that we cannot use      */
@@ -137,4 +138,6 @@ struct dlocki_record {
     int64_t _valid_before_extend;
     dlock_error _why;
     dlock_error _lost_why;            /* LOST: why; before that, why the last extend failed       */
+    dlocki_job _attempt;              /* with _has_attempt: what its extends carry                */
+    char _attempt_id[DLOCK_ONCE_ID_MAX + 1];
 };

@@ -45,6 +45,19 @@ static bool dlocki_is_fenced(const dlocki_record *lock)
     return !lock->_options.no_fence || lock->_options.holders != 0;
 }
 
+/* The job of the call, or else the attempt whose record must last as long as the lock. While a slot
+ * moves, a cluster runs only commands with one key, and the lock matters more than the record. */
+static const dlocki_job *dlocki_job_carried(const dlocki_record *lock)
+{
+    if (lock->_phase == DLOCKI_PHASE_EXTEND && lock->_subject.job != NULL) {
+        return lock->_subject.job;
+    }
+
+    bool lengthens = lock->_phase == DLOCKI_PHASE_EXTEND || lock->_phase == DLOCKI_PHASE_RENEW;
+    bool keeps_attempt = lengthens && lock->_has_attempt && !lock->_detour.split;
+    return keeps_attempt ? &lock->_attempt : NULL;
+}
+
 /* The command of the handle's phase. An ask carries a ticket only while the inbox is subscribed,
  * because the server drops a waiter that it cannot notify. */
 static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscribed)
@@ -77,7 +90,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.seat = lock->_seat;
         command.mark = lock->_mark;
         command.forces = lock->_subject.forces;
-        command.job = lock->_phase == DLOCKI_PHASE_EXTEND ? lock->_subject.job : NULL;
+        command.job = dlocki_job_carried(lock);
     }
     command.holders = lock->_options.holders;
     command.plain = lock->_plain;

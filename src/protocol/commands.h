@@ -56,10 +56,13 @@ typedef struct dlocki_query {
     bool is_single;        /* it is not sent again after a connection has failed           */
 } dlocki_query;
 
-/* A call of dlock_once_begin or dlock_once_finish. */
+/* The verbs of once.lua. */
+enum dlocki_job_verb { DLOCKI_JOB_BEGIN, DLOCKI_JOB_KEEP, DLOCKI_JOB_FINISH, DLOCKI_JOB_SETTLE };
+
+/* What an extend does to the record of a job. */
 typedef struct dlocki_job {
     const char *id;
-    bool finishes;
+    enum dlocki_job_verb verb;
     int64_t remember_ms;
     int attempt;   /* from the reply; 0 = the job is done */
 } dlocki_job;
@@ -263,17 +266,25 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
     }
 }
 
-/* The same for once.lua. After K Q F come the running job, the job's record, and perhaps L. */
-static void dlocki_put_once(dlocki_out *out, const dlocki_command *command, const char *id,
-                            bool labelled, size_t argument_count)
+/* The names of the latest job and of a job's record. Without an id, the first stands for both. */
+static void dlocki_put_job_keys(dlocki_out *out, const dlocki_command *command, const char *id)
 {
     const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
     char record[DLOCK_ONCE_ID_MAX + 16];
     (void)snprintf(record, sizeof record, "%s:%s", names->once, id);
 
-    dlocki_put_script(out, command, 5 + labelled, argument_count);
     dlocki_put_helper(out, command, names->head, names->once);
-    dlocki_put_helper(out, command, names->head, record);
+    dlocki_put_helper(out, command, names->head, id[0] != 0 ? record : names->once);
+}
+
+/* As dlocki_put_script, for once.lua. After K Q F come those two keys, and perhaps L. */
+static void dlocki_put_once(dlocki_out *out, const dlocki_command *command, const char *id,
+                            bool labelled, size_t argument_count)
+{
+    const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
+
+    dlocki_put_script(out, command, 5 + labelled, argument_count);
+    dlocki_put_job_keys(out, command, id);
     if (labelled) {
         dlocki_put_helper(out, command, names->head, names->label);
     }
@@ -376,8 +387,8 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
                                                                : 2;
     int keys = command->holders != 0 || adopts || lifts || count == 6 ? 3 : 1;
     if (job != NULL) {
-        (void)snprintf(kind, sizeof kind, "%s %lld", job->finishes ? "finish" : "begin",
-                       (long long)job->remember_ms);
+        static const char verbs[][8] = {"begin", "keep", "finish", "settle"};
+        (void)snprintf(kind, sizeof kind, "%s %lld", verbs[job->verb], (long long)job->remember_ms);
         dlocki_put_once(out, command, job->id, label[0] != 0, count);
     } else {
         dlocki_put_script(out, command, keys + (label[0] != 0), count);
@@ -448,6 +459,11 @@ static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *comma
 {
     if (command->query->script == DLOCKI_SCRIPT_ONCE) {   /* the argument is a job's id */
         dlocki_put_once(out, command, command->query->argument, false, 0);
+        return;
+    }
+    if (command->query->script == DLOCKI_SCRIPT_ONCE_RIGHTS) {
+        dlocki_put_script(out, command, 1, 2);
+        dlocki_put_job_keys(out, command, command->query->argument);
         return;
     }
 

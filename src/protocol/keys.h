@@ -43,7 +43,7 @@ typedef struct dlocki_helpers {
     const char *queue;
     const char *fence;
     const char *label;   /* this key exists only if the holder has a label */
-    const char *once;    /* the running job; with ":ID" after it, the record of a job */
+    const char *once;    /* the latest job; with ":ID" after it, the record of a job */
 } dlocki_helpers;
 
 static const dlocki_helpers *dlocki_helpers_of(const char *key, size_t length)

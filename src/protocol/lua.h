@@ -50,10 +50,12 @@
 #define DLOCKI_LUA_ADOPT_SHA1 "5b190a363b68b10f61d6269a0d0228a5804df3a3"
 #define DLOCKI_LUA_BREAK_SHA1 "835e7e5d02958836051cede78b532b90169ca820"
 #define DLOCKI_LUA_CLIENTS_SHA1 "36c6a73e1a553c57ed89d6029f0c8dc7701e3f62"
+#define DLOCKI_LUA_EVICTION_SHA1 "649a94f9f64820a326ba2c85b6156eea519117b1"
 #define DLOCKI_LUA_EXTEND_SHA1 "3b5569fdf8bf37864b82ff77622fb06c27bc614a"
 #define DLOCKI_LUA_INSPECT_SHA1 "ed598e94110ad54cd9aab2ffeed08df2ef79302c"
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
-#define DLOCKI_LUA_ONCE_SHA1 "9b464d586110c30d60fb8bfff8ecf6f91528d5bc"
+#define DLOCKI_LUA_ONCE_SHA1 "b79f97f76b6f6df84bed5b5221d97df824d8b5f9"
+#define DLOCKI_LUA_ONCE_RIGHTS_SHA1 "f2459037bbb965bf4435672544a3cc126389fd00"
 #define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
 #define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
 #define DLOCKI_LUA_RUN_ID_SHA1 "a1281cbf30ed90aea64bd8ffc8e9ab552fa4eca7"
@@ -62,9 +64,9 @@
 
 enum dlocki_script_name {
     DLOCKI_SCRIPT_NONE, DLOCKI_SCRIPT_ACQUIRE, DLOCKI_SCRIPT_ADOPT, DLOCKI_SCRIPT_BREAK,
-    DLOCKI_SCRIPT_CLIENTS, DLOCKI_SCRIPT_EXTEND, DLOCKI_SCRIPT_INSPECT, DLOCKI_SCRIPT_JOIN,
-    DLOCKI_SCRIPT_ONCE, DLOCKI_SCRIPT_PROLONG, DLOCKI_SCRIPT_RELEASE, DLOCKI_SCRIPT_RUN_ID,
-    DLOCKI_SCRIPT_SCAN,
+    DLOCKI_SCRIPT_CLIENTS, DLOCKI_SCRIPT_EVICTION, DLOCKI_SCRIPT_EXTEND, DLOCKI_SCRIPT_INSPECT,
+    DLOCKI_SCRIPT_JOIN, DLOCKI_SCRIPT_ONCE, DLOCKI_SCRIPT_ONCE_RIGHTS, DLOCKI_SCRIPT_PROLONG,
+    DLOCKI_SCRIPT_RELEASE, DLOCKI_SCRIPT_RUN_ID, DLOCKI_SCRIPT_SCAN,
     DLOCKI_SCRIPTS
 };
 
@@ -75,7 +77,7 @@ static const struct dlocki_script {
 } dlocki_scripts[] = {{"", ""},
 
   {DLOCKI_LUA_ACQUIRE_SHA1,   /* src/scripts/acquire.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Acquires the lock alone, or queues for it. KEYS: lock, queue, fence; label if ARGV[7] */
     /* has one for a grant. Replies: */
     /*   fence                         granted for a full lease. Cheaper than a table, and */
@@ -92,7 +94,7 @@ static const struct dlocki_script {
     "local fenced = ARGV[5] ~= '0'\n"
     "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
     "local now, no_clock = read_clock()\n"
     "if not now and old_score ~= '-1' then return no_clock end\n"  /* NEEDS_NO_CLOCK */
     "local time = now or 1\n"  /* UNKNOWN_TIME */
@@ -106,7 +108,7 @@ static const struct dlocki_script {
 
     /* The lock has expired while clients were waiting. They come first. */
     "if popped and popped[1] then\n"
-      DLOCKI_INCLUDE_MARK "\030"  /* serve_queue */
+      DLOCKI_INCLUDE_MARK "\032"  /* serve_queue */
       "local stop, count = serve_queue(popped, 128, now, nil, owner, true)\n"  /* DLOCKI_DEAD_ASK */
       "if stop == 'taken' or count > 0 then\n"
         "busy = true\n"
@@ -120,7 +122,7 @@ static const struct dlocki_script {
     "if not busy then\n"  /* the lock is free, or the caller holds it already */
       "local fence, failure = 0, nil\n"
       "if fenced then\n"
-        DLOCKI_INCLUDE_MARK "\021"  /* next_fence */
+        DLOCKI_INCLUDE_MARK "\023"  /* next_fence */
         "fence = holder and call('ZSCORE', fence_key, 'f')\n"
         "if fence then\n"
           "fence = math.floor(fence)\n"
@@ -141,27 +143,27 @@ static const struct dlocki_script {
       "holder = call('GET', lock_key)\n"  /* another client was faster */
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\031"  /* reply_busy */
+    DLOCKI_INCLUDE_MARK "\033"  /* reply_busy */
     "local lease = call('PTTL', lock_key)\n"
     "return reply_busy(owner, expiry, kind, old_score, time, holder, lease, fence_span)\n"},
 
   {DLOCKI_LUA_ADOPT_SHA1,   /* src/scripts/adopt.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Extends a given owner's lease, and replies as join does for a grant; 0: not held. */
     /* It cannot acquire a free lock, so it is harmless if it is repeated or arrives late. */
     /* KEYS: lock, queue, fence; label if there is one. */
     /* ARGV: owner, expiry, label, kind; with a fence also '' and the expiry of its key. */
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\033"  /* seat_of */
-    DLOCKI_INCLUDE_MARK "\021"  /* next_fence */
+    DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\034"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\035"  /* seat_of */
+    DLOCKI_INCLUDE_MARK "\023"  /* next_fence */
 
     /* Each runs that script, with the keys and arguments of this one. */
     "local function extend()\n"
-      DLOCKI_INCLUDE_MARK "\005"  /* extend */
+      DLOCKI_INCLUDE_MARK "\006"  /* extend */
     "end\n"
     "local function prolong()\n"
-      DLOCKI_INCLUDE_MARK "\011"  /* prolong */
+      DLOCKI_INCLUDE_MARK "\013"  /* prolong */
     "end\n"
 
     "local owner, kind, fence_span = ARGV[1], ARGV[4], ARGV[6]\n"
@@ -182,7 +184,7 @@ static const struct dlocki_script {
     "return {1, math.floor(fence), lease, (now or 1) + 0}\n"  /* GRANTED, UNKNOWN_TIME */},
 
   {DLOCKI_LUA_BREAK_SHA1,   /* src/scripts/break.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Releases the lock, whoever holds it, and notifies the holders. One script does it all, */
     /* so they cannot change midway. KEYS: lock, queue, fence. */
     /* Replies as release does; or NOT_A_LOCK if the key may be data, unless ARGV[3] is set. */
@@ -190,12 +192,12 @@ static const struct dlocki_script {
     /* lock is still released, but the reply is that error. */
     "local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]\n"
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\030"  /* serve_queue */
-    DLOCKI_INCLUDE_MARK "\036"  /* finish_release */
-    DLOCKI_INCLUDE_MARK "\040"  /* replica_error */
-    DLOCKI_INCLUDE_MARK "\041"  /* leave_mark */
+    DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\034"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\032"  /* serve_queue */
+    DLOCKI_INCLUDE_MARK "\040"  /* finish_release */
+    DLOCKI_INCLUDE_MARK "\042"  /* replica_error */
+    DLOCKI_INCLUDE_MARK "\043"  /* leave_mark */
 
     /* A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes. */
     "local function looks_like_lock(value)\n"
@@ -241,7 +243,7 @@ static const struct dlocki_script {
     "return unmarked or 1 + flag\n"  /* WAS_HELD */},
 
   {DLOCKI_LUA_CLIENTS_SHA1,   /* src/scripts/clients.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Describes a lock, its sharers and its waiters. KEYS: lock, queue, fence, label. */
     /* ARGV: the first seat to list, and the most sharers and waiters, in one string. */
     /* Replies with lines: */
@@ -253,15 +255,15 @@ static const struct dlocki_script {
     /* The sharers and waiters that this user may not read are left out. */
     "local first_seat, most = string.match(ARGV[1], '(%d+) (%d+)')\n"
     "local function inspect(ARGV)\n"  /* luacheck: no unused args */
-      DLOCKI_INCLUDE_MARK "\006"  /* inspect */
+      DLOCKI_INCLUDE_MARK "\007"  /* inspect */
     "end\n"
     "local lock = inspect({})\n"
     "if lock.err then return lock end\n"
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\017"  /* parse_ticket */
-    DLOCKI_INCLUDE_MARK "\042"  /* label_of */
-    DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\021"  /* parse_ticket */
+    DLOCKI_INCLUDE_MARK "\044"  /* label_of */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
 
     "local lines = {}\n"
     "local function add(format, ...)\n"
@@ -321,8 +323,21 @@ static const struct dlocki_script {
     "end\n"
     "return lines\n"},
 
+  {DLOCKI_LUA_EVICTION_SHA1,   /* src/scripts/eviction.lua */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
+    /* Can the server evict keys? It asks without an entry in ACL LOG if INFO is denied. */
+    /* KEYS: lock, queue, fence, label; they only select the server. */
+    /* ARGV: '1' to try even if the server cannot say whether this user may. */
+    /* Replies with the policy; or with an empty string if it evicts nothing, or is unknown. */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+
+    "local info = may_call(ARGV[1] == '1', 'INFO', 'memory') and try('INFO', 'memory')\n"
+    "if type(info) ~= 'string' or string.find(info, 'maxmemory:0%s') then return '' end\n"
+    "local policy = string.match(info, 'maxmemory_policy:([%w-]+)')\n"
+    "return policy ~= 'noeviction' and policy or ''\n"},
+
   {DLOCKI_LUA_EXTEND_SHA1,   /* src/scripts/extend.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Makes the lease at least `expiry`, or exactly that. Never recreates the lock. */
     /* KEYS: lock; queue and fence if the fence key is used; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember */
@@ -335,7 +350,7 @@ static const struct dlocki_script {
 
     "local holder = try('GET', lock_key)\n"
     "if holder ~= owner then\n"
-      DLOCKI_INCLUDE_MARK "\034"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\036"  /* is_unknown */
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
@@ -357,7 +372,7 @@ static const struct dlocki_script {
 
     "local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]\n"
     "if quorum_fence and quorum_fence ~= '0' then\n"
-      DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
       "local ahead = math.max(0, math.ceil((quorum_fence - now) / 1000))\n"
@@ -365,13 +380,13 @@ static const struct dlocki_script {
       "fence_span = fence_span + ahead\n"
     "end\n"
     "if fence_span then\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\022"  /* keep_fence */
       "keep_fence(fence_span)\n"
     "end\n"
 
     "local ends = quorum_fence and tonumber(try('ZSCORE', fence_key, 'b'))\n"
     "if not ends then return 1 end\n"
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
     "local now, no_clock = read_clock()\n"
     "if not now then return no_clock end\n"
     "local ends_in = math.floor(ends) - math.floor(now / 1000)\n"
@@ -382,17 +397,17 @@ static const struct dlocki_script {
     "return {4, math.floor(sum), ends_in, ran and math.floor(now / 1000 - ran) or 0}\n"},
 
   {DLOCKI_LUA_INSPECT_SHA1,   /* src/scripts/inspect.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Reads the lock's state. KEYS: lock, queue, fence, label. Replies: */
     /*   {lease, fence, waiters, holder, label}  the lease may be NO_KEY or NO_EXPIRY */
     /*   {..., holders}        a shared lock; 1 if this user may not count them */
     /*   {..., holders, seat}  the holder of `from_seat` or the next one; NO_KEY: none */
     "local from_seat, label_key = ARGV[1], KEYS[4]\n"
 
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\042"  /* label_of */
-    DLOCKI_INCLUDE_MARK "\037"  /* may_call */
-    DLOCKI_INCLUDE_MARK "\040"  /* replica_error */
+    DLOCKI_INCLUDE_MARK "\034"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\044"  /* label_of */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\042"  /* replica_error */
 
     "local no_master = replica_error()\n"
     "if no_master then return no_master end\n"
@@ -419,7 +434,7 @@ static const struct dlocki_script {
     "local stored_label = not fence and try('GET', label_key)\n"
     "local holders, seat\n"
     "if fence then\n"
-      DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
       "holder, holders = '', may_call(true, 'ZCOUNT', fence_key, '0', '0') and\n"
@@ -437,7 +452,7 @@ static const struct dlocki_script {
     "return {lease, fence, waiters, holder, label_of(holder, stored_label), holders, seat}\n"},
 
   {DLOCKI_LUA_JOIN_SHA1,   /* src/scripts/join.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Acquire for a sharer. KEYS: lock, queue, fence; label if ARGV[7] has one for a seat. */
     /* Replies as acquire does, but always with a fence. A grant has the seat as its fifth */
     /* value, and a plain fence means seat 0 or none. If the lock is busy, `lease` is the one */
@@ -448,11 +463,11 @@ static const struct dlocki_script {
     "local limit = ARGV[5] or ''\n"  /* of holders; '': any number */
     "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\026"  /* fits */
-    DLOCKI_INCLUDE_MARK "\021"  /* next_fence */
-    DLOCKI_INCLUDE_MARK "\023"  /* add_sharer */
+    DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\034"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\030"  /* fits */
+    DLOCKI_INCLUDE_MARK "\023"  /* next_fence */
+    DLOCKI_INCLUDE_MARK "\025"  /* add_sharer */
 
     "local now, failure = read_clock()\n"
     "if not now then return failure end\n"
@@ -469,14 +484,14 @@ static const struct dlocki_script {
       "local scores = call('ZMSCORE', fence_key, 'f', owner)\n"
       "local left = scores[2] and math.floor((-scores[2] - now) / 1000)\n"
       "if left and left >= 0 then\n"  /* granted earlier */
-        DLOCKI_INCLUDE_MARK "\033"  /* seat_of */
+        DLOCKI_INCLUDE_MARK "\035"  /* seat_of */
         "return {1, fence + 0, left, now + 0, seat_of(owner)}\n"  /* GRANTED */
       "end\n"
       /* Without f, the list of sharers was lost. A reader with no queue ahead needs no */
       /* exact count. One in 16 counts anyway, so that dead readers are removed. */
       "count = scores[1] and 1 or 0\n"
       "if count > 0 and (queued or limit ~= '' or string.sub(owner, -1) == '0') then\n"
-        DLOCKI_INCLUDE_MARK "\043"  /* count_sharers */
+        DLOCKI_INCLUDE_MARK "\045"  /* count_sharers */
         "count, failure = count_sharers(now)\n"
         "if not count then return failure end\n"
       "end\n"
@@ -485,7 +500,7 @@ static const struct dlocki_script {
     /* Waiters come first. If the caller's ticket has vanished, it is put back meanwhile, */
     /* so that it is not overtaken. */
     "if may_join and queued then\n"
-      DLOCKI_INCLUDE_MARK "\030"  /* serve_queue */
+      DLOCKI_INCLUDE_MARK "\032"  /* serve_queue */
       "local ticket = owner .. ' ' .. expiry .. ' s' .. limit\n"
       "local restored = kind ~= '' and old_score and\n"
         "try('ZADD', queue_key, 'LT', old_score, ticket) == 1\n"
@@ -518,11 +533,11 @@ static const struct dlocki_script {
       /* the winner may share the lock */
       "if not seat then return refusal or {2} end\n"  /* ASK_AGAIN */
       "if fence_span and count > 0 then\n"  /* the first sharer may have set a shorter one */
-        DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\022"  /* keep_fence */
         "keep_fence(fence_span)\n"
       "end\n"
       "if KEYS[4] then\n"
-        DLOCKI_INCLUDE_MARK "\035"  /* label_seat */
+        DLOCKI_INCLUDE_MARK "\037"  /* label_seat */
         "label_seat(KEYS[4], seat, owner, ARGV[7])\n"
         "try('PEXPIRE', KEYS[4], call('PTTL', lock_key))\n"
       "end\n"
@@ -531,7 +546,7 @@ static const struct dlocki_script {
       "return {1, fence, expiry + 0, now + 0, seat}\n"  /* GRANTED */
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\031"  /* reply_busy */
+    DLOCKI_INCLUDE_MARK "\033"  /* reply_busy */
     "local shortest = count > 0 and\n"
       "call('ZRANGE', fence_key, count - 1, count - 1, 'WITHSCORES')[2]\n"
     "local lease = shortest and math.max(0, math.ceil((-shortest - now) / 1000)) or\n"
@@ -539,45 +554,105 @@ static const struct dlocki_script {
     "return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)\n"},
 
   {DLOCKI_LUA_ONCE_SHA1,   /* src/scripts/once.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
-    /* Extends an exclusive lock, and then counts an attempt at a job, or records it as done. */
-    /* KEYS: lock, queue, fence, the running job, the job's record; label if there is one. */
-    /* ARGV: as for extend, but the fourth is 'begin MS' or 'finish MS': how long to remember. */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
+    /* Extends an exclusive lock, and then changes the record of a job. */
+    /* KEYS: lock, queue, fence, the latest job, the job's record; label if there is one. */
+    /* ARGV: as for extend, but the fourth is 'VERB MS', with the time to remember: */
+    /*   begin   counts an attempt */
+    /*   keep    renews the record of this owner's attempt, and replies as extend */
+    /*   finish  records the job as done, or forgets it if the time is 0 */
+    /*   settle  the same without the lock, if the record names this owner; else replies 0 */
     /* Replies {JOB, the attempt or 0 for done}, or as extend if the lock is not held. */
-    /* Without ARGV it only reads, and replies {1 if done or else 0, the running job or ''}. */
-    /* A record is "done" or "attempts owner", and the running job is "owner attempt id". */
-    /* The extend has written, so a full server allows the rest, and WAIT covers a repetition. */
-    "local owner, running_key, record_key = ARGV[1], KEYS[4], KEYS[5]\n"
+    /* Without ARGV it only reads, and replies {state, the latest job or ''}. The state is */
+    /* 'none', 'done', 'running ATTEMPT' or 'failed ATTEMPTS'. */
+    /* A record is "done" or "attempts owner". The latest job is "owner attempt id", or */
+    /* "done 0 id", which version 0.6 ignores because it names no holder. */
+    /* Each verb first writes without needing memory. So a full server allows the rest, and */
+    /* WAIT covers a repetition. */
+    "local owner, latest_key, record_key = ARGV[1], KEYS[4], KEYS[5]\n"
+    "local id = string.sub(record_key, #latest_key + 2)\n"
+
+    /* A key of another type must not make a renewal or a finish fail. */
+    "local function match(key, pattern)\n"
+      "local value = try('GET', key)\n"
+      "return string.match(type(value) == 'string' and value or '', pattern)\n"
+    "end\n"
+    "local is_done = match(record_key, '^done$')\n"
+    "local before, last = match(record_key, '^(%d+) (.*)')\n"
+    "local latest_id = match(latest_key, '^%S+ %d+ (.*)')\n"
+
     "if not owner then\n"
-      "return {call('GET', record_key) == 'done' and 1 or 0, call('GET', running_key) or ''}\n"
+      "local state = is_done or 'none'\n"
+      "if before then\n"
+        "state = (try('GET', lock_key) == last and 'running ' or 'failed ') .. before\n"
+      "end\n"
+      "return {state, call('GET', latest_key) or ''}\n"
+    "end\n"
+
+    "local verb, span = string.match(ARGV[4], '(%l+) (%d+)')\n"
+
+    /* While a slot moves, a key that was deleted cannot be set again. So this overwrites. */
+    "local function finish(is_latest)\n"
+      "if span == '0' then\n"
+        "call('DEL', record_key)\n"
+        "if latest_id == id then call('DEL', latest_key) end\n"
+      "else\n"
+        "call('SET', record_key, 'done', 'PX', span)\n"
+        "if is_latest then call('SET', latest_key, 'done 0 ' .. id, 'PX', span) end\n"
+      "end\n"
+      "return {5, 0}\n"  /* JOB */
+    "end\n"
+
+    "if verb == 'settle' then\n"
+      "if last ~= owner and not is_done then return 0 end\n"
+      "local left = call('PTTL', record_key)\n"
+      "if left > 0 then call('PEXPIRE', record_key, left) end\n"
+      "if is_done then return {5, 0} end\n"  /* JOB */
+      "return finish(latest_id == id or not latest_id)\n"
     "end\n"
 
     "local function extend()\n"
-      DLOCKI_INCLUDE_MARK "\005"  /* extend */
+      DLOCKI_INCLUDE_MARK "\006"  /* extend */
     "end\n"
     "local held = extend()\n"
     "if held ~= 1 then return held end\n"
 
-    "local verb, span = string.match(ARGV[4], '(%l+) (%d+)')\n"
-    "if verb == 'finish' then\n"
-      "call('DEL', running_key, record_key)\n"
-      "if span ~= '0' then call('SET', record_key, 'done', 'PX', span) end\n"
+    "if verb == 'finish' then return finish(true) end\n"
+
+    "span = span + math.max(call('PTTL', lock_key), 0)\n"
+    "if verb == 'keep' then\n"
+      "if last ~= owner then return 1 end\n"
+      "try('PEXPIRE', record_key, span)\n"
+      "if latest_id == id then try('PEXPIRE', latest_key, span) end\n"
+      "return 1\n"
+    "end\n"
+
+    "if is_done then\n"  /* a finish of version 0.6 has left no latest job */
+      "local left = call('PTTL', record_key)\n"
+      "if left > 0 then call('SET', latest_key, 'done 0 ' .. id, 'PX', left, 'NX') end\n"
       "return {5, 0}\n"  /* JOB */
     "end\n"
 
-    "local record = call('GET', record_key) or '0 '\n"
-    "if record == 'done' then return {5, 0} end\n"  /* JOB */
-    "local before, last = string.match(record, '^(%d+) (.*)')\n"
-    "if not before then return {err = 'WRONGTYPE The record of this job holds other data.'} end\n"
-    "local attempt = math.min(before + (last == owner and 0 or 1), 1000000000)\n"  /* ATTEMPT_MAX */
-    "local id = string.sub(record_key, #running_key + 2)\n"
-    "span = span + math.max(call('PTTL', lock_key), 0)\n"
-    "call('SET', running_key, owner .. ' ' .. attempt .. ' ' .. id, 'PX', span)\n"
+    "if not before and call('GET', record_key) then\n"
+      "return {err = 'WRONGTYPE The record of this job holds other data.'}\n"
+    "end\n"
+    /* ATTEMPT_MAX */
+    "local attempt = math.min((before or 0) + (last == owner and 0 or 1), 1000000000)\n"
+    "call('SET', latest_key, owner .. ' ' .. attempt .. ' ' .. id, 'PX', span)\n"
     "call('SET', record_key, attempt .. ' ' .. owner, 'PX', span)\n"
     "return {5, attempt}\n"  /* JOB */},
 
+  {DLOCKI_LUA_ONCE_RIGHTS_SHA1,   /* src/scripts/once_rights.lua */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
+    /* May this user read the keys of a job? To name a forbidden key in KEYS would be an entry */
+    /* in ACL LOG. KEYS: lock. ARGV: the names of the latest job and of the job's record. */
+    /* Replies 'no', or 'yes' if it may or if the server cannot say. */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+
+    "return may_call(true, 'EVAL', '', '2', ARGV[1], ARGV[2]) and 'yes' or 'no'\n"},
+
   {DLOCKI_LUA_PROLONG_SHA1,   /* src/scripts/prolong.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Extend for a sharer. KEYS: lock, queue, fence; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of */
     /* the fence key. Replies as extend does. */
@@ -586,9 +661,9 @@ static const struct dlocki_script {
     "local expected_seat = ARGV[5] and tonumber(ARGV[5])\n"
     "local label_key = KEYS[4]\n"
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\033"  /* seat_of */
+    DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\034"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\035"  /* seat_of */
 
     "local now, no_clock = read_clock()\n"
     "if not now then return no_clock end\n"
@@ -596,7 +671,7 @@ static const struct dlocki_script {
 
     "local holder = try('GET', lock_key)\n"
     "if not common_fence(holder) then\n"
-      DLOCKI_INCLUDE_MARK "\034"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\036"  /* is_unknown */
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
@@ -607,7 +682,7 @@ static const struct dlocki_script {
 
     "local new_end = now + expiry * 1000\n"
     "if exactly or new_end > old_end then\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\022"  /* keep_fence */
       /* Removes nothing: a server that is out of memory allows it, and then also the ZADD. */
       "call('ZREM', fence_key, '')\n"
       "call('ZADD', fence_key, -new_end, owner)\n"
@@ -618,14 +693,14 @@ static const struct dlocki_script {
     "call('PEXPIREAT', lock_key, expires_at)\n"
 
     "if label_key and seat >= 0 then\n"
-      DLOCKI_INCLUDE_MARK "\035"  /* label_seat */
+      DLOCKI_INCLUDE_MARK "\037"  /* label_seat */
       "label_seat(label_key, seat, owner, label)\n"
       "try('PEXPIREAT', label_key, expires_at)\n"
     "end\n"
     "return 1\n"},
 
   {DLOCKI_LUA_RELEASE_SHA1,   /* src/scripts/release.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Gives up the caller's lock and ticket. KEYS: lock, queue, fence; label if it has one. */
     /* Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED. */
     /* Fails if the lock cannot be read, or if the owner did not hold it and the ticket */
@@ -642,8 +717,8 @@ static const struct dlocki_script {
     "if holder == owner then\n"
       "flags = flags + 1\n"  /* WAS_HELD */
     "else\n"
-      DLOCKI_INCLUDE_MARK "\034"  /* is_unknown */
-      DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
+      DLOCKI_INCLUDE_MARK "\036"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\034"  /* common_fence */
       "if is_unknown(holder) then return holder end\n"
       "local not_held = type(removed) == 'table' and removed or flags\n"
       "fence = common_fence(holder)\n"
@@ -655,7 +730,7 @@ static const struct dlocki_script {
         "call('ZRANGE', fence_key, '0', '0')[1] ~= owner\n"
       "local seat = (-1)\n"  /* NO_SEAT */
       "if may_have_queue and may_have_seat then\n"
-        DLOCKI_INCLUDE_MARK "\033"  /* seat_of */
+        DLOCKI_INCLUDE_MARK "\035"  /* seat_of */
         "seat = seat_of(owner)\n"
       "end\n"
       "local held = call('ZREM', fence_key, owner, string.sub(owner, 5)) > 0\n"
@@ -684,43 +759,43 @@ static const struct dlocki_script {
     "if not popped or not popped[1] then\n"
       "if others_hold then return flags end\n"
       "if fence_keep then\n"
-        DLOCKI_INCLUDE_MARK "\044"  /* trim_fence */
+        DLOCKI_INCLUDE_MARK "\046"  /* trim_fence */
         "trim_fence(fence_keep)\n"
       "end\n"
       "call('DEL', lock_key)\n"
       "return flags\n"
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
     "local now = read_clock()\n"
     "local before, sharers = 0, nil\n"
     "if others_hold then\n"
-      DLOCKI_INCLUDE_MARK "\043"  /* count_sharers */
+      DLOCKI_INCLUDE_MARK "\045"  /* count_sharers */
       "before = now and count_sharers(now)\n"
       "if not before then now, before = nil, 1 end\n"  /* keep the lock, and grant nothing */
       "sharers = {count = before, fence = fence, freed_seat = freed_seat}\n"
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\030"  /* serve_queue */
+    DLOCKI_INCLUDE_MARK "\032"  /* serve_queue */
     /* DLOCKI_DEAD_RELEASE */
     "local stop, count, inbox = serve_queue(popped, 1024, now, sharers)\n"
     "if stop == 'taken' then return flags + 4 end\n"  /* HANDED_OVER */
-    DLOCKI_INCLUDE_MARK "\036"  /* finish_release */
+    DLOCKI_INCLUDE_MARK "\040"  /* finish_release */
     "return flags + finish_release(stop, before, count, inbox)\n"},
 
   {DLOCKI_LUA_RUN_ID_SHA1,   /* src/scripts/run_id.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Reads the id of the server's process, without an entry in ACL LOG if that is denied. */
     /* ARGV: '1' to try even if the server cannot say whether this user may. */
     /* Replies with the line of INFO, or with an empty string. */
-    DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
 
     "if not may_call(ARGV[1] == '1', 'INFO', 'server') then return '' end\n"
     "local info = redis.pcall('INFO', 'server')\n"
     "return type(info) == 'string' and string.match(info, 'run_id:%x+') or ''\n"},
 
   {DLOCKI_LUA_SCAN_SHA1,   /* src/scripts/scan.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\017"  /* prelude */
     /* Searches a part of the server's keys for held locks. It has no KEYS, because it finds */
     /* them. ARGV: a literal prefix joined to a pattern, and these words in one string: */
     /*   the lengths of the longest key and of the prefix; the number of a cluster's masters, */
@@ -729,8 +804,8 @@ static const struct dlocki_script {
     /* Replies {both cursors, 'k' .. key, ...} without the prefix, and with percent codes for */
     /* control bytes and '%'; or with one word: offer, denied, long or moving. */
     /* Only the keys that this user may not use are left out. Any other error is a failure. */
-    DLOCKI_INCLUDE_MARK "\037"  /* may_call */
-    DLOCKI_INCLUDE_MARK "\045"  /* lock_test */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\047"  /* lock_test */
     "local longest, prefix_length, masters, way, cursor, helper_cursor =\n"
       "string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%S+) (%S+)')\n"
     "local prefix = string.sub(ARGV[1], 1, prefix_length)\n"
@@ -904,7 +979,7 @@ static const struct dlocki_script {
     /* lost. On failure it returns nil and the reply for the client. */
     /* The last two parameters are for keep_fence. */
     "local function next_fence(now, span, handed_lease)\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\022"  /* keep_fence */
       "local fence, ahead = now, nil\n"
       "local reply = try('ZADD', fence_key, 'GT', 'CH', now, 'f')\n"
       "if reply ~= 1 then\n"
@@ -950,7 +1025,7 @@ static const struct dlocki_script {
       "local seat, score = (-1), -now - lease * 1000\n"  /* NO_SEAT */
       "if type(reply) ~= 'table' then\n"
         "if max_seat then\n"
-          DLOCKI_INCLUDE_MARK "\022"  /* lowest_free_seat */
+          DLOCKI_INCLUDE_MARK "\024"  /* lowest_free_seat */
           "seat = lowest_free_seat(max_seat)\n"
           "local seat_score = seat - 1048576\n"  /* DLOCKI_SEATS */
           "reply = try('ZADD', fence_key, score, owner, seat_score, string.sub(owner, 5))\n"
@@ -964,7 +1039,7 @@ static const struct dlocki_script {
       "end\n"
 
       "if count > 0 and call('PTTL', lock_key) < lease + 0 then\n"
-        DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\022"  /* keep_fence */
         "call('PEXPIRE', lock_key, lease)\n"
         /* it lists the sharers */
         "keep_fence(lease + 75000)\n"  /* DLOCKI_FENCE_BRIEF_MS */
@@ -977,7 +1052,7 @@ static const struct dlocki_script {
     /* Returns the seat or NO_SEAT; or nil, and an error reply if a write failed. */
     "local function grant_share(owner, lease, kind, inbox, message, now, fence, sharers,\n"
       "is_free)\n"
-      DLOCKI_INCLUDE_MARK "\023"  /* add_sharer */
+      DLOCKI_INCLUDE_MARK "\025"  /* add_sharer */
       "local count = sharers.count\n"
       "local max_seat = kind ~= 's' and (count > 0 and sharers.freed_seat or count)\n"
       "local seat, failure = add_sharer(owner, lease, now, fence, count, max_seat, is_free)\n"
@@ -1012,7 +1087,7 @@ static const struct dlocki_script {
       "if sharers and sharers.count > 0 then\n"
         "fence = sharers.fence\n"
       "elseif kind ~= 'n' then\n"
-        DLOCKI_INCLUDE_MARK "\021"  /* next_fence */
+        DLOCKI_INCLUDE_MARK "\023"  /* next_fence */
         "fence, failure = next_fence(now, lease + 75000, lease)\n"  /* DLOCKI_FENCE_BRIEF_MS */
       "end\n"
       "if not fence then return nil, failure end\n"
@@ -1026,7 +1101,7 @@ static const struct dlocki_script {
 
       "local message = 'g ' .. owner .. ' ' .. fence .. ' ' .. now\n"
       "if sharers then\n"
-        DLOCKI_INCLUDE_MARK "\024"  /* grant_share */
+        DLOCKI_INCLUDE_MARK "\026"  /* grant_share */
         "return grant_share(owner, lease, kind, inbox, message, now, fence, sharers, is_free)\n"
       "end\n"
       "local reply = is_free and try('SET', lock_key, owner, 'PX', lease, 'NX') or\n"
@@ -1075,8 +1150,8 @@ static const struct dlocki_script {
     /*            or another client has taken the free lock */
     /*   more     `max_pops` tickets were popped, and others may remain */
     "local function serve_queue(popped, max_pops, now, sharers, caller, is_free)\n"
-      DLOCKI_INCLUDE_MARK "\017"  /* parse_ticket */
-      DLOCKI_INCLUDE_MARK "\025"  /* grant */
+      DLOCKI_INCLUDE_MARK "\021"  /* parse_ticket */
+      DLOCKI_INCLUDE_MARK "\027"  /* grant */
       "local count, served = sharers and sharers.count or 0, 0\n"
       "for pops = 1, max_pops do\n"
         "if pops > 1 then popped = try('ZPOPMIN', queue_key) end\n"
@@ -1099,7 +1174,7 @@ static const struct dlocki_script {
 
         "if waits then\n"
           "if count > 0 then\n"
-            DLOCKI_INCLUDE_MARK "\026"  /* fits */
+            DLOCKI_INCLUDE_MARK "\030"  /* fits */
             "if not stop and not fits(count, limit) then\n"
               "stop = 'full'\n"
             "elseif served == 100 then\n"  /* DLOCKI_SERVE_MAX */
@@ -1117,7 +1192,7 @@ static const struct dlocki_script {
               "now, limit and sharers, is_free)\n"
           "end\n"
           "if not seat then\n"
-            DLOCKI_INCLUDE_MARK "\027"  /* put_back */
+            DLOCKI_INCLUDE_MARK "\031"  /* put_back */
             "put_back(ticket, score)\n"
             "if stop == 'batch' then try('PUBLISH', inbox, 'h ' .. lock_key) end\n"
             "return stop or 'refused', count, inbox, failure\n"
@@ -1183,7 +1258,7 @@ static const struct dlocki_script {
         "call('PEXPIRE', queue_key, '600000')\n"  /* DLOCKI_QUEUE_MS */
       "end\n"
       "if fence_span then\n"  /* the ticket has no room for it, so the hand-off cannot set it */
-        DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\022"  /* keep_fence */
         "keep_fence(fence_span)\n"
       "end\n"
       "return {0, lease, time, score == now and time or score + 0, place, flags}\n"  /* BUSY */
@@ -1241,7 +1316,7 @@ static const struct dlocki_script {
     /* Returns an error reply on a replica, which may lack a lock that is held. */
     /* Without INFO, a replica shows by rejecting a write. This one changes nothing. */
     "local function replica_error()\n"
-      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      DLOCKI_INCLUDE_MARK "\041"  /* may_call */
       "local role = may_call(false, 'INFO', 'replication') and try('INFO', 'replication')\n"
       "if type(role) ~= 'string' then\n"
         "role = may_call(true, 'ZREM', queue_key, '') and try('ZREM', queue_key, '')\n"
@@ -1270,7 +1345,7 @@ static const struct dlocki_script {
       "try('ZREM', fence_key, '')\n"
       "local added = try('ZADD', fence_key, ends, 'b', sum, 's', now_ms, 'r', sum, 't')\n"
       "if type(added) == 'table' then return added end\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\022"  /* keep_fence */
       "keep_fence(ends - now_ms + 86400000)\n"  /* DLOCKI_MARK_MS */
     "end\n"},
 
@@ -1301,7 +1376,7 @@ static const struct dlocki_script {
     /* only `keep` more. It is left alone if it holds more than the fence, or if another */
     /* client has asked for a longer time. A failure must not stop the release. */
     "local function trim_fence(keep)\n"
-      DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\020"  /* read_clock */
       "local now, fence = read_clock(), tonumber(try('ZSCORE', fence_key, 'f'))\n"
       "local lease = tonumber(try('PTTL', lock_key))\n"
       "if not (now and fence and lease) or try('ZCARD', fence_key) ~= 1 then return end\n"
@@ -1317,7 +1392,7 @@ static const struct dlocki_script {
     /* function also takes keys of other types. Reading a value counts as a use of its key, and */
     /* misleads eviction. So unless `is_untouched`, tests that do not count come first. */
     "local function lock_test(is_untouched)\n"
-      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      DLOCKI_INCLUDE_MARK "\041"  /* may_call */
       "local function expires(key) return call('PTTL', key) >= 0 end\n"
       "local function has_owner(key)\n"
         "local value = call('GETRANGE', key, '0', '36') or ''\n"  /* DLOCKI_OWNER_LENGTH */

@@ -85,7 +85,7 @@ check 'a job that fails: its status' is "$status" 3
 client failed
 holds failed
 run_beside "$dlock" status "$key"
-check 'a job that fails: is not shown for the next holder' not says attempt
+check 'a job that fails: is not shown as running for the next holder' not says attempt
 leaves failed
 once 'kill -KILL $$' --remember 0
 once : --remember 0
@@ -209,8 +209,8 @@ while IFS='|' read -r options reason; do
     eval "run 20 \"\$dlock\" $options"
     check "refused: $options" eval 'is "$status" 64 && says "$reason"'
 done <<'END'
---once '' k true|1 to 64 bytes
---once "$(printf %065d 0)" k true|1 to 64 bytes
+--once '' k true|1 to 71 bytes
+--once "$(printf %072d 0)" k true|1 to 71 bytes
 --remember 1 k true|only with --once
 --once v1 --remember 31d k true|30 days
 --once v1 hold k|only with a command

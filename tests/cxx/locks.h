@@ -39,10 +39,10 @@ inline void a_job_runs_once(scene &s)
     CHECK(lock.once_begin(id, std::chrono::hours(1)) == 1);
     CHECK(lock.once_finish("v1", std::chrono::hours(1)) && s.lease("{k}:once:v1") > 3000000);
     CHECK(lock.once_begin(id, ms(0)) == 0);
-    for (const std::string &invalid : {std::string(), std::string(65, 'x'), id + '\0'}) {
+    for (const std::string &invalid : {std::string(), std::string(72, 'x'), id + '\0'}) {
         CHECK(lock.once_begin(invalid, ms(0)) == -1 && lock.error() == DLOCK_ARGUMENT);
     }
-    CHECK(lock.once_begin(std::string(64, 'x'), ms(0)) == 1);
+    CHECK(lock.once_begin(std::string(71, 'x'), ms(0)) == 1);
     CHECK(!lock.once_finish(nullptr, ms(0)) && lock);
 }
 

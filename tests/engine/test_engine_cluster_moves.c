@@ -321,6 +321,21 @@ static void a_debt_frees_the_lock_at_once_at_every_stage(void **state)
     check_release_at_every_stage(release_by_closing);
 }
 
+static void a_lock_with_a_job_is_extended_during_a_move(void **state)
+{
+    (void)state;
+    cluster_begin(1);
+    dlock_lock *lock = &holder_in(0, ONCE)->lock;
+    assert_int_equal(dlock_once_begin(lock, "v1", LEASE), 1);
+
+    move_partly(1);
+    assert_yes(dlock_extend(lock, 0), lock);
+    move_end();
+
+    assert_yes(dlock_once_finish(lock, "v1", DLOCK_ONCE_FORGET), lock);
+    servers_end();
+}
+
 static void a_release_during_a_move_leaves_another_holder_alone(void **state)
 {
     (void)state;
@@ -578,6 +593,7 @@ int main(void)
         cmocka_unit_test(a_single_holder_renews_at_every_stage_with_or_without_a_label),
         cmocka_unit_test(a_release_frees_the_lock_at_once_at_every_stage),
         cmocka_unit_test(a_debt_frees_the_lock_at_once_at_every_stage),
+        cmocka_unit_test(a_lock_with_a_job_is_extended_during_a_move),
         cmocka_unit_test(a_release_during_a_move_leaves_another_holder_alone),
         cmocka_unit_test(a_release_that_finds_only_a_dead_waiter_succeeds_during_a_move),
         cmocka_unit_test(a_waiter_may_come_and_go_at_every_stage),

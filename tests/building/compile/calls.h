@@ -26,7 +26,8 @@ static int calls(void)
     wrong += dlock_fence(&lock) != 0 || dlock_remaining_ms(&lock) != 0;
     wrong += dlock_owner(&lock)[0] != '\0' || dlock_key(&lock)[0] != '\0';
     wrong += dlock_extend(&lock, 1000);
-    wrong += dlock_once_begin(&lock, "id", 0) != -1 || dlock_once_finish(&lock, "id", 0);
+    wrong += dlock_once_begin(&lock, "id", DLOCK_ONCE_DEFAULT) != -1;
+    wrong += dlock_once_finish(&lock, "id", DLOCK_ONCE_FORGET);
     wrong += dlock_seat(&lock) != -1 || !dlock_acquire_all(factory, &lock, NULL, 0, NULL);
     wrong += dlock_adopt(factory, &lock, "key", "no owner", NULL);
     wrong += dlock_inspect_seat(factory, "key", 0, -1, NULL, NULL);

@@ -45,7 +45,7 @@ static void a_job_that_is_done_is_skipped_until_its_record_expires(void **state)
     assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
     assert_yes(dlock_once_finish(lock, "v1", REMEMBER), lock);
     assert_int_equal(seen_count(EXTEND), 2);
-    assert_null(world_find(&the_world, "{k}:once"));
+    assert_string_equal(world_holder(&the_world, "{k}:once"), "done 0 v1");
     assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 0);
     assert_yes(dlock_release(lock), lock);
     run(REMEMBER - 1000);
@@ -81,6 +81,29 @@ static void an_attempt_is_remembered_beyond_the_lease_and_always_expires(void **
     assert_int_equal(world_lease(&the_world, "{k}:once"), LEASE + 1 - LATENCY);
     assert_int_equal(dlock_once_begin(lock, "v1", 0), 1);
     assert_true(world_lease(&the_world, JOB_RECORD) == LEASE + DLOCK_EXPIRY_MAX_MS - LATENCY);
+}
+
+static void renewals_keep_an_attempt_until_the_job_is_finished(void **state)
+{
+    (void)state;
+    dlock_lock *lock = job_holder(NULL, RENEWED);
+    char id[] = "v1";
+    assert_int_equal(dlock_once_begin(lock, id, SETTLE), 1);
+    id[1] = '2';
+    assert_yes(dlock_once_finish(lock, id, DLOCK_ONCE_FORGET), lock);
+
+    run(3 * LEASE);
+    assert_int_equal(world_lease(&the_world, JOB_RECORD), world_lease(&the_world, "k") + SETTLE);
+    assert_int_equal(world_lease(&the_world, "{k}:once"), world_lease(&the_world, JOB_RECORD));
+    assert_yes(dlock_extend(lock, 2 * LEASE), lock);
+    assert_int_equal(world_lease(&the_world, JOB_RECORD), 2 * LEASE + SETTLE - LATENCY);
+
+    /* The client does not learn of the finish, so its renewals still carry the attempt. */
+    world_fault(&the_world, FAULT_DROP_REPLY, EXTEND)->times = 0;
+    assert_no(dlock_once_finish(lock, "v1", 100 * LEASE), lock, DLOCK_UNREACHABLE);
+    the_world.fault_count = 0;
+    assert_yes(dlock_extend(lock, 0), lock);
+    assert_true(world_lease(&the_world, JOB_RECORD) > 90 * LEASE);
 }
 
 static void a_holder_that_has_lost_its_lock_changes_no_record(void **state)
@@ -221,10 +244,10 @@ static void an_invalid_id_or_time_is_refused(void **state)
     assert_job_fails(new_handle(), "v1", REMEMBER, DLOCK_ARGUMENT, "holds no lock");
     assert_int_equal(dlock_once_begin(NULL, "v1", REMEMBER), -1);
     dlock_lock *lock = job_holder(NULL, ONCE);
-    assert_job_fails(lock, NULL, REMEMBER, DLOCK_ARGUMENT, "1 to 64 bytes");
-    assert_job_fails(lock, id, REMEMBER, DLOCK_ARGUMENT, "1 to 64 bytes");
+    assert_job_fails(lock, NULL, REMEMBER, DLOCK_ARGUMENT, "1 to 71 bytes");
+    assert_job_fails(lock, id, REMEMBER, DLOCK_ARGUMENT, "1 to 71 bytes");
     memset(id, 'x', sizeof id - 1);
-    assert_job_fails(lock, id, REMEMBER, DLOCK_ARGUMENT, "1 to 64 bytes");
+    assert_job_fails(lock, id, REMEMBER, DLOCK_ARGUMENT, "1 to 71 bytes");
     assert_job_fails(lock, "v1", -1, DLOCK_ARGUMENT, "30 days");
     assert_job_fails(lock, "v1", DLOCK_EXPIRY_MAX_MS + 1, DLOCK_ARGUMENT, "30 days");
     assert_int_equal(seen_count(EXTEND), 0);
@@ -257,6 +280,7 @@ static int once_tests(void)
         JOB_SCENE(a_job_that_is_done_is_skipped_until_its_record_expires),
         JOB_SCENE(each_holder_counts_one_attempt_and_a_finish_with_0_forgets_them),
         JOB_SCENE(an_attempt_is_remembered_beyond_the_lease_and_always_expires),
+        JOB_SCENE(renewals_keep_an_attempt_until_the_job_is_finished),
         JOB_SCENE(a_holder_that_has_lost_its_lock_changes_no_record),
         JOB_SCENE(a_lost_reply_counts_no_attempt_twice),
         JOB_SCENE(a_job_and_a_renewal_do_not_get_each_others_command_or_reply),

@@ -128,7 +128,7 @@ static void step_release(int lock)
 static void step_extend(int lock)
 {
     static const char *const jobs[] = {"begin 86400000", "begin 86400000", "finish 86400000",
-                                       "finish 0"};
+                                       "finish 0",       "keep 86400000",  "settle 86400000"};
     struct line line = {0};
     int owner = likely_holder(lock);
     bool has_job = one_in(2);
@@ -139,7 +139,7 @@ static void step_extend(int lock)
     line_add(&line, "%d", 5000 + pick(200000));
     if (has_job) {
         line_add(&line, "%s", "");
-        line_add(&line, "%s", jobs[pick(4)]);
+        line_add(&line, "%s", jobs[pick(6)]);
     }
     ask_both(&line, NO_LEASE);
 }

@@ -1,0 +1,43 @@
+/* See cut_short.h. */
+#include "cli/job/cut_short.h"
+
+#include "cli/system/processes.h"
+#include "cli/system/signals.h"
+
+#include <stdlib.h>
+
+/* As a set of SIGNAL_BIT. In `dlock KEY nohup COMMAND`, only the command ignores HUP. */
+static unsigned signals_ignored_by(pid_t command)
+{
+    struct process *table;
+    size_t count = processes_list(&table);
+
+    unsigned ignored = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (table[i].pid == command && !table[i].is_dead) {
+            ignored = table[i].ignores;
+        }
+    }
+
+    free(table);
+    return ignored;
+}
+
+void cut_short_note(struct cut_short *cut, int number, const struct settings *settings,
+                    pid_t command)
+{
+    if (settings->once == NULL || !signal_ends(number) || cut->until == NEVER) {
+        return;
+    }
+
+    if (number == SIGINT || number == SIGTERM) {
+        *cut = (struct cut_short){number, NEVER};
+    } else if ((signals_ignored_by(command) & SIGNAL_BIT(number)) == 0) {
+        *cut = (struct cut_short){number, clock_ms() + settings->grace_ms};
+    }
+}
+
+int cut_short_by(const struct cut_short *cut)
+{
+    return clock_ms() <= cut->until ? cut->signal : 0;
+}

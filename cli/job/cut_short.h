@@ -1,0 +1,23 @@
+/* Has a signal cut a job short, although the job has exited with 0? HUP may mean "reload", and QUIT
+ * "print your threads". So these two count only if the job ends within the grace period. */
+#ifndef CUT_SHORT_H
+#define CUT_SHORT_H
+
+#include "cli/base/command.h"
+
+#include <sys/types.h>
+
+/* Start with all zeros. */
+struct cut_short {
+    int signal;
+    int64_t until;   /* on clock_ms(): an exit before this time is due to the signal */
+};
+
+/* Call for a signal that the command gets; if possible, before the command can react. */
+void cut_short_note(struct cut_short *cut, int number, const struct settings *settings,
+                    pid_t command);
+
+/* Call when the command has exited. Returns the signal, or 0. */
+int cut_short_by(const struct cut_short *cut);
+
+#endif /* CUT_SHORT_H */
