@@ -23,20 +23,20 @@ static void parse_latest_id(const char *reply, struct job_record *job)
     }
 }
 
-static bool begins_with(const char *text, const char *start)
+static bool has_state(const char *reply, const char *state)
 {
-    return strncmp(text, start, strlen(start)) == 0;
+    return strncmp(reply, state, strlen(state)) == 0;
 }
 
 static void parse_job_state(const char *reply, struct job_record *job)
 {
-    if (begins_with(reply, "done\n")) {
+    if (has_state(reply, "done\n")) {
         job->state = JOB_DONE;
         return;
     }
 
-    bool is_running = begins_with(reply, "running ");
-    if (!is_running && !begins_with(reply, "failed ")) {
+    bool is_running = has_state(reply, "running ");
+    if (!is_running && !has_state(reply, "failed ")) {
         return;
     }
 
