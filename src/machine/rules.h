@@ -46,8 +46,9 @@ static bool dlocki_is_fenced(const dlocki_record *lock)
 }
 
 /* The job of the call, or else the attempt whose record must last as long as the lock. While a slot
- * moves, a cluster runs only commands with one key, and the lock matters more than the record. */
-static const dlocki_job *dlocki_job_carried(const dlocki_record *lock)
+ * moves, a cluster runs only commands with one key, and the lock matters more than the record.
+ * If this were inlined, it would make an acquire and a release slower. */
+static DLOCKI_ATTRIBUTE((noinline)) const dlocki_job *dlocki_job_carried(const dlocki_record *lock)
 {
     if (lock->_phase == DLOCKI_PHASE_EXTEND && lock->_subject.job != NULL) {
         return lock->_subject.job;
