@@ -45,8 +45,7 @@ static bool dlocki_is_fenced(const dlocki_record *lock)
     return !lock->_options.no_fence || lock->_options.holders != 0;
 }
 
-/* The job of the call, or else the attempt whose record must last as long as the lock. While a slot
- * moves, a cluster runs only commands with one key, and the lock matters more than the record.
+/* The job of the call, or else the attempt whose record must last as long as the lock.
  * If this were inlined, it would make an acquire and a release slower. */
 static DLOCKI_ATTRIBUTE((noinline)) const dlocki_job *dlocki_job_carried(const dlocki_record *lock)
 {
@@ -55,7 +54,7 @@ static DLOCKI_ATTRIBUTE((noinline)) const dlocki_job *dlocki_job_carried(const d
     }
 
     bool lengthens = lock->_phase == DLOCKI_PHASE_EXTEND || lock->_phase == DLOCKI_PHASE_RENEW;
-    bool keeps_attempt = lengthens && lock->_has_attempt && !lock->_detour.split;
+    bool keeps_attempt = lengthens && lock->_has_attempt;
     return keeps_attempt ? &lock->_attempt : NULL;
 }
 

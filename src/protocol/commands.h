@@ -200,6 +200,13 @@ static bool dlocki_releases_by_extend(const dlocki_command *command)
     return command->detour.split && command->holders == 0 && command->letter == 0;
 }
 
+/* For the same reason, a renewal then leaves out the record of its attempt. */
+static const dlocki_job *dlocki_job_of(const dlocki_command *command)
+{
+    bool only_keeps = command->job != NULL && command->job->verb == DLOCKI_JOB_KEEP;
+    return only_keeps && command->detour.split ? NULL : command->job;
+}
+
 static inline int dlocki_script_of(const dlocki_command *command)
 {
     if (command->plain != DLOCKI_PLAIN_NO) {
@@ -211,9 +218,9 @@ static inline int dlocki_script_of(const dlocki_command *command)
     case DLOCKI_COMMAND_ADOPT:
         return DLOCKI_SCRIPT_ADOPT;
     case DLOCKI_COMMAND_EXTEND:
-        return command->job != NULL    ? DLOCKI_SCRIPT_ONCE
-               : command->holders != 0 ? DLOCKI_SCRIPT_PROLONG
-                                       : DLOCKI_SCRIPT_EXTEND;
+        return dlocki_job_of(command) != NULL ? DLOCKI_SCRIPT_ONCE
+               : command->holders != 0        ? DLOCKI_SCRIPT_PROLONG
+                                              : DLOCKI_SCRIPT_EXTEND;
     case DLOCKI_COMMAND_RELEASE:
         return dlocki_releases_by_extend(command) ? DLOCKI_SCRIPT_EXTEND : DLOCKI_SCRIPT_RELEASE;
     case DLOCKI_COMMAND_INSPECT:
@@ -376,7 +383,7 @@ static void dlocki_put_release(dlocki_out *out, const dlocki_command *command)
 static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
 {
     const char *label = command->label != NULL && !command->detour.split ? command->label : "";
-    const dlocki_job *job = command->job;
+    const dlocki_job *job = dlocki_job_of(command);
     char kind[32] = {command->letter, 0};
     bool adopts = command->kind == DLOCKI_COMMAND_ADOPT;
     bool lifts = command->lift != 0 || command->reads_mark;
