@@ -20,6 +20,16 @@ static bool dlocki_is_held_at(const dlocki_record *lock, const dlocki_node *node
     return is_stored && is_here && has_timer;
 }
 
+static bool dlocki_has_holders(const dlocki_node *node)
+{
+    DLOCKI_EACH_LOCK (lock, _in_phase, node->factory->handles.held.first) {
+        if (dlocki_is_held_at(lock, node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Feeds an event to each such lock. The delay grows from lock to lock, so that a round fills only
  * half of the connection: calls, and renewals of short leases, must not wait for all of it. */
 static void dlocki_feed_holders(dlocki_node *node, int kind, int64_t delay_ms)

@@ -714,6 +714,37 @@ static void sentinels_that_briefly_know_no_master_do_not_end_a_standby(void **st
     pods_end();
 }
 
+/* The master rejects one write, while no sentinel can say where to connect instead. */
+static void a_connection_is_not_given_up_before_a_master_is_found(void **state)
+{
+    (void)state;
+    sentinels_build(1, "all");
+    dns_join(ONE_NAME);
+    struct call *holder = holder_in(0, RENEWED);
+
+    several_kill(S3);
+    several_answer(MASTER, EXTEND, "-READONLY You can't write against a read only replica.\r\n");
+    crowd_run(&the_crowd, 2 * LEASE);
+    assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
+/* Otherwise each attempt would fail at the old master before the distant sentinel has replied. */
+static void without_a_holder_the_next_attempt_waits_for_the_search(void **state)
+{
+    (void)state;
+    sentinels_build(1, "all");
+    dns_join(ONE_NAME);
+    warm_up();
+
+    server_at(S3)->latency_ms = 50;
+    world_switches(on(MASTER))->read_only = true;
+    sentinel_names(S3, PROMOTED, 2);
+    crowd_finish(&the_crowd, crowd_acquire(&the_crowd, 0, "first", ONCE));
+    locks_at(PROMOTED);
+    pods_end();
+}
+
 static void a_master_that_no_sentinel_ever_knew_is_refused(void **state)
 {
     (void)state;
@@ -790,6 +821,8 @@ int main(void)
         cmocka_unit_test(a_first_seed_with_an_empty_map_does_not_hide_the_cluster),
         cmocka_unit_test(a_plain_server_at_the_first_address_does_not_hide_the_cluster),
         cmocka_unit_test(sentinels_that_briefly_know_no_master_do_not_end_a_standby),
+        cmocka_unit_test(a_connection_is_not_given_up_before_a_master_is_found),
+        cmocka_unit_test(without_a_holder_the_next_attempt_waits_for_the_search),
         cmocka_unit_test(a_master_that_no_sentinel_ever_knew_is_refused),
         cmocka_unit_test(a_node_that_was_cut_off_makes_no_strangers),
     };
