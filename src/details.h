@@ -68,15 +68,24 @@ THREADS
     renewal thread, and a callback thread if you use on_lost or on_event; dlock_close() ends them.
     In a program without an event loop, the C++ layer's asynchronous calls start them too, and a
     result thread that runs `done`. These threads block all signals, except while they run your
-    code. Your code has the signal mask of the thread whose call started them, so block the signals
-    for sigwait() first, as for any thread.
+    code. Your code has the signal mask of the thread whose call started them, and so has a program
+    that it starts. But dlock never unblocks a signal that is pending: it stays blocked for that
+    callback and those that follow at once, and in a program that they start.
+
+    One window remains for a signal that you block only after these threads have started. If it
+    arrives while one of them runs your code, or finishes a dlock_close() that your code has called,
+    that thread receives it. To rule this out, block the signals for sigwait(), signalfd() or a
+    critical section before the call that starts the threads.
 
     on_lost and on_event run one at a time, on_lost first. Only the callback thread runs them, if
     there is one. Otherwise a call runs those that became due during it, and at most 8 more. If
     on_event cannot keep up, events are dropped and counted. `done` runs in the thread that calls
     dlock_process() or dlock_close(). No mutex is held during a callback, and it may call any dlock
     function. Renewals continue meanwhile, or between callbacks if there is no renewal thread.
-    For a loss that dlock::mutex::unlock() finds, docs/cxx.md has an exception to this order.
+
+    The exception is a loss that unlock() of a C++ mutex finds. unlock() never waits for another
+    handle's callback, and its own on_lost runs before it returns: in the callback thread if that is
+    free, and otherwise in the caller, even while another callback runs. dlock_close() waits for it.
 
     A callback may run a nested event loop, as a modal dialog does. Inside `done`, dlock_process()
     does everything except run another `done`. Inside on_lost or on_event, it runs no callbacks.

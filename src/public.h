@@ -735,7 +735,7 @@ DLOCK_DEF bool dlocki_is_inherited(const dlocki_ref *ref);
 /* As dlock_acquire, but the factory may be closed at any time. */
 DLOCK_DEF bool dlocki_ref_acquire(const dlocki_ref *ref, dlock_lock *lock, const char *key,
                                   const dlock_options *options);
-/* Runs on_lost for a loss that a release has found: in the callback thread, if there is one. */
+/* Runs on_lost for a loss that a release has found: in the callback thread, if that is free. */
 DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,
                                   const dlock_options *options);
 /* Returns a random number, or 0 if the system has none. */

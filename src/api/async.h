@@ -14,6 +14,7 @@
 #include "run/waits.h"
 #include "run/callbacks.h"
 #include "run/driving.h"
+#include "api/close.h"
 #include "api/handles.h"
 #include "api/threads.h"
 #include "api/checks.h"
@@ -165,24 +166,54 @@ DLOCK_DEF bool dlocki_ref_acquire(const dlocki_ref *ref, dlock_lock *lock, const
     return dlocki_perform(lock, request);
 }
 
+/* Would the callback thread run a loss before any other callback? During a close it may be running
+ * `done`, or have ended. */
+static bool dlocki_callback_thread_is_free(const dlock_factory *factory)
+{
+    const dlocki_callbacks *callbacks = &factory->callbacks;
+    const bool is_busy = callbacks->in_callback || callbacks->loss != NULL;
+    return callbacks->thread.runs != 0 && !is_busy && !factory->close_called;
+}
+
+/* Runs on_lost in this thread, and ends dlocki_ref_lock. A close waits as for any callback. */
+static void dlocki_loss_run(dlock_factory *factory, const dlocki_loss *loss)
+{
+    dlocki_use use;
+    dlocki_use_begin(factory, &use);
+    dlocki_ref_unlock(factory);
+
+    loss->options->on_lost(loss->handle, loss->options->user);
+
+    if (dlocki_factory_relock(factory, use.life)) {
+        factory->callbacks.wakes_loop = true;   /* a loop may be waiting for what on_lost has set */
+        (void)dlocki_use_end(factory, &use);
+    } else {
+        (void)dlocki_use_drop(&use);
+    }
+}
+
+/* Waits until the callback thread has run on_lost, and ends dlocki_ref_lock. */
+static void dlocki_loss_hand_over(dlock_factory *factory, const dlocki_loss *loss)
+{
+    factory->callbacks.loss = loss;
+    while (factory->callbacks.loss == loss) {
+        dlocki_factory_sleep(factory, &factory->waits.told);
+    }
+    dlocki_ref_unlock(factory);
+}
+
 DLOCK_DEF void dlocki_loss_report(const dlocki_ref *ref, dlock_lock *lock,
                                   const dlock_options *options)
 {
     dlock_factory *factory = dlocki_ref_lock(ref);
-    dlocki_loss loss = {{NULL, NULL, NULL}, lock, options};
-    bool is_queued = factory != NULL && factory->callbacks.thread.runs != 0 &&
-                     !dlocki_is_self(&factory->callbacks.thread) && !dlocki_is_telling(factory);
+    const dlocki_loss loss = {lock, options};
 
-    if (is_queued) {
-        dlocki_list_append(&factory->callbacks.losses, &loss.item);
-    }
-    while (loss.item.list != NULL) {
-        dlocki_factory_sleep(factory, &factory->waits.told);
-    }
-    dlocki_ref_unlock(factory);
-
-    if (!is_queued) {
+    if (factory == NULL) {
         options->on_lost(lock, options->user);
+    } else if (dlocki_callback_thread_is_free(factory)) {
+        dlocki_loss_hand_over(factory, &loss);
+    } else {
+        dlocki_loss_run(factory, &loss);
     }
 }
 

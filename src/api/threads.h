@@ -33,7 +33,7 @@ static void *dlocki_renewer(void *argument)
 
 /* Runs callbacks in one of the factory's threads, with the program's signal mask. False: the thread
  * must end without the mutex, because a callback has closed the factory, or has forked. */
-static bool dlocki_serve(dlock_factory *factory, dlocki_own_thread *self,
+static bool dlocki_serve(dlock_factory *factory, const dlocki_own_thread *self,
                          bool (*run)(dlock_factory *))
 {
     dlocki_use use;
@@ -51,7 +51,7 @@ static bool dlocki_serve(dlock_factory *factory, dlocki_own_thread *self,
         return false;
     }
 
-    dlocki_signals_block(&self->mask);
+    dlocki_signals_block(NULL);
     dlocki_factory_lock(factory);
     return true;
 }
@@ -106,12 +106,25 @@ static void *dlocki_result_thread(void *argument)
     return NULL;
 }
 
+/* The calling thread's mask, without the signals that a callback blocks while they are pending. */
+static void dlocki_program_mask_read(const dlock_factory *factory, dlocki_signals *mask)
+{
+    const dlocki_callbacks *callbacks = &factory->callbacks;
+    if (dlocki_is_self(&callbacks->thread)) {
+        *mask = callbacks->thread.mask;
+    } else if (dlocki_is_self(&callbacks->result_thread)) {
+        *mask = callbacks->result_thread.mask;
+    } else {
+        dlocki_signals_read(mask);
+    }
+}
+
 /* Returns 0, or an errno. The caller has the mutex. */
 static int dlocki_own_thread_open(dlock_factory *factory, dlocki_own_thread *thread,
                                   void *(*run)(void *))
 {
     int failed;
-    dlocki_signals_read(&thread->mask);
+    dlocki_program_mask_read(factory, &thread->mask);
     failed = dlocki_thread_open(factory, &thread->id, run);
     dlocki_store(&thread->runs, failed == 0);
     return failed;

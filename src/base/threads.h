@@ -8,7 +8,7 @@
 #if defined(DLOCK_NO_THREADS) || defined(_WIN32)
 typedef int dlocki_signals;
 #define dlocki_signals_read(mask) ((void)(mask))
-#define dlocki_signals_block(kept) ((void)(kept))
+#define dlocki_signals_block(kept) ((void)0)
 #define dlocki_signals_restore(mask) ((void)(mask))
 #else
 typedef sigset_t dlocki_signals;
@@ -21,32 +21,19 @@ static void dlocki_signals_block(dlocki_signals *kept)
     (void)pthread_sigmask(SIG_SETMASK, &all, kept);
 }
 
-#ifdef __clang__
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-Wdisabled-macro-expansion"   /* glibc's sa_handler */
-#endif
-static bool dlocki_has_no_handler(int number)
+/* Sets `mask` in a thread that blocks all signals, but unblocks none that is pending: the program
+ * may have blocked it since `mask` was read. POSIX has neither a union of sets nor a highest signal
+ * number, but on every system a set has a bit for each signal. */
+static void dlocki_signals_restore(const dlocki_signals *mask)
 {
-    struct sigaction action;
-    return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_DFL;
-}
-#ifdef __clang__
-#pragma clang diagnostic pop
-#endif
+    sigset_t blocked;
+    memset(&blocked, 0, sizeof blocked);
+    (void)sigpending(&blocked);
 
-/* Without a handler, these signals are pending only if every thread blocks them. So the program has
- * blocked them since this thread started, as for sigwait(), and unblocking would end it. */
-static void dlocki_signals_restore(dlocki_signals *mask)
-{
-    static const int fatal[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM};
-    sigset_t pending;
-    size_t i = sigpending(&pending) == 0 ? sizeof fatal / sizeof *fatal : 0;
-    while (i-- > 0) {
-        if (sigismember(&pending, fatal[i]) == 1 && dlocki_has_no_handler(fatal[i])) {
-            (void)sigaddset(mask, fatal[i]);
-        }
+    for (size_t i = 0; i < sizeof blocked; i++) {
+        ((unsigned char *)&blocked)[i] |= ((const unsigned char *)mask)[i];
     }
-    (void)pthread_sigmask(SIG_SETMASK, mask, NULL);
+    (void)pthread_sigmask(SIG_SETMASK, &blocked, NULL);
 }
 #endif
 

@@ -195,7 +195,8 @@ public:
         return acquire_until(detail::place::READING, end);
     }
 
-    /* If one of these finds that the lock was lost, on_lost runs before it returns. */
+    /* If one of these finds that the lock was lost, on_lost runs before it returns: in the callback
+     * thread if that is free, and otherwise in the caller, even while another callback runs. */
     void unlock() noexcept { release(detail::place::WRITING); }
     void unlock_shared() noexcept { release(detail::place::READING); }
 

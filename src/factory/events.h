@@ -23,7 +23,7 @@ static dlocki_record *dlocki_lost_first(const dlock_factory *factory)
 static inline bool dlocki_has_news(const dlock_factory *factory)
 {
     const dlocki_callbacks *callbacks = &factory->callbacks;
-    return callbacks->news.first != NULL || callbacks->losses.first != NULL ||
+    return callbacks->news.first != NULL || callbacks->loss != NULL ||
            dlocki_lost_first(factory) != NULL;
 }
 

@@ -24,7 +24,7 @@ static void dlocki_hook_begin(dlock_factory *factory)
 static void dlocki_hook_end(dlock_factory *factory)
 {
     if (dlocki_is_self(&factory->renewer)) {
-        dlocki_signals_block(&factory->renewer.mask);
+        dlocki_signals_block(NULL);
     }
 }
 
@@ -66,6 +66,11 @@ static void dlocki_allocator_free(dlocki_allocator allocator, void *memory, size
 static void dlocki_deallocate(dlock_factory *factory, void *memory, size_t size)
 {
     const dlocki_allocator allocator = {factory->free, factory->user};
+    if (factory->free == NULL || memory == NULL) {   /* no hook runs, so unblock no signal */
+        dlocki_allocator_free(allocator, memory, size);
+        return;
+    }
+
     dlocki_hook_begin(factory);
     dlocki_allocator_free(allocator, memory, size);
     dlocki_hook_end(factory);

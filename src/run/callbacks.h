@@ -25,15 +25,17 @@ static void dlocki_lead_pass(dlock_factory *factory)
     }
 }
 
-/* Runs the next callback without the mutex. on_lost is urgent, so it goes first. */
+/* Runs the next callback without the mutex. on_lost is urgent, so it goes first. The one that an
+ * unlock() waits for goes ahead of all, because another callback may wait for that thread. */
 static bool dlocki_callback_run(dlock_factory *factory)
 {
     const dlocki_life *life = factory->life;
     dlocki_callbacks *callbacks = &factory->callbacks;
-    dlocki_record *lock = dlocki_lost_first(factory);
-    dlocki_loss *loss = lock == NULL ? (dlocki_loss *)(void *)callbacks->losses.first : NULL;
+    const dlocki_loss *loss = callbacks->loss;
+    dlocki_record *lock = loss == NULL ? dlocki_lost_first(factory) : NULL;
     const dlocki_allocator allocator = {factory->free, factory->user};
     dlocki_news *news = NULL;
+    callbacks->in_callback = true;
     if (lock != NULL || loss != NULL) {   /* copy the options: the record may be reused meanwhile */
         const dlock_options options = lock != NULL ? lock->_options : *loss->options;
         dlock_lock *handle = lock != NULL ? lock->_address : loss->handle;
@@ -53,8 +55,9 @@ static bool dlocki_callback_run(dlock_factory *factory)
         dlocki_allocator_free(allocator, news, sizeof *news);
         return false;
     }
+    callbacks->in_callback = false;
     if (loss != NULL) {
-        dlocki_list_remove(&loss->item);
+        callbacks->loss = NULL;
     }
     if (news != NULL) {
         dlocki_list_append(&callbacks->news_spare, &news->item);

@@ -3,6 +3,7 @@
 #include "tests/cxx/locks.h"
 #include "tests/cxx/async.h"
 #include "tests/cxx/mutexes.h"
+#include "tests/cxx/callbacks.h"
 
 int main()
 {
@@ -52,6 +53,12 @@ int main()
         TEST(a_callback_may_destroy_the_factory_during_lock),
         TEST(a_callback_may_destroy_the_factory_and_join_a_waiter),
         TEST(a_callback_may_unlock_a_lost_mutex),
+        TEST(no_kind_of_unlock_waits_for_another_on_lost),
+        TEST(unlocks_at_the_same_time_do_not_wait_for_each_other),
+        TEST(unlock_does_not_wait_for_a_result_that_a_close_delivers),
+        TEST(a_close_waits_for_an_on_lost_that_unlock_runs),
+        TEST(an_on_lost_that_unlock_runs_may_destroy_the_factory),
+        TEST(a_thread_that_a_callback_starts_gets_the_usual_mask),
         TEST(a_forked_child_destroys_a_mutex_that_is_in_use),
         TEST(lock_tries_again_if_a_grant_expires_during_a_callback),
         TEST(the_last_user_may_destroy_the_mutex),

@@ -156,6 +156,15 @@ static void check_in_login(char *username, char *password, size_t size, void *us
 }
 
 /* The renewer reconnects, and so runs `login`. */
+static void cause_login(void)
+{
+    const int logins = atomic_load(&it.entered);
+    while (atomic_load(&it.entered) == logins) {
+        server_do(&it.live->server, "CLIENT KILL TYPE pubsub");
+        pause_ms(10);
+    }
+}
+
 static void the_programs_code_has_the_programs_signal_mask(void **state)
 {
     dlock_config config = *patient_config();
@@ -168,11 +177,7 @@ static void the_programs_code_has_the_programs_signal_mask(void **state)
     acquire_and_lose(raise_in_on_lost);
     await(&it.left, 1);
     await(&it.handled, 1);
-    const int logins = atomic_load(&it.entered);
-    while (atomic_load(&it.entered) == logins) {
-        server_do(&it.live->server, "CLIENT KILL TYPE pubsub");
-        pause_ms(10);
-    }
+    cause_login();
     end();
     assert_int_equal(atomic_load(&it.astray), 0);
 }
@@ -190,6 +195,44 @@ static void a_signal_that_waits_for_sigwait_is_not_taken(void **state)
     acquire_and_lose(note_loss);
     await(&it.left, 1);
     assert_true(sigpending(&pending) == 0 && sigismember(&pending, SIGUSR2));
+    end();
+}
+
+static atomic_int blocks_sigwinch;
+
+static void note_sigwinch_in_login(char *username, char *password, size_t size, void *user)
+{
+    sigset_t mask;
+    (void)pthread_sigmask(SIG_BLOCK, NULL, &mask);
+    atomic_store(&blocks_sigwinch, sigismember(&mask, SIGWINCH));
+    check_in_login(username, password, size, user);
+}
+
+/* Once unblocked, SIGWINCH would be discarded, and the handler of SIGUSR1 would run. */
+static void login_blocks_a_signal_just_while_it_is_pending(void **state)
+{
+    dlock_config config = *patient_config();
+    const dlock_options renewed = {.expiry_ms = AMPLE_MS, .auto_renew = true};
+    sigset_t usual;
+    config.login = note_sigwinch_in_login;
+    begin(state, &config);
+    (void)signal(SIGUSR1, count_signal);
+    (void)pthread_sigmask(SIG_BLOCK, NULL, &usual);
+    assert_yes(dlock_acquire(it.live->factory, &it.lock, "k", &renewed), &it.lock);
+    loop_until_subscribed(it.live);
+
+    block(SIGWINCH);
+    block(SIGUSR1);
+    assert_true(kill(getpid(), SIGWINCH) == 0 && kill(getpid(), SIGUSR1) == 0);
+    cause_login();
+    assert_int_equal(atomic_load(&blocks_sigwinch), 1);
+    assert_int_equal(atomic_load(&it.handled), 0);
+
+    (void)pthread_sigmask(SIG_SETMASK, &usual, NULL);
+    await(&it.handled, 1);
+    cause_login();   /* this one may have begun earlier */
+    cause_login();
+    assert_int_equal(atomic_load(&blocks_sigwinch), 0);
     end();
 }
 
@@ -469,6 +512,7 @@ int main(void)
         LIVE_CLOSED(a_loop_is_woken_when_the_callback_thread_has_run),
         LIVE_CLOSED(the_programs_code_has_the_programs_signal_mask),
         LIVE_CLOSED(a_signal_that_waits_for_sigwait_is_not_taken),
+        LIVE_CLOSED(login_blocks_a_signal_just_while_it_is_pending),
         LIVE_CLOSED(a_child_that_a_signal_handler_forks_leaves_the_wait),
         LIVE_CLOSED(on_lost_can_use_its_handle_while_a_call_waits),
         LIVE_CLOSED(dropping_a_handle_cancels_the_acquire_of_its_on_lost),

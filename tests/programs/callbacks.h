@@ -18,14 +18,23 @@ inline job jobs[STEPS_MAX];
 inline thread_local job *own_wait;
 inline std::atomic<bool> is_closed;
 
+/* The signals that are pending for a moment at any time, on their way to a thread of the program.
+ * A callback that begins just then has them blocked. pending.h checks that they do not stay so. */
+inline uint64_t signals_under_way()
+{
+    const uint64_t of_timer = program->has_timer ? signal_bit(SIGALRM) : 0;
+    const uint64_t of_children = board->forks.load(relaxed) > 0 ? signal_bit(SIGCHLD) : 0;
+    return of_timer | of_children;
+}
+
 inline void check_any_callback()
 {
     const uint64_t mask = current_mask();
     board->callbacks.fetch_add(1, relaxed);
     check(!in_child, rule::child_inherits, "a callback began in the child");
     check(!is_closed, rule::late_callback, "a callback began after the close");
-    check(own_mask != 0 ? mask == own_mask : is_mask_of_program(mask), rule::signal_mask,
-          "a callback has a mask that the program did not choose");
+    check(own_mask != 0 ? mask == own_mask : is_mask_of_program(mask & ~signals_under_way()),
+          rule::signal_mask, "a callback has a mask that the program did not choose");
 }
 
 /* For the length of an on_lost or an on_event. */
@@ -34,7 +43,7 @@ public:
     explicit in_notice(bool is_in_turn = true) : count_(is_in_turn ? 1 : 0)
     {
         check_any_callback();
-        check(own_mask == 0 || !knows_callback_thread, rule::callback_home,
+        check(own_mask == 0 || !knows_callback_thread || !is_in_turn, rule::callback_home,
               "on_lost or on_event ran in a caller, although there is a callback thread");
         check_in_parent(running_.fetch_add(count_, relaxed) == 0 || !is_in_turn,
                         rule::callback_home,
@@ -87,6 +96,41 @@ inline void close_and_join()
     }
 }
 
+inline void unlock_lost_mutex(const dlock::factory &factory, const step &it)
+{
+    const std::string key = key_of("joined", it.number);
+    const std::thread::id caller = std::this_thread::get_id();
+    std::atomic<int> losses{0};
+    const auto on_lost = [&] {
+        const in_notice notice(std::this_thread::get_id() != caller);
+        losses++;
+    };
+    dlock::mutex mutex(factory, key,
+                       dlock::options(long_lease()).renew(it.renews).on_lost(on_lost));
+
+    const bool holds = it.variant ? mutex.try_lock_shared() : mutex.try_lock();
+    if (!holds || !dlock_break(factory.get(), key.c_str(), 0, nullptr)) {
+        return;
+    }
+
+    const doing unlocking("an unlock() in a thread that is being joined", rule::unlock_returns);
+    if (it.variant) {
+        mutex.unlock_shared();
+    } else {
+        mutex.unlock();
+    }
+    check_in_parent(losses == 1, rule::callback_runs, "unlock() did not report its loss once");
+}
+
+/* As a leader does that steps down, when the server has lost its worker's lock too. */
+inline void join_unlocking_thread(const step &it)
+{
+    const own_thread worker([&] {
+        this_activity().step.store(it.number, relaxed);
+        with_factory([&](const dlock::factory &factory) { unlock_lost_mutex(factory, it); });
+    });
+}
+
 inline void act(const step &it, const dlock_lock *handle = nullptr)
 {
     static constexpr std::string_view line = "SET printed 1\r\n";   /* a command, for a server */
@@ -116,6 +160,9 @@ inline void act(const step &it, const dlock_lock *handle = nullptr)
             const own_files files;
             pause_us(it.pause_us);
         }
+        break;
+    case action::join_unlock:
+        join_unlocking_thread(it);
         break;
     case action::fork:
         fork_child(it, handle);

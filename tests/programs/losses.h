@@ -35,7 +35,7 @@ inline void call_on_handle(verb which, dlock_lock *handle, dlock_lock *target, c
     }
 }
 
-/* Without a callback thread, a mutex's unlock() runs its on_lost even while another one runs. */
+/* Unless a callback thread is free, unlock() runs its on_lost itself, even while another runs. */
 inline thread_local const job *unlocking;
 
 /* Lingers at the end, so that the owner's call finds it running. */

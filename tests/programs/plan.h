@@ -3,6 +3,7 @@
 #pragma once
 #include "tests/support/random.h"
 
+#include <csignal>
 #include <cstdio>
 #include <initializer_list>
 #include <vector>
@@ -50,13 +51,25 @@ inline constexpr const char *contest_names[] = {"a free key",
                                                 "a busy key until a stop_token stops"};
 
 /* What a step's callback does. That of a blocking call is on_event. */
-enum class action { nothing, linger, raise, call, print, use_files, fork, close, close_and_fork };
+enum class action {
+    nothing,
+    linger,
+    raise,
+    call,
+    print,
+    use_files,
+    join_unlock,
+    fork,
+    close,
+    close_and_fork
+};
 inline constexpr const char *action_names[] = {"return",
                                                "linger",
                                                "raise a signal",
                                                "acquire another lock",
                                                "print",
                                                "use own descriptors",
+                                               "join a thread that unlocks a lost mutex",
                                                "fork",
                                                "close the factory and join the waiters",
                                                "close, join and fork"};
@@ -95,6 +108,7 @@ struct step {
 struct plan {
     bool has_loop, has_on_event, renews, has_timer, has_static_future;
     int closed_files;   /* a bit for each of the descriptors 0 to 2 */
+    int pending_signal;   /* during the first callbacks; 0 = none */
     std::vector<std::vector<step>> threads;
     std::vector<step> waiters;   /* calls that are still waiting at the end */
     ending end;
@@ -136,6 +150,9 @@ public:
             }
         }
         make_end();
+        if (one_in(4)) {   /* by default ignored; with a handler; fatal; fatal and queued */
+            made_.pending_signal = one_of({SIGCHLD, SIGALRM, SIGTERM, SIGRTMIN + 1});
+        }
         return made_;
     }
 
@@ -248,6 +265,9 @@ inline void print_plan(const plan &it)
     print_if(it.has_on_event, ", on_event");
     print_if(it.has_timer, ", a timer signal");
     print_if(it.has_static_future, ", a static future");
+    if (it.pending_signal != 0) {
+        printf(", signal %d pending at first", it.pending_signal);
+    }
     for (int fd = 0; fd < 3; fd++) {
         if ((it.closed_files >> fd & 1) != 0) {
             printf(", descriptor %d closed", fd);

@@ -1,5 +1,6 @@
 /* One program: it opens a factory, runs its threads, leaves some calls waiting, and ends. */
 #pragma once
+#include "tests/programs/pending.h"
 #include "tests/programs/steps.h"
 
 #include <poll.h>
@@ -124,8 +125,7 @@ inline void check_at_rest()
         await(rule::standard_files, "a wait for a closed descriptor to be unused",
               [fd] { return (program->closed_files >> fd & 1) == 0 || !is_open(fd); });
     }
-    await(rule::signal_mask, "a wait for dlock's threads to block signals",
-          [] { return count_threads_that_get_signals() <= (program->has_loop ? 2 : 1); });
+    await_blocked_signals(program->has_loop ? 2 : 1);
 }
 
 inline void close_as_planned(const std::list<last_waiter> &waiters)
@@ -167,7 +167,6 @@ inline void close_as_planned(const std::list<last_waiter> &waiters)
     program = &it;
     mark_this_thread();
     handle_signals();
-    set_timer(it.has_timer ? 1500 : 0);
     for (int fd = 0; fd < 3; fd++) {
         if ((it.closed_files >> fd & 1) != 0) {
             close(fd);
@@ -179,6 +178,10 @@ inline void close_as_planned(const std::list<last_waiter> &waiters)
     const doing running("main()");
     std::optional<own_thread> loop;
     std::list<last_waiter> waiters;
+    if (it.pending_signal != 0) {
+        run_with_pending_signal(it.pending_signal);
+    }
+    set_timer(it.has_timer ? 1500 : 0);
     open_factories(loop);
     run_threads();
     check_at_rest();

@@ -17,6 +17,8 @@
     X(callback_runs, "A callback that is due runs, and only once.") \
     X(callback_home, "A callback runs in the thread that the manual names.") \
     X(signal_mask, "Callbacks have the program's signal mask; idle dlock threads block signals.") \
+    X(pending_signal, "A signal that the program has blocked stays pending during callbacks.") \
+    X(unlock_returns, "unlock() waits for no callback of another handle.") \
     X(callback_awaited, "A call on a handle waits for that handle's running callback.") \
     X(late_callback, "No callback runs after its call was dropped, or its factory closed.") \
     X(dropped_lock, "A dropped call gives up its lock, even while callbacks are busy.") \

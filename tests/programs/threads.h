@@ -163,3 +163,9 @@ inline int count_threads_that_get_signals()
         return (strtoull(mask, nullptr, 16) & signal_bit(SIGUSR1)) == 0;
     });
 }
+
+inline void await_blocked_signals(int threads_of_program)
+{
+    await(rule::signal_mask, "a wait for dlock's threads to block signals",
+          [=] { return count_threads_that_get_signals() <= threads_of_program; });
+}
