@@ -692,6 +692,33 @@ static void a_loss_is_told_before_all_else(void **state)
     }
 }
 
+static void count_other_callbacks(dlock_lock *lock, void *other)
+{
+    (void)lock;
+    told_before = diary.count + ((const struct call *)other)->lost;
+}
+
+/* Other callbacks may become due between an unlock() that hands its loss over and the moment when
+ * the callback thread wakes. No test can hold that thread there, so this one plants the loss. */
+static void the_loss_of_an_unlock_goes_ahead_of_other_losses(void **state)
+{
+    struct crowd *crowd = begin(1);
+    struct call *other = crowd_take(crowd, 0, "k", &brief);
+    const dlock_options options = {.on_lost = count_other_callbacks, .user = other};
+    const dlocki_loss loss = {NULL, &options};
+    (void)state;
+
+    diary.count = 0;
+    told_before = -1;
+    take_time(EXPIRY);
+    crowd->factories[0]->callbacks.loss = &loss;
+    dlock_process(crowd->factories[0]);
+
+    assert_int_equal(told_before, 0);
+    assert_int_equal(other->lost, 1);
+    crowd_close(crowd);
+}
+
 /* ------------------------------------------------------------------ callbacks that cause others */
 
 enum { TOO_MANY = 200 };
@@ -1425,6 +1452,7 @@ int main(void)
         cmocka_unit_test(a_loop_is_woken_until_all_is_told),
         cmocka_unit_test(what_close_finds_untold_is_told),
         cmocka_unit_test(a_loss_is_told_before_all_else),
+        cmocka_unit_test(the_loss_of_an_unlock_goes_ahead_of_other_losses),
         cmocka_unit_test(an_on_event_that_causes_events_keeps_nobody),
         cmocka_unit_test(an_on_lost_that_causes_losses_keeps_nobody),
         cmocka_unit_test(between_two_callbacks_leases_are_renewed),
