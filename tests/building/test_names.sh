@@ -74,15 +74,12 @@ for language in C C++ 'C with TLS' 'C++ with TLS'; do
     no_call 'prints' '(__)?(v|vf|f|d)?printf(_chk)?|f?puts|f?putc|putchar|fwrite|perror'
     no_call 'makes weak random numbers' 's?rand(_r)?|s?random|[delmnj]rand48'
     no_call 'reads a wall clock' 'time|gettimeofday|localtime(_r)?|gmtime(_r)?'
-    no_call 'touches signals, or waits with select' 'signal|alarm|p?select'
+    no_call 'touches signals, or waits with select' 'signal|sigaction|alarm|p?select'
     no_call 'does not know the size of its buffer' 'st[rp]cpy|strcat|v?sprintf|gets|v?f?scanf'
     none "$language: of hiredis only the reader" "$(
         grep -E '^(redis|sds|hi_|freeReply)' "$work/calls" | grep -v '^redisReader'
     )"
 done
-none 'sigaction only reads a handler' "$(
-    grep -o 'sigaction *(.*' dlock.h | grep -v '^sigaction([^,]*, NULL,'
-)"
 
 none 'the public half includes stdbool, stddef, stdint; in C++ system_error, too' "$(
     grep -E '^# *include' "$work/public.h" | tr -d ' ' |
