@@ -262,8 +262,9 @@ dlocki_tool_clients dlocki_tool_read_clients(const char *reply, dlock_client *fi
     return (dlocki_tool_clients){.has_names = true};
 }
 
-void dlocki_tool_read_name(const char *reply, dlock_client *client)
+void dlocki_tool_read_name(const char *reply, const char *factory_id, dlock_client *client)
 {
+    (void)factory_id;
     (void)reply;
     (void)client;
 }

@@ -490,7 +490,7 @@ static void dialogue_name_check(struct fuzz_input host)
     dlocki_name_write(name, "0123456789abcdef", text, 7, "job");
     FUZZ_CHECK(fuzz_is_printable(name, sizeof name) && strchr(name, ' ') == NULL);
     dlocki_names_copy(&copy, line, (size_t)snprintf(line, sizeof line, "id=1 name=%s db=0", name));
-    dlocki_client_name(names, &client);
+    dlocki_client_name(names, client.owner + 4, &client);
     FUZZ_CHECK(strstr(client.name, strchr(text, ':') == NULL ? ":7 job" : "job") != NULL);
     free(text);
 }

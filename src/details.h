@@ -42,9 +42,9 @@ RENEWAL
     to dlock_process(), so a blocked event loop can lose its locks.
 
     A holder with auto_renew learns of dlock_break() at once. So does a holder in an event loop, if
-    it waited for the lock. Neither applies to an adopted lock. A holder learns of a deleted key at
-    its next renewal. Without auto_renew, on_lost needs dlock_process() or another call on the
-    factory. With on_lost, release, forget or abandon a handle before you free it.
+    it waited for the lock. A holder learns of a deleted key at its next renewal. Without
+    auto_renew, on_lost needs dlock_process() or another call on the factory. With on_lost, release,
+    forget or abandon a handle before you free it.
 
     margin_ms protects a storage that cannot check fences from a write that is still on its way. The
     validity ends that much earlier, renewals come after (expiry_ms - margin_ms) / 3, and
@@ -107,9 +107,9 @@ THREADS
 NAMES
     After its first lock on a connection, a factory names it dlock:ID:HOST:PID:PROGRAM.
     dlock_list() reads those names with CLIENT LIST. A name is unavailable if the client has
-    disconnected, has adopted the lock, has set config.client_name or uses a proxy, or if the server
-    denies either command. If a proxy hangs up on CLIENT SETNAME, dlock reconnects. A client_name
-    of "" is not sent.
+    disconnected, has set config.client_name or uses a proxy, or if the server denies either
+    command. If a proxy hangs up on CLIENT SETNAME, dlock reconnects. A client_name of "" is not
+    sent.
 
 HOW LONG A CALL TAKES
     A single-attempt acquire, an extend, a release, an inspect and a break each take at most

@@ -344,7 +344,7 @@ DLOCK_DEF bool dlock_acquire_all(dlock_factory *factory, dlock_lock *locks, cons
  * dlock_forget(). Keep the owner secret: send it through a pipe, not on a command line.
  * Use the same `holders` and `no_fence` as that process. The fence and the seat stay the same, and
  * the lease is extended to expiry_ms. Makes one attempt, ignores fail_open, and may be repeated.
- * The new holder learns of dlock_break() only at its next renewal.
+ * Listings then name this process, and show its label or none.
  * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_adopt(dlock_factory *factory, dlock_lock *lock, const char *key,
                            const char *owner, const dlock_options *options);
@@ -610,7 +610,9 @@ typedef bool dlock_each(const dlock_listing *lock, void *user);
  * a cluster, and merges a quorum. Another library's lock is listed only while it has a queue.
  * Takes a round trip for every 1000 keys on the largest server, and one for every 64 locks (32 in a
  * quorum). Its memory grows only with the number of locks. dlock_stop ends it. It fails on a
- * replica, and while a cluster moves slots. Returns true on success, also if `each` has ended it.
+ * replica, while a cluster moves slots, and behind a proxy with several shards. Returns true on
+ * success, also if `each` has ended it. If the ACL hides requested keys, it fails unless it finds
+ * other locks; a success then has a warning in error->text, which is otherwise empty.
  * `error` may be NULL. Thread-safe.
  * Errors: UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_list(dlock_factory *factory, const char *pattern, dlock_each *each, void *user,

@@ -98,6 +98,7 @@ DLOCK_DEF bool dlocki_tool_read_job(dlock_factory *factory, const char *key, con
 typedef struct dlocki_tool_clients {
     int64_t now_us;   /* the server's time; 0 = unknown */
     bool has_names;   /* this user may ask for them     */
+    char factory_id[17];   /* of the first holder       */
 } dlocki_tool_clients;
 
 /* If the lock is shared, also fills in `first`. */
@@ -106,8 +107,9 @@ DLOCK_DEF dlocki_tool_clients dlocki_tool_read_clients(const char *reply, dlock_
 /* Reads the next holder of a shared lock from the reply, and moves `reply` on. False: no more. */
 DLOCK_DEF bool dlocki_tool_next_sharer(const char **reply, dlock_client *sharer);
 
-/* Fills in the name of the client's owner, if the reply has it. */
-DLOCK_DEF void dlocki_tool_read_name(const char *reply, dlock_client *client);
+/* Fills in the name of the client, whose factory has this id, if the reply has it. */
+DLOCK_DEF void dlocki_tool_read_name(const char *reply, const char *factory_id,
+                                     dlock_client *client);
 
 /* The server's time in microseconds at which the lock was granted; 0 = unknown. */
 DLOCK_DEF int64_t dlocki_tool_granted_us(const dlock_info *info);

@@ -1,4 +1,5 @@
-/* See look.h. A look is one inspect. Only a new holder can need more requests. */
+/* See look.h. A look is one inspect. Only a new holder, or one without a label, can need more
+ * requests. */
 #include "cli/holder/look.h"
 
 #include "cli/base/library.h"
@@ -115,7 +116,14 @@ static void note_lock(struct look *look)
         }
 
         look->has_read_clients = now->owner[0] != '\0' && look->offset_ms != 0;
+        look->factory_id[0] = '\0';
         look->has_read_names = false;
+    }
+
+    /* An adoption keeps the owner, so only the clients show whose name is the right one. */
+    bool needs_name = !look->has_read_names && clock_ms() >= look->names_due_at;
+    if (look->first.label[0] == '\0' && (needs_name || look->first.name[0] != '\0')) {
+        look->has_read_clients = false;
     }
 
     look->info = *now;
@@ -129,7 +137,16 @@ static void note_lock(struct look *look)
 
 static void note_clients(struct look *look)
 {
+    const dlock_client before = look->first;
     dlocki_tool_clients clients = dlocki_tool_read_clients(reply_text, &look->first);
+    if (strcmp(clients.factory_id, look->factory_id) == 0) {
+        memcpy(look->first.name, before.name, sizeof before.name);
+    } else {
+        memcpy(look->factory_id, clients.factory_id, sizeof look->factory_id);
+        look->first.name[0] = '\0';
+        look->has_read_names = false;
+    }
+
     look->offset_ms = clients.now_us > 0 ? clients.now_us / 1000 - clock_ms() : 0;
     if (!clients.has_names) {
         look->names_due_at = NEVER;
@@ -159,9 +176,10 @@ static void ask_about_holder(struct look *look)
     }
 
     bool lacks_name = look->first.label[0] == '\0' && !look->has_read_names;
+    bool asks_name = lacks_name && clock_ms() >= look->names_due_at;
     if (!look->has_read_clients) {
         ask(look, LOOK_CLIENTS, DLOCKI_TOOL_ASK_CLIENTS);
-    } else if (lacks_name && clock_ms() >= look->names_due_at) {
+    } else if (asks_name && look->factory_id[0] != '\0') {
         look->has_read_names = true;
         look->names_due_at = clock_ms() + NAMES_PAUSE_MS;
         ask(look, LOOK_NAMES, DLOCKI_TOOL_ASK_NAMES);
@@ -199,7 +217,7 @@ bool look_continue(struct look *look)
     } else if (code != DLOCK_OK) {
         note_failure(look, step, code);
     } else if (step == LOOK_NAMES) {
-        dlocki_tool_read_name(reply_text, &look->first);
+        dlocki_tool_read_name(reply_text, look->factory_id, &look->first);
     } else {
         note_holders(look, step);
         ask_about_holder(look);

@@ -34,6 +34,7 @@ struct look {
     bool is_refused;       /* asking again would only fill the server's ACL log             */
     bool has_read_clients; /* for this holder                                               */
     bool has_read_names;   /* for this holder                                               */
+    char factory_id[17];   /* of that holder; an adoption changes it                        */
     int64_t names_due_at;
     int64_t offset_ms;     /* from clock_ms() to the server's clock; 0 = unknown            */
     int server;            /* of a quorum, from 0                                           */

@@ -18,11 +18,19 @@ static int compare_keys(const dlock_listing *one, const dlock_listing *other)
     return one->key_length < other->key_length ? -1 : 1;
 }
 
+/* An adoption changes only the holder's name. A name that has become unavailable is no change. */
+static bool is_renamed(const dlock_client *was, const dlock_client *is)
+{
+    bool shows_name = is->waited_ms < 0 && is->label[0] == '\0' && is->name[0] != '\0';
+    return shows_name && strcmp(was->name, is->name) != 0;
+}
+
 static bool is_listed_unchanged(const dlock_client *client, const dlock_client *list, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         if (strcmp(client->owner, list[i].owner) == 0) {
-            return strcmp(client->label, list[i].label) == 0 && client->dead == list[i].dead;
+            return strcmp(client->label, list[i].label) == 0 && client->dead == list[i].dead &&
+                   !is_renamed(client, &list[i]);
         }
     }
     return false;

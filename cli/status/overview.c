@@ -30,9 +30,11 @@ static int show_overview(const struct settings *settings)
     struct snapshot snapshot = {.locks = NULL};
     dlock_error error;
     bool known = snapshot_take(&snapshot, factory, settings, true, &error);
+    if (error.text[0] != '\0') {   /* after a success, it is a warning */
+        complain("%s", error.text);
+    }
 
     if (!known) {
-        complain("%s", error.text);
         words_tell(settings, factory);
     } else if (settings->prometheus) {
         metrics_print(&snapshot,

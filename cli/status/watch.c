@@ -24,7 +24,8 @@ struct watch {
     struct status status;       /* the last state that was read, if one key is drawn */
     struct snapshot snapshot;   /* the same in the other cases                       */
     struct short_text read_at;  /* "" = never                                        */
-    dlock_error error;          /* of the last read                                  */
+    dlock_error error;          /* of the last read; after a success, a warning      */
+    bool has_warned;
 };
 
 static bool read_drawn_key(struct watch *watch)
@@ -37,6 +38,7 @@ static bool read_drawn_key(struct watch *watch)
 
     status_free(&watch->status);
     watch->status = status;
+    watch->error.text[0] = '\0';
     return true;
 }
 
@@ -48,6 +50,12 @@ static bool read_snapshot(struct watch *watch)
         snapshot_free(&snapshot);
         return false;
     }
+
+    bool warns = watch->error.text[0] != '\0';
+    if (warns && !watch->has_warned && !watch->draws) {
+        complain("%s", watch->error.text);
+    }
+    watch->has_warned = warns;
 
     if (!watch->draws) {
         changes_print(&watch->snapshot, &snapshot, watch->settings->json);
@@ -90,12 +98,12 @@ static void draw(const struct watch *watch)
     FILE *out = allocated(open_memstream(&lines, &size));
 
     if (watch->error.code == DLOCK_OK) {
-        fprintf(out, "As of %s. Ctrl-C quits.\n\n", watch->read_at.text);
+        fprintf(out, "As of %s. Ctrl-C quits.\n", watch->read_at.text);
     } else {
         fprintf(out, "OUT OF DATE, as of %s. Trying again. Ctrl-C quits.\n", watch->read_at.text);
-        print_wrapped(out, watch->error.text, columns);
-        fputc('\n', out);
     }
+    print_wrapped(out, watch->error.text, columns);
+    fputc('\n', out);
 
     if (watch->settings->key != NULL) {
         status_print(out, watch->settings->key, &watch->status);

@@ -6,6 +6,7 @@
 #include "protocol/clients.h"
 #include "api/rounds.h"
 #include "api/search.h"
+#include "api/gaps.h"
 
 typedef struct dlocki_lister {
     dlocki_search search;
@@ -49,7 +50,7 @@ static void dlocki_names_read(dlocki_lister *lister, const dlocki_found_key *key
 }
 
 /* CLIENT LIST blocks a server with many clients, so it runs only once a name will be shown. */
-static void dlocki_names_add(dlocki_lister *lister, const dlocki_found_key *key,
+static void dlocki_names_add(dlocki_lister *lister, const dlocki_found_key *key, const char *reply,
                              const dlock_listing *listing)
 {
     const dlocki_audience *audience = lister->search.audience;
@@ -61,10 +62,11 @@ static void dlocki_names_add(dlocki_lister *lister, const dlocki_found_key *key,
     }
 
     for (size_t i = 0; i < listing->holder_count; i++) {
-        dlocki_client_name(lister->names, &lister->holders[i]);
+        dlock_client *holder = &lister->holders[i];
+        dlocki_client_name(lister->names, dlocki_client_factory(reply, holder), holder);
     }
     for (size_t i = 0; i < listing->waiter_count; i++) {
-        dlocki_client_name(lister->names, &lister->waiters[i]);
+        dlocki_client_name(lister->names, lister->waiters[i].owner + 4, &lister->waiters[i]);
     }
 }
 
@@ -211,7 +213,7 @@ static bool dlocki_lock_report(dlocki_lister *lister, const dlocki_found_key *ke
     listing.waiters = lister->waiters;
     dlocki_clients_read(lister, rest, heading.now_us, &listing);
     if (heading.has_names) {
-        dlocki_names_add(lister, key, &listing);
+        dlocki_names_add(lister, key, heading.reply, &listing);
     }
 
     if (!dlocki_search_goes_on(search)) {
@@ -277,7 +279,7 @@ static bool dlocki_lister_run(dlocki_lister *lister, const char *text)
 
     if (lister->is_whole) {
         return dlocki_search_goes_on(search) && dlocki_keys_find(search, text) &&
-               dlocki_keys_describe(lister);
+               dlocki_gaps_check(search) && dlocki_keys_describe(lister);
     }
 
     dlocki_found_key *key = dlocki_key_add(search);
@@ -306,6 +308,7 @@ static bool dlocki_listing_perform(dlock_factory *factory, const char *text, boo
     const bool answer = dlocki_lister_run(lister, text);
     if (answer) {
         dlocki_say_ok(&lister->search.why);
+        dlocki_gaps_mention(&lister->search);
     }
     if (error != NULL) {
         *error = lister->search.why;

@@ -29,8 +29,8 @@ typedef struct dlocki_found_key {
 typedef struct dlocki_scan {
     int way;             /* DLOCKI_LUA_SCAN_ASKS and so on                   */
     bool is_untouched;   /* its script runs with CLIENT NO-TOUCH on          */
-    char cursors[44];    /* as in scan.lua; "" at the start                  */
-    char argument[80];
+    char cursor[44];     /* as in scan.lua; "" at the start                  */
+    char argument[96];
 } dlocki_scan;
 
 /* The places of a server's steps in a round. */
@@ -47,6 +47,9 @@ typedef struct dlocki_search {
     dlocki_found_key *keys;
     size_t key_count;
     size_t key_room;
+    int64_t hides;          /* DLOCKI_LUA_HIDES_MAYBE and so on; 0 = nothing */
+    dlocki_found_key probes[DLOCKI_SHARD_PROBES];   /* see scan.lua */
+    size_t probe_count;
     char words[DLOCKI_STEP_ALONE + 1][256];   /* the replies to plain commands */
     /* A share for each step, and more than the longest reply: percent codes triple a key. */
     char replies[DLOCKI_STEP_ALONE * DLOCKI_SHARE_BYTES +
@@ -65,11 +68,17 @@ static bool dlocki_search_goes_on(dlocki_search *search)
     return true;
 }
 
+/* A query for step `at`, whose reply is short. */
+static dlocki_query dlocki_word_query(dlocki_search *search, size_t at, int server,
+                                      const char *command)
+{
+    return dlocki_query_for(command, server, search->words[at], sizeof *search->words);
+}
+
 static void dlocki_command_add(dlocki_search *search, size_t at, int server, const char *command,
                                const char *argument)
 {
-    dlocki_query query =
-        dlocki_query_for(command, server, search->words[at], sizeof *search->words);
+    dlocki_query query = dlocki_word_query(search, at, server, command);
     dlocki_step_add(&search->round, at, &query, argument, 0);
 }
 
@@ -172,29 +181,46 @@ static bool dlocki_say_bad_scan(dlock_error *why)
                       "The server's reply to SCAN is invalid, or too long.");
 }
 
-/* Adds the key in each line of `rest`. */
-static bool dlocki_keys_read(dlocki_search *search, dlocki_part rest)
+static bool dlocki_found_decode(dlocki_part text, dlocki_found_key *key)
 {
-    while (rest.from < rest.to) {
-        dlocki_found_key *key = dlocki_key_add(search);
-        if (key == NULL) {
-            return false;
-        }
-        memset(key, 0, sizeof *key);   /* an invalid key of another server may have been here */
-
-        dlocki_part line = dlocki_part_next(&rest, '\n');
-        const bool is_valid = dlocki_strip(&line, "k", "") &&
-                              dlocki_decode(line, false, key->bytes, DLOCK_KEY_MAX, &key->length) &&
-                              key->length > 0;
-        if (!is_valid) {
-            search->key_count--;
-            return dlocki_say_bad_scan(&search->why);
-        }
-    }
-    return true;
+    memset(key, 0, sizeof *key);
+    return dlocki_decode(text, false, key->bytes, DLOCK_KEY_MAX, &key->length) && key->length > 0;
 }
 
-/* Reads the reply of scan.lua: the next cursors, and the keys. */
+/* Reads a line of scan.lua after the first. */
+static bool dlocki_finding_read(dlocki_search *search, dlocki_part line)
+{
+    if (dlocki_strip(&line, "h", "")) {
+        int64_t hides = 0;
+        if (!dlocki_number(line, DLOCKI_LUA_HIDES_REQUESTED, &hides)) {
+            return dlocki_say_bad_scan(&search->why);
+        }
+        search->hides = dlocki_most(search->hides, hides);
+        return true;
+    }
+
+    dlocki_found_key found;
+    const bool is_probe = dlocki_strip(&line, "p", "");
+    const bool has_key = is_probe || dlocki_strip(&line, "k", "");
+    if (!has_key || !dlocki_found_decode(line, &found)) {
+        return dlocki_say_bad_scan(&search->why);
+    }
+
+    if (is_probe) {
+        if (search->probe_count < DLOCKI_SHARD_PROBES) {   /* each server of a quorum sends some */
+            search->probes[search->probe_count++] = found;
+        }
+        return true;
+    }
+
+    dlocki_found_key *key = dlocki_key_add(search);
+    if (key != NULL) {
+        *key = found;
+    }
+    return key != NULL;
+}
+
+/* Reads the reply of scan.lua: the next cursor, and the keys. */
 static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, dlocki_scan *scan)
 {
     dlocki_part rest = {reply->bytes, reply->bytes + reply->length};
@@ -218,17 +244,23 @@ static bool dlocki_scan_read(dlocki_search *search, const dlocki_text *reply, dl
         return dlocki_say_moving(&search->why);
     }
 
-    dlocki_part_print(first, scan->cursors, sizeof scan->cursors);
+    dlocki_part_print(first, scan->cursor, sizeof scan->cursor);
     scan->way = scan->is_untouched ? DLOCKI_LUA_SCAN_UNTOUCHED : DLOCKI_LUA_SCAN_SPARING;
 
     const bool is_complete = reply->length + 1 < reply->size;
-    const bool has_cursors = first.from < first.to &&
-                             strspn(first.from, "0123456789 x") == dlocki_length(first) &&
-                             dlocki_length(first) < sizeof scan->cursors;
-    if (!is_complete || !has_cursors) {
+    const bool has_cursor = first.from < first.to &&
+                            strspn(first.from, "0123456789x") == dlocki_length(first) &&
+                            dlocki_length(first) < sizeof scan->cursor;
+    if (!is_complete || !has_cursor) {
         return dlocki_say_bad_scan(&search->why);
     }
-    return dlocki_keys_read(search, rest);
+
+    while (rest.from < rest.to) {
+        if (!dlocki_finding_read(search, dlocki_part_next(&rest, '\n'))) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Adds a server's steps to the round, in which it is number `place` of `count`. CLIENT NO-TOUCH is
@@ -239,9 +271,11 @@ static void dlocki_scan_add(dlocki_search *search, int server, size_t place, siz
 {
     dlocki_scan *scan = &search->scans[server];
     const int masters = search->has_masters ? search->stores.count : 0;
-    const char *cursors = scan->cursors[0] != 0 ? scan->cursors : "0 0";
-    (void)snprintf(scan->argument, sizeof scan->argument, "%d %d %d %d %s", DLOCK_KEY_MAX,
-                   (int)search->round.factory->prefix_length, masters, scan->way, cursors);
+    const char *cursor = scan->cursor[0] != 0 ? scan->cursor : "0";
+    const bool wants_probes = !search->has_masters && search->probe_count == 0;
+    (void)snprintf(scan->argument, sizeof scan->argument, "%d %d %d %d %d %s", DLOCK_KEY_MAX,
+                   (int)search->round.factory->prefix_length, masters, scan->way,
+                   wants_probes ? DLOCKI_SHARD_PROBES : 0, cursor);
 
     size_t share = sizeof search->replies / count;
     dlocki_query query = dlocki_query_for("SCAN", server, search->replies + place * share, share);
@@ -329,7 +363,7 @@ static bool dlocki_servers_scan(dlocki_search *search, const char *pattern)
     while (dlocki_search_goes_on(search)) {
         size_t count = 0;
         for (int place = 0; place < stores->count && count < search->scan_width; place++) {
-            const bool has_more = strcmp(search->scans[stores->numbers[place]].cursors, "x x") != 0;
+            const bool has_more = strcmp(search->scans[stores->numbers[place]].cursor, "x") != 0;
             if (has_more) {
                 places[count++] = place;
             }

@@ -74,13 +74,16 @@ DLOCK_DEF dlocki_tool_clients dlocki_tool_read_clients(const char *reply, dlock_
     (void)dlocki_heading_read(&rest, &heading);
     (void)dlocki_tool_next_sharer(&rest.from, first);
 
-    const dlocki_tool_clients clients = {heading.now_us, heading.has_names};
+    dlocki_tool_clients clients = {heading.now_us, heading.has_names, ""};
+    (void)snprintf(clients.factory_id, sizeof clients.factory_id, "%.16s",
+                   dlocki_client_factory(reply, first));
     return clients;
 }
 
-DLOCK_DEF void dlocki_tool_read_name(const char *reply, dlock_client *client)
+DLOCK_DEF void dlocki_tool_read_name(const char *reply, const char *factory_id,
+                                     dlock_client *client)
 {
-    dlocki_client_name(reply, client);
+    dlocki_client_name(reply, factory_id, client);
 }
 
 DLOCK_DEF int64_t dlocki_tool_granted_us(const dlock_info *info)

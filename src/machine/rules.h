@@ -45,6 +45,12 @@ static bool dlocki_is_fenced(const dlocki_record *lock)
     return !lock->_options.no_fence || lock->_options.holders != 0;
 }
 
+/* The fence key names the adopter, so an adopted lock keeps that key even if it has no fence. */
+static int64_t dlocki_adoption_span(const dlocki_record *lock)
+{
+    return dlocki_plus(lock->_lease_ms, DLOCKI_FENCE_BRIEF_MS);
+}
+
 /* The command of the handle's phase. An ask carries a ticket only while the inbox is subscribed,
  * because the server drops a waiter that it cannot notify. */
 static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscribed)
@@ -72,6 +78,8 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.score = command.fenced ? 0 : DLOCKI_LUA_NEEDS_NO_CLOCK;
     } else if (lock->_phase == DLOCKI_PHASE_ADOPT) {
         command.letter = dlocki_letter(lock, true);
+        command.adopter = lock->_subject.adopter;
+        command.keep_ms = dlocki_adoption_span(lock);
     } else {
         command.seated = lock->_seat >= 0;
         command.seat = lock->_seat;
@@ -80,7 +88,7 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.job = lock->_phase == DLOCKI_PHASE_EXTEND ? lock->_subject.job : NULL;
     }
     command.holders = lock->_options.holders;
-    command.plain = lock->_plain;
+    command.plain = (char)lock->_plain;
     command.label = lock->_label;
     command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
     command.owner = lock->_owner;

@@ -74,15 +74,26 @@ static void dlocki_name_write(char *name, const char *id, char *host, long pid, 
     }
 }
 
+/* Returns where the id of the client's factory begins: in its owner, unless that was adopted.
+ * `reply` is that of clients.lua. */
+static const char *dlocki_client_factory(const char *reply, const dlock_client *client)
+{
+    char start[DLOCKI_OWNER_LENGTH + 5];
+    (void)snprintf(start, sizeof start, "\na %.36s ", client->owner);
+
+    const char *line = strstr(reply, start);
+    return line != NULL ? line + strlen(start) : client->owner + 4;
+}
+
 /* Finds the name of the client's factory among `names`, which has one on each line. */
-static void dlocki_client_name(const char *names, dlock_client *client)
+static void dlocki_client_name(const char *names, const char *factory_id, dlock_client *client)
 {
     if (client->owner[0] == 0) {
         return;
     }
 
     char prefix[24];
-    (void)snprintf(prefix, sizeof prefix, "dlock:%.16s:", client->owner + 4);
+    (void)snprintf(prefix, sizeof prefix, "dlock:%.16s:", factory_id);
     const char *found = strstr(names, prefix);
     if (found == NULL) {
         return;
@@ -148,6 +159,7 @@ typedef struct dlocki_heading {
     dlock_info info;   /* without another library's value */
     int64_t now_us;    /* 0 = unknown                     */
     bool has_names;    /* this user may run CLIENT LIST   */
+    const char *reply; /* all its lines                   */
 } dlocki_heading;
 
 /* Cuts that line off the reply. False: it is malformed. */
@@ -157,6 +169,7 @@ static bool dlocki_heading_read(dlocki_part *reply, dlocki_heading *heading)
     dlock_info *info = &heading->info;
     int64_t numbers[6];
     memset(heading, 0, sizeof *heading);
+    heading->reply = line.from;
 
     for (int i = 0; i < 6; i++) {
         if (!dlocki_number(dlocki_part_next(&line, ' '), DLOCKI_NUMBER_MAX, &numbers[i])) {

@@ -82,6 +82,7 @@ typedef struct dlocki_command {
     bool fenced;
     bool whole;         /* EVAL with the script instead of EVALSHA                */
     char letter;        /* the kind of the ticket to write or to remove; 0 = none */
+    char plain;         /* EXTEND, RELEASE: enum dlocki_plain                     */
     int32_t holders;    /* as in the options; 0 = alone                           */
     bool seated;        /* EXTEND, INSPECT: it is about `seat`                    */
     bool forces;        /* BREAK: even if the key holds data                      */
@@ -93,10 +94,10 @@ typedef struct dlocki_command {
     const dlocki_job *job;   /* EXTEND; NULL = none                               */
     dlocki_query *query;   /* QUERY                                               */
     uint64_t lift;      /* EXTEND: a fence for the server to remember; 0 = none   */
-    int plain;          /* EXTEND, RELEASE: enum dlocki_plain                     */
+    const char *adopter;   /* ADOPT: the factory's id; NULL = it only confirms    */
+    struct dlocki_detour detour;
     bool exactly;       /* EXTEND: may shorten                                    */
     bool reads_mark;    /* EXTEND: the reply has the mark of a break              */
-    struct dlocki_detour detour;
     bool labelled;      /* ASK, RELEASE: there is a label to write, or to remove  */
     bool crowded;       /* RELEASE: there may be waiters                          */
     int64_t expiry_ms;
@@ -379,6 +380,9 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
         (void)snprintf(kind, sizeof kind, "%s %lld", job->finishes ? "finish" : "begin",
                        (long long)job->remember_ms);
         dlocki_put_once(out, command, job->id, label[0] != 0, count);
+    } else if (command->adopter != NULL) {
+        DLOCK_ASSERT(count == 6);
+        dlocki_put_script(out, command, 4, count + 1);
     } else {
         dlocki_put_script(out, command, keys + (label[0] != 0), count);
     }
@@ -397,6 +401,9 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
     }
     if (count == 6) {
         dlocki_put_number(out, command->keep_ms);
+    }
+    if (command->adopter != NULL) {
+        dlocki_put_text(out, command->adopter);
     }
 }
 
@@ -448,6 +455,11 @@ static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *comma
 {
     if (command->query->script == DLOCKI_SCRIPT_ONCE) {   /* the argument is a job's id */
         dlocki_put_once(out, command, command->query->argument, false, 0);
+        return;
+    }
+
+    if (command->query->script == DLOCKI_SCRIPT_SHARD) {
+        dlocki_put_script(out, command, command->query->by_key, !command->query->by_key);
         return;
     }
 

@@ -43,28 +43,33 @@
 #define DLOCKI_LUA_SCAN_SPARING 1    /* it reads as few values as it can */
 #define DLOCKI_LUA_SCAN_UNTOUCHED 2  /* CLIENT NO-TOUCH is on */
 
+/* What the ACL hides from a search. */
+#define DLOCKI_LUA_HIDES_MAYBE 1      /* keys that do not exist yet, or that the user could not lock */
+#define DLOCKI_LUA_HIDES_REQUESTED 2  /* a requested key that exists, or the helper keys of its lock */
+
 #define DLOCKI_LUA_NO_SEAT (-1)
 #define DLOCKI_LUA_TEXT_MAX 64  /* bytes of a holder or a label in the reply of inspect */
 
 #define DLOCKI_LUA_ACQUIRE_SHA1 "690a0787dc05ac00e9eafb472b4fe58ce0570af5"
-#define DLOCKI_LUA_ADOPT_SHA1 "5b190a363b68b10f61d6269a0d0228a5804df3a3"
-#define DLOCKI_LUA_BREAK_SHA1 "835e7e5d02958836051cede78b532b90169ca820"
-#define DLOCKI_LUA_CLIENTS_SHA1 "36c6a73e1a553c57ed89d6029f0c8dc7701e3f62"
+#define DLOCKI_LUA_ADOPT_SHA1 "fa9c11f04f35637afef9ceb3607d344a6b8ca03f"
+#define DLOCKI_LUA_BREAK_SHA1 "0b3e71c2e83e3913d9d8126262538f7eacb2c15f"
+#define DLOCKI_LUA_CLIENTS_SHA1 "12da0f33bcf2a2c78c2200480ebab7a10258c3a6"
 #define DLOCKI_LUA_EXTEND_SHA1 "3b5569fdf8bf37864b82ff77622fb06c27bc614a"
 #define DLOCKI_LUA_INSPECT_SHA1 "ed598e94110ad54cd9aab2ffeed08df2ef79302c"
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
 #define DLOCKI_LUA_ONCE_SHA1 "9b464d586110c30d60fb8bfff8ecf6f91528d5bc"
-#define DLOCKI_LUA_PROLONG_SHA1 "04e0dd15a6a9565689bd3ffef316c6efeb3c75b8"
-#define DLOCKI_LUA_RELEASE_SHA1 "7ad7a5304302d22ea97ddd6dd7832e18deae649d"
+#define DLOCKI_LUA_PROLONG_SHA1 "6f48cefd7ef7f6bfeb0d13d24c51c49c8cf5f3da"
+#define DLOCKI_LUA_RELEASE_SHA1 "99354db3b5c835bd915f3a1849bbf9ac489f4d2c"
 #define DLOCKI_LUA_RUN_ID_SHA1 "a1281cbf30ed90aea64bd8ffc8e9ab552fa4eca7"
-#define DLOCKI_LUA_SCAN_SHA1 "d2ef70a10561aa45e12ec10d756fdfa8c4617e06"
+#define DLOCKI_LUA_SCAN_SHA1 "b85d4ce22777ec7fe1e13181e70c6927a0f2ea27"
+#define DLOCKI_LUA_SHARD_SHA1 "44c0f1b542f39b2ee9b32a367fcbb4c145b9c407"
 #define DLOCKI_SCRIPT_MAX ((size_t)14528)   /* bytes of the longest script */
 
 enum dlocki_script_name {
     DLOCKI_SCRIPT_NONE, DLOCKI_SCRIPT_ACQUIRE, DLOCKI_SCRIPT_ADOPT, DLOCKI_SCRIPT_BREAK,
     DLOCKI_SCRIPT_CLIENTS, DLOCKI_SCRIPT_EXTEND, DLOCKI_SCRIPT_INSPECT, DLOCKI_SCRIPT_JOIN,
     DLOCKI_SCRIPT_ONCE, DLOCKI_SCRIPT_PROLONG, DLOCKI_SCRIPT_RELEASE, DLOCKI_SCRIPT_RUN_ID,
-    DLOCKI_SCRIPT_SCAN,
+    DLOCKI_SCRIPT_SCAN, DLOCKI_SCRIPT_SHARD,
     DLOCKI_SCRIPTS
 };
 
@@ -75,7 +80,7 @@ static const struct dlocki_script {
 } dlocki_scripts[] = {{"", ""},
 
   {DLOCKI_LUA_ACQUIRE_SHA1,   /* src/scripts/acquire.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Acquires the lock alone, or queues for it. KEYS: lock, queue, fence; label if ARGV[7] */
     /* has one for a grant. Replies: */
     /*   fence                         granted for a full lease. Cheaper than a table, and */
@@ -92,7 +97,7 @@ static const struct dlocki_script {
     "local fenced = ARGV[5] ~= '0'\n"
     "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
     "local now, no_clock = read_clock()\n"
     "if not now and old_score ~= '-1' then return no_clock end\n"  /* NEEDS_NO_CLOCK */
     "local time = now or 1\n"  /* UNKNOWN_TIME */
@@ -106,7 +111,7 @@ static const struct dlocki_script {
 
     /* The lock has expired while clients were waiting. They come first. */
     "if popped and popped[1] then\n"
-      DLOCKI_INCLUDE_MARK "\030"  /* serve_queue */
+      DLOCKI_INCLUDE_MARK "\031"  /* serve_queue */
       "local stop, count = serve_queue(popped, 128, now, nil, owner, true)\n"  /* DLOCKI_DEAD_ASK */
       "if stop == 'taken' or count > 0 then\n"
         "busy = true\n"
@@ -120,7 +125,7 @@ static const struct dlocki_script {
     "if not busy then\n"  /* the lock is free, or the caller holds it already */
       "local fence, failure = 0, nil\n"
       "if fenced then\n"
-        DLOCKI_INCLUDE_MARK "\021"  /* next_fence */
+        DLOCKI_INCLUDE_MARK "\022"  /* next_fence */
         "fence = holder and call('ZSCORE', fence_key, 'f')\n"
         "if fence then\n"
           "fence = math.floor(fence)\n"
@@ -141,20 +146,21 @@ static const struct dlocki_script {
       "holder = call('GET', lock_key)\n"  /* another client was faster */
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\031"  /* reply_busy */
+    DLOCKI_INCLUDE_MARK "\032"  /* reply_busy */
     "local lease = call('PTTL', lock_key)\n"
     "return reply_busy(owner, expiry, kind, old_score, time, holder, lease, fence_span)\n"},
 
   {DLOCKI_LUA_ADOPT_SHA1,   /* src/scripts/adopt.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Extends a given owner's lease, and replies as join does for a grant; 0: not held. */
     /* It cannot acquire a free lock, so it is harmless if it is repeated or arrives late. */
-    /* KEYS: lock, queue, fence; label if there is one. */
+    /* KEYS: lock, queue, fence; label if there is one, or an adopter. */
     /* ARGV: owner, expiry, label, kind; with a fence also '' and the expiry of its key. */
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\033"  /* seat_of */
-    DLOCKI_INCLUDE_MARK "\021"  /* next_fence */
+    /* dlock_adopt always passes all six, and then the id of the adopter's factory. */
+    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\034"  /* seat_of */
+    DLOCKI_INCLUDE_MARK "\022"  /* next_fence */
 
     /* Each runs that script, with the keys and arguments of this one. */
     "local function extend()\n"
@@ -164,7 +170,7 @@ static const struct dlocki_script {
       DLOCKI_INCLUDE_MARK "\011"  /* prolong */
     "end\n"
 
-    "local owner, kind, fence_span = ARGV[1], ARGV[4], ARGV[6]\n"
+    "local owner, label, kind, fence_span, adopter = ARGV[1], ARGV[3], ARGV[4], ARGV[6], ARGV[7]\n"
     "local now, failure = read_clock()\n"
     "if not now and kind ~= 'n' then return failure end\n"
     "if common_fence(owner) then return 0 end\n"  /* a shared lock's value is no owner */
@@ -173,16 +179,27 @@ static const struct dlocki_script {
     "if reply ~= 1 then return reply end\n"
 
     "local holder, lease = call('GET', lock_key), call('PTTL', lock_key)\n"
-    "if kind == 's' then\n"
-      "return {1, common_fence(holder) + 0, lease, now + 0, seat_of(owner)}\n"  /* GRANTED */
+    "local seat = kind == 's' and seat_of(owner)\n"
+    "if adopter then\n"
+      DLOCKI_INCLUDE_MARK "\041"  /* note_adoption */
+      "note_adoption(owner, adopter, math.max(fence_span + 0, lease), kind == 's')\n"
     "end\n"
+    "if adopter and label == '' then\n"  /* the stored label is about the former holder */
+      "if not seat then\n"
+        "try('DEL', KEYS[4])\n"
+      "elseif seat ~= (-1) and type(try('HGET', KEYS[4], seat)) == 'string' then\n"  /* NO_SEAT */
+        "try('HSET', KEYS[4], seat, '')\n"
+      "end\n"
+    "end\n"
+
+    "if seat then return {1, common_fence(holder) + 0, lease, now + 0, seat} end\n"  /* GRANTED */
     "local fence = kind == 'n' and 0 or call('ZSCORE', fence_key, 'f')\n"
     "if not fence then fence, failure = next_fence(now, fence_span) end\n"
     "if not fence then return failure end\n"
     "return {1, math.floor(fence), lease, (now or 1) + 0}\n"  /* GRANTED, UNKNOWN_TIME */},
 
   {DLOCKI_LUA_BREAK_SHA1,   /* src/scripts/break.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Releases the lock, whoever holds it, and notifies the holders. One script does it all, */
     /* so they cannot change midway. KEYS: lock, queue, fence. */
     /* Replies as release does; or NOT_A_LOCK if the key may be data, unless ARGV[3] is set. */
@@ -190,12 +207,13 @@ static const struct dlocki_script {
     /* lock is still released, but the reply is that error. */
     "local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]\n"
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\030"  /* serve_queue */
-    DLOCKI_INCLUDE_MARK "\036"  /* finish_release */
-    DLOCKI_INCLUDE_MARK "\040"  /* replica_error */
-    DLOCKI_INCLUDE_MARK "\041"  /* leave_mark */
+    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\031"  /* serve_queue */
+    DLOCKI_INCLUDE_MARK "\042"  /* finish_release */
+    DLOCKI_INCLUDE_MARK "\043"  /* replica_error */
+    DLOCKI_INCLUDE_MARK "\044"  /* leave_mark */
+    DLOCKI_INCLUDE_MARK "\040"  /* read_adoptions */
 
     /* A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes. */
     "local function looks_like_lock(value)\n"
@@ -224,7 +242,7 @@ static const struct dlocki_script {
     "local unmarked = mark and (no_clock or leave_mark(mark, span, now))\n"
     "if not holder then return unmarked or replica_error() or 0 end\n"
 
-    "local owners = {holder}\n"
+    "local owners, adopters = {holder}, read_adoptions()\n"
     "if common_fence(holder) then\n"
       "owners = try('ZRANGEBYSCORE', fence_key, '-inf', '(-1048576')\n"  /* DLOCKI_SEATS */
       "try('ZREMRANGEBYSCORE', fence_key, '-inf', '(0')\n"
@@ -236,12 +254,13 @@ static const struct dlocki_script {
     "for _, owner in ipairs(owners) do\n"
       "if #owner == 36 and string.find(owner, '^dl1%-%x+$') then\n"  /* DLOCKI_OWNER_LENGTH */
         "try('PUBLISH', 'dlock:' .. string.sub(owner, 5, 20), 'b ' .. owner)\n"
+        "if adopters[owner] then try('PUBLISH', 'dlock:' .. adopters[owner], 'b ' .. owner) end\n"
       "end\n"
     "end\n"
     "return unmarked or 1 + flag\n"  /* WAS_HELD */},
 
   {DLOCKI_LUA_CLIENTS_SHA1,   /* src/scripts/clients.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Describes a lock, its sharers and its waiters. KEYS: lock, queue, fence, label. */
     /* ARGV: the first seat to list, and the most sharers and waiters, in one string. */
     /* Replies with lines: */
@@ -250,6 +269,7 @@ static const struct dlocki_script {
     /*       run CLIENT LIST; the owner is '?' for another library's value */
     /*   s owner seat+1 lease label     a sharer; 0 for a reader */
     /*   w owner kind waited is_dead    a waiter, in the order of the queue */
+    /*   a owner id                     the factory that has adopted one of those holders */
     /* The sharers and waiters that this user may not read are left out. */
     "local first_seat, most = string.match(ARGV[1], '(%d+) (%d+)')\n"
     "local function inspect(ARGV)\n"  /* luacheck: no unused args */
@@ -258,10 +278,11 @@ static const struct dlocki_script {
     "local lock = inspect({})\n"
     "if lock.err then return lock end\n"
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\017"  /* parse_ticket */
-    DLOCKI_INCLUDE_MARK "\042"  /* label_of */
+    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\020"  /* parse_ticket */
+    DLOCKI_INCLUDE_MARK "\045"  /* label_of */
     DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\040"  /* read_adoptions */
 
     "local lines = {}\n"
     "local function add(format, ...)\n"
@@ -279,13 +300,23 @@ static const struct dlocki_script {
       "lock[6] or is_alone and 1 or 0, now or '0',\n"
       "may_call(true, 'CLIENT', 'LIST') and '1' or '0',\n"
       "holder or is_alone and '?' or '', printable(lock[5]))\n"
-    "if not now then return lines end\n"
+
+    "local holders = {holder or nil}\n"
+    "local function with_adopters()\n"
+      "local adopters = holders[1] and read_adoptions()\n"
+      "for _, owner in ipairs(holders) do\n"
+        "if adopters[owner] then add('a %s %s', owner, adopters[owner]) end\n"
+      "end\n"
+      "return lines\n"
+    "end\n"
+    "if not now then return with_adopters() end\n"
 
     "local function add_sharer(owner, seat, ends)\n"
       "if ends <= now + 0 or #lines > most + 0 then return end\n"
       /* NO_SEAT */
       "local label = seat ~= (-1) and label_of(owner, read('HGET', KEYS[4], seat)) or ''\n"
       "add('s %s %.0f %.0f %s', owner, seat + 1, (ends - now) / 1000, printable(label))\n"
+      "holders[#holders + 1] = owner\n"
     "end\n"
 
     /* Seats whose lease has ended take no line, so this may need several parts. */
@@ -319,10 +350,10 @@ static const struct dlocki_script {
           "tonumber(heard) == 0 and '1' or '0')\n"
       "end\n"
     "end\n"
-    "return lines\n"},
+    "return with_adopters()\n"},
 
   {DLOCKI_LUA_EXTEND_SHA1,   /* src/scripts/extend.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Makes the lease at least `expiry`, or exactly that. Never recreates the lock. */
     /* KEYS: lock; queue and fence if the fence key is used; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember */
@@ -335,7 +366,7 @@ static const struct dlocki_script {
 
     "local holder = try('GET', lock_key)\n"
     "if holder ~= owner then\n"
-      DLOCKI_INCLUDE_MARK "\034"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\035"  /* is_unknown */
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
@@ -357,7 +388,7 @@ static const struct dlocki_script {
 
     "local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]\n"
     "if quorum_fence and quorum_fence ~= '0' then\n"
-      DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
       "local ahead = math.max(0, math.ceil((quorum_fence - now) / 1000))\n"
@@ -365,13 +396,13 @@ static const struct dlocki_script {
       "fence_span = fence_span + ahead\n"
     "end\n"
     "if fence_span then\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
       "keep_fence(fence_span)\n"
     "end\n"
 
     "local ends = quorum_fence and tonumber(try('ZSCORE', fence_key, 'b'))\n"
     "if not ends then return 1 end\n"
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
     "local now, no_clock = read_clock()\n"
     "if not now then return no_clock end\n"
     "local ends_in = math.floor(ends) - math.floor(now / 1000)\n"
@@ -382,17 +413,17 @@ static const struct dlocki_script {
     "return {4, math.floor(sum), ends_in, ran and math.floor(now / 1000 - ran) or 0}\n"},
 
   {DLOCKI_LUA_INSPECT_SHA1,   /* src/scripts/inspect.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Reads the lock's state. KEYS: lock, queue, fence, label. Replies: */
     /*   {lease, fence, waiters, holder, label}  the lease may be NO_KEY or NO_EXPIRY */
     /*   {..., holders}        a shared lock; 1 if this user may not count them */
     /*   {..., holders, seat}  the holder of `from_seat` or the next one; NO_KEY: none */
     "local from_seat, label_key = ARGV[1], KEYS[4]\n"
 
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\042"  /* label_of */
+    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\045"  /* label_of */
     DLOCKI_INCLUDE_MARK "\037"  /* may_call */
-    DLOCKI_INCLUDE_MARK "\040"  /* replica_error */
+    DLOCKI_INCLUDE_MARK "\043"  /* replica_error */
 
     "local no_master = replica_error()\n"
     "if no_master then return no_master end\n"
@@ -419,7 +450,7 @@ static const struct dlocki_script {
     "local stored_label = not fence and try('GET', label_key)\n"
     "local holders, seat\n"
     "if fence then\n"
-      DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
       "holder, holders = '', may_call(true, 'ZCOUNT', fence_key, '0', '0') and\n"
@@ -437,7 +468,7 @@ static const struct dlocki_script {
     "return {lease, fence, waiters, holder, label_of(holder, stored_label), holders, seat}\n"},
 
   {DLOCKI_LUA_JOIN_SHA1,   /* src/scripts/join.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Acquire for a sharer. KEYS: lock, queue, fence; label if ARGV[7] has one for a seat. */
     /* Replies as acquire does, but always with a fence. A grant has the seat as its fifth */
     /* value, and a plain fence means seat 0 or none. If the lock is busy, `lease` is the one */
@@ -448,11 +479,11 @@ static const struct dlocki_script {
     "local limit = ARGV[5] or ''\n"  /* of holders; '': any number */
     "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\026"  /* fits */
-    DLOCKI_INCLUDE_MARK "\021"  /* next_fence */
-    DLOCKI_INCLUDE_MARK "\023"  /* add_sharer */
+    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\027"  /* fits */
+    DLOCKI_INCLUDE_MARK "\022"  /* next_fence */
+    DLOCKI_INCLUDE_MARK "\024"  /* add_sharer */
 
     "local now, failure = read_clock()\n"
     "if not now then return failure end\n"
@@ -469,14 +500,14 @@ static const struct dlocki_script {
       "local scores = call('ZMSCORE', fence_key, 'f', owner)\n"
       "local left = scores[2] and math.floor((-scores[2] - now) / 1000)\n"
       "if left and left >= 0 then\n"  /* granted earlier */
-        DLOCKI_INCLUDE_MARK "\033"  /* seat_of */
+        DLOCKI_INCLUDE_MARK "\034"  /* seat_of */
         "return {1, fence + 0, left, now + 0, seat_of(owner)}\n"  /* GRANTED */
       "end\n"
       /* Without f, the list of sharers was lost. A reader with no queue ahead needs no */
       /* exact count. One in 16 counts anyway, so that dead readers are removed. */
       "count = scores[1] and 1 or 0\n"
       "if count > 0 and (queued or limit ~= '' or string.sub(owner, -1) == '0') then\n"
-        DLOCKI_INCLUDE_MARK "\043"  /* count_sharers */
+        DLOCKI_INCLUDE_MARK "\046"  /* count_sharers */
         "count, failure = count_sharers(now)\n"
         "if not count then return failure end\n"
       "end\n"
@@ -485,7 +516,7 @@ static const struct dlocki_script {
     /* Waiters come first. If the caller's ticket has vanished, it is put back meanwhile, */
     /* so that it is not overtaken. */
     "if may_join and queued then\n"
-      DLOCKI_INCLUDE_MARK "\030"  /* serve_queue */
+      DLOCKI_INCLUDE_MARK "\031"  /* serve_queue */
       "local ticket = owner .. ' ' .. expiry .. ' s' .. limit\n"
       "local restored = kind ~= '' and old_score and\n"
         "try('ZADD', queue_key, 'LT', old_score, ticket) == 1\n"
@@ -518,11 +549,11 @@ static const struct dlocki_script {
       /* the winner may share the lock */
       "if not seat then return refusal or {2} end\n"  /* ASK_AGAIN */
       "if fence_span and count > 0 then\n"  /* the first sharer may have set a shorter one */
-        DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
         "keep_fence(fence_span)\n"
       "end\n"
       "if KEYS[4] then\n"
-        DLOCKI_INCLUDE_MARK "\035"  /* label_seat */
+        DLOCKI_INCLUDE_MARK "\036"  /* label_seat */
         "label_seat(KEYS[4], seat, owner, ARGV[7])\n"
         "try('PEXPIRE', KEYS[4], call('PTTL', lock_key))\n"
       "end\n"
@@ -531,7 +562,7 @@ static const struct dlocki_script {
       "return {1, fence, expiry + 0, now + 0, seat}\n"  /* GRANTED */
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\031"  /* reply_busy */
+    DLOCKI_INCLUDE_MARK "\032"  /* reply_busy */
     "local shortest = count > 0 and\n"
       "call('ZRANGE', fence_key, count - 1, count - 1, 'WITHSCORES')[2]\n"
     "local lease = shortest and math.max(0, math.ceil((-shortest - now) / 1000)) or\n"
@@ -539,7 +570,7 @@ static const struct dlocki_script {
     "return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)\n"},
 
   {DLOCKI_LUA_ONCE_SHA1,   /* src/scripts/once.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Extends an exclusive lock, and then counts an attempt at a job, or records it as done. */
     /* KEYS: lock, queue, fence, the running job, the job's record; label if there is one. */
     /* ARGV: as for extend, but the fourth is 'begin MS' or 'finish MS': how long to remember. */
@@ -577,18 +608,18 @@ static const struct dlocki_script {
     "return {5, attempt}\n"  /* JOB */},
 
   {DLOCKI_LUA_PROLONG_SHA1,   /* src/scripts/prolong.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Extend for a sharer. KEYS: lock, queue, fence; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of */
     /* the fence key. Replies as extend does. */
     "local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3]\n"
     "local exactly = ARGV[4] == 'exactly'\n"
     "local expected_seat = ARGV[5] and tonumber(ARGV[5])\n"
-    "local label_key = KEYS[4]\n"
+    "local label_key = label ~= '' and KEYS[4]\n"
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\033"  /* seat_of */
+    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\034"  /* seat_of */
 
     "local now, no_clock = read_clock()\n"
     "if not now then return no_clock end\n"
@@ -596,7 +627,7 @@ static const struct dlocki_script {
 
     "local holder = try('GET', lock_key)\n"
     "if not common_fence(holder) then\n"
-      DLOCKI_INCLUDE_MARK "\034"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\035"  /* is_unknown */
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
@@ -607,7 +638,7 @@ static const struct dlocki_script {
 
     "local new_end = now + expiry * 1000\n"
     "if exactly or new_end > old_end then\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
       /* Removes nothing: a server that is out of memory allows it, and then also the ZADD. */
       "call('ZREM', fence_key, '')\n"
       "call('ZADD', fence_key, -new_end, owner)\n"
@@ -618,14 +649,14 @@ static const struct dlocki_script {
     "call('PEXPIREAT', lock_key, expires_at)\n"
 
     "if label_key and seat >= 0 then\n"
-      DLOCKI_INCLUDE_MARK "\035"  /* label_seat */
+      DLOCKI_INCLUDE_MARK "\036"  /* label_seat */
       "label_seat(label_key, seat, owner, label)\n"
       "try('PEXPIREAT', label_key, expires_at)\n"
     "end\n"
     "return 1\n"},
 
   {DLOCKI_LUA_RELEASE_SHA1,   /* src/scripts/release.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Gives up the caller's lock and ticket. KEYS: lock, queue, fence; label if it has one. */
     /* Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED. */
     /* Fails if the lock cannot be read, or if the owner did not hold it and the ticket */
@@ -642,8 +673,8 @@ static const struct dlocki_script {
     "if holder == owner then\n"
       "flags = flags + 1\n"  /* WAS_HELD */
     "else\n"
-      DLOCKI_INCLUDE_MARK "\034"  /* is_unknown */
-      DLOCKI_INCLUDE_MARK "\032"  /* common_fence */
+      DLOCKI_INCLUDE_MARK "\035"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
       "if is_unknown(holder) then return holder end\n"
       "local not_held = type(removed) == 'table' and removed or flags\n"
       "fence = common_fence(holder)\n"
@@ -655,7 +686,7 @@ static const struct dlocki_script {
         "call('ZRANGE', fence_key, '0', '0')[1] ~= owner\n"
       "local seat = (-1)\n"  /* NO_SEAT */
       "if may_have_queue and may_have_seat then\n"
-        DLOCKI_INCLUDE_MARK "\033"  /* seat_of */
+        DLOCKI_INCLUDE_MARK "\034"  /* seat_of */
         "seat = seat_of(owner)\n"
       "end\n"
       "local held = call('ZREM', fence_key, owner, string.sub(owner, 5)) > 0\n"
@@ -684,32 +715,32 @@ static const struct dlocki_script {
     "if not popped or not popped[1] then\n"
       "if others_hold then return flags end\n"
       "if fence_keep then\n"
-        DLOCKI_INCLUDE_MARK "\044"  /* trim_fence */
+        DLOCKI_INCLUDE_MARK "\047"  /* trim_fence */
         "trim_fence(fence_keep)\n"
       "end\n"
       "call('DEL', lock_key)\n"
       "return flags\n"
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
     "local now = read_clock()\n"
     "local before, sharers = 0, nil\n"
     "if others_hold then\n"
-      DLOCKI_INCLUDE_MARK "\043"  /* count_sharers */
+      DLOCKI_INCLUDE_MARK "\046"  /* count_sharers */
       "before = now and count_sharers(now)\n"
       "if not before then now, before = nil, 1 end\n"  /* keep the lock, and grant nothing */
       "sharers = {count = before, fence = fence, freed_seat = freed_seat}\n"
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\030"  /* serve_queue */
+    DLOCKI_INCLUDE_MARK "\031"  /* serve_queue */
     /* DLOCKI_DEAD_RELEASE */
     "local stop, count, inbox = serve_queue(popped, 1024, now, sharers)\n"
     "if stop == 'taken' then return flags + 4 end\n"  /* HANDED_OVER */
-    DLOCKI_INCLUDE_MARK "\036"  /* finish_release */
+    DLOCKI_INCLUDE_MARK "\042"  /* finish_release */
     "return flags + finish_release(stop, before, count, inbox)\n"},
 
   {DLOCKI_LUA_RUN_ID_SHA1,   /* src/scripts/run_id.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Reads the id of the server's process, without an entry in ACL LOG if that is denied. */
     /* ARGV: '1' to try even if the server cannot say whether this user may. */
     /* Replies with the line of INFO, or with an empty string. */
@@ -720,37 +751,34 @@ static const struct dlocki_script {
     "return type(info) == 'string' and string.match(info, 'run_id:%x+') or ''\n"},
 
   {DLOCKI_LUA_SCAN_SHA1,   /* src/scripts/scan.lua */
-    DLOCKI_INCLUDE_MARK "\015"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
     /* Searches a part of the server's keys for held locks. It has no KEYS, because it finds */
     /* them. ARGV: a literal prefix joined to a pattern, and these words in one string: */
     /*   the lengths of the longest key and of the prefix; the number of a cluster's masters, */
-    /*   or 0; the way to read (SCAN_ASKS and so on); the cursors for locks and for helper */
-    /*   keys, 'x' once done. */
-    /* Replies {both cursors, 'k' .. key, ...} without the prefix, and with percent codes for */
-    /* control bytes and '%'; or with one word: offer, denied, long or moving. */
+    /*   or 0; the way to read (SCAN_ASKS and so on); the number of probes wanted; the cursor. */
+    /* Replies with one word: offer, denied, long or moving. Or with lines, in which keys have */
+    /* no prefix, and percent codes for control bytes and '%': */
+    /*   cursor       'x' once done */
+    /*   'k' .. key   a lock */
+    /*   'p' .. key   a probe: a key that this user may give to shard.lua */
+    /*   'h' .. what  the ACL hides something: HIDES_MAYBE or HIDES_REQUESTED */
     /* Only the keys that this user may not use are left out. Any other error is a failure. */
     DLOCKI_INCLUDE_MARK "\037"  /* may_call */
-    DLOCKI_INCLUDE_MARK "\045"  /* lock_test */
-    "local longest, prefix_length, masters, way, cursor, helper_cursor =\n"
-      "string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%S+) (%S+)')\n"
-    "local prefix = string.sub(ARGV[1], 1, prefix_length)\n"
-    "local pattern = string.gsub(prefix, '[*?[\\\\]', '\\\\%0') ..\n"
-      "string.sub(ARGV[1], prefix_length + 1)\n"
-    "local is_cluster, is_whole, reply = masters ~= '0', pattern == '*', {''}\n"
+    DLOCKI_INCLUDE_MARK "\050"  /* right_test */
+    DLOCKI_INCLUDE_MARK "\052"  /* locks_among */
+    "local longest, prefix_length, masters, way, probes, cursor =\n"
+      "string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%d+) (%S+)')\n"
     "if way + 0 == 0 and may_call(false, 'CLIENT', 'NO-TOUCH', 'ON') then\n"  /* SCAN_ASKS */
       "return {'offer'}\n"
     "end\n"
 
-    /* Either command tests the key. A user who lacks the other one must get its error. */
-    "local function may_use(key)\n"
-      "if redis.acl_check_cmd then\n"
-        "return may_call(true, 'GETRANGE', key, '0', '0') or\n"
-          "may_call(true, 'EVAL', '', '1', key)\n"
-      "end\n"
-      "local exists = try('EXISTS', key)\n"  /* Redis 6.2 can only try */
-      "return type(exists) ~= 'table' or not string.find(exists.err, 'access at least')\n"
-    "end\n"
-    "local may_use_all = may_use('')\n"
+    "local function literal(text) return (string.gsub(text, '[*?[\\\\]', '\\\\%0')) end\n"
+    "local prefix = string.sub(ARGV[1], 1, prefix_length)\n"
+    "local given = string.sub(ARGV[1], prefix_length + 1)\n"
+    "local pattern = literal(prefix) .. given\n"
+    "local stem = prefix .. string.match(given, '^[^*?[\\\\]*')\n"  /* of all requested keys */
+    "local is_cluster, is_whole, reply = masters ~= '0', pattern == '*', {''}\n"
+    "local hides, own_lock = 0, nil\n"
 
     /* The same names as in protocol/keys.h. nil: a cluster has them in another slot. */
     "local function helper_of(key, name)\n"
@@ -758,65 +786,126 @@ static const struct dlocki_script {
       "if not (is_cluster and string.find(key, '}')) then return '{' .. key .. '}:' .. name end\n"
     "end\n"
 
+    "local function try_key(key)\n"  /* Redis 6.2 can only try */
+      "local exists = try('EXISTS', key)\n"
+      "return type(exists) ~= 'table' or not string.find(exists.err, 'access at least')\n"
+    "end\n"
+    "local may_declare = right_test(function(key) return 'EVAL', '', '1', key end, try_key)\n"
+    "local may_read = right_test(function(key) return 'GETRANGE', key, '0', '0' end, may_declare)\n"
+    "local may_time = right_test(function(key) return 'PTTL', key end, may_declare)\n"
+    "local may_size = right_test(function(key) return 'MEMORY', 'USAGE', key end)\n"
+
+    /* clients.lua declares four keys, and one selector must allow them all. */
+    "local function may_describe(key)\n"
+      "local queue = may_declare(key) and helper_of(key, 'queue')\n"
+      "return queue and may_declare(queue) and may_call(true, 'EVAL', '', '4', key, queue,\n"
+        "helper_of(key, 'fence'), helper_of(key, 'label'))\n"
+    "end\n"
+
+    /* Without a stem, the request is for the keys that this user could lock. */
+    "local function note_hidden(key)\n"
+      "local is_requested = stem ~= '' or may_declare(key) and may_call(true, 'ZPOPMIN', key)\n"
+      "hides = math.max(hides, is_requested and 2 or 1)\n"  /* HIDES_REQUESTED, HIDES_MAYBE */
+    "end\n"
+
+    "local function may_examine(key)\n"
+      "if may_read(key) and may_time(key) then return true end\n"
+      "if stem ~= '' or redis.acl_check_cmd and may_describe(key) then note_hidden(key) end\n"
+    "end\n"
+
+    /* The only lookup that counts as neither hit nor miss. 0: no such key; nil: unknown. */
+    "local function size_of(key)\n"
+      "return may_size(key) and tonumber(try('MEMORY', 'USAGE', key) or 0) or nil\n"
+    "end\n"
+
     /* Another library's lock shows only by its queue, and a lock that never expires only by */
     /* its fence. The queue counts twice. */
     "local function has_helpers(key)\n"
       "local queue, fence = helper_of(key, 'queue'), helper_of(key, 'fence')\n"
-      "local score = queue and (may_use_all or may_use(queue) and may_use(fence)) and\n"
-        "call('EXISTS', queue, queue, fence) or 0\n"
+      "if not queue or size_of(queue) == 0 and size_of(fence) == 0 then return false end\n"
+      "local score = may_describe(key) and call('EXISTS', queue, queue, fence) or 0\n"
       "local lease = score > 0 and call('PTTL', key)\n"
       "return lease == (-1) or score > 1 and lease ~= (-2)\n"  /* NO_EXPIRY, NO_KEY */
     "end\n"
 
-    "local function add(key)\n"
+    /* Returns the key whose queue or fence has this name. */
+    "local function lock_of(name)\n"
+      "local key = string.byte(name, -6) == 58 and\n"  /* 58 is the colon */
+        "string.find(name, ':[qf][ue][en][uc]e', -6) and\n"
+        "(string.match(name, '^(.+):dlock:%l+$') or string.match(name, '^{(.+)}:'))\n"
+      "return key and helper_of(key, string.sub(name, -5)) == name and key\n"
+    "end\n"
+
+    "local function add_line(letter, key)\n"
+      "reply[#reply + 1] = letter .. string.gsub(string.sub(key, prefix_length + 1), '[%c%%]',\n"
+        "function(byte) return string.format('%%%02x', string.byte(byte)) end)\n"
+    "end\n"
+
+    "local function add_lock(key)\n"
+      "if key == prefix then return end\n"  /* the prefix alone is no key of this factory */
+      "if helper_of(key, 'queue') and not may_describe(key) then return note_hidden(key) end\n"
       "if #key > longest + 0 then error('long', 0) end\n"
-      "key = string.sub(key, prefix_length + 1)\n"
-      "if key == '' then return end\n"  /* the prefix alone is no key of this factory */
-      "reply[#reply + 1] = 'k' .. string.gsub(key, '[%c%%]', function(byte)\n"
-        "return string.format('%%%02x', string.byte(byte))\n"
-      "end)\n"
+      "own_lock = key\n"
+      "add_line('k', key)\n"
+    "end\n"
+
+    /* The endings differ in many bits, so that any hash spreads them over the shards. */
+    "local function add_probes(start)\n"
+      "local before = #reply\n"
+      "for i = 1, probes + 0 do\n"
+        "local key = start .. i * 40503\n"
+        "if #key > longest + 0 or not may_declare(key) then break end\n"
+        "add_line('p', key)\n"
+      "end\n"
+      "return #reply > before\n"
     "end\n"
 
     /* Returns the keys, and the next cursor. */
-    "local function scan(from, ...)\n"
-      "if from == 'x' then return {}, from end\n"
-      "local found = try('SCAN', from, 'COUNT', '1000', ...)\n"  /* DLOCKI_SCAN_COUNT */
+    "local function scan(...)\n"
+      "local found = try('SCAN', cursor, 'COUNT', '1000', 'MATCH', ...)\n"  /* DLOCKI_SCAN_COUNT */
       "if found.err then error('denied', 0) end\n"
       "return found[2], found[1] .. '' == '0' and 'x' or found[1] .. ''\n"
     "end\n"
 
-    /* A second SCAN for helper keys is cheaper than a lookup for each key, but cannot apply a */
-    /* pattern. If the test takes keys of any type, one SCAN serves for both. */
-    "local function search()\n"
-      "local suffix = ':[qf][ue][en][uc]e'\n"  /* queue or fence */
-      "local keys, next_cursor, names\n"
-      "local is_lock, takes_any_type = lock_test(way + 0 == 2)\n"  /* SCAN_UNTOUCHED */
-      "if is_whole and takes_any_type then\n"
-        "keys, next_cursor = scan(cursor)\n"
-        "names, helper_cursor = keys, next_cursor\n"
-      "else\n"
-        "keys, next_cursor = scan(cursor, 'MATCH', pattern, 'TYPE', 'string')\n"
-        "names, helper_cursor =\n"
-          "scan(is_whole and helper_cursor or 'x', 'MATCH', '*' .. suffix, 'TYPE', 'zset')\n"
-      "end\n"
-      "for i = 1, #keys do\n"
-        "local key = keys[i]\n"
-        "if (may_use_all or may_use(key)) and\n"
-          "(is_lock(key) or not is_whole and has_helpers(key)) then\n"
-          "add(key)\n"
-        "end\n"
-      "end\n"
-      "local byte, find, match = string.byte, string.find, string.match\n"
+    /* With another next cursor, it has covered another part of the keys. Servers that are not */
+    /* Redis 7 may tie a cursor to its pattern. */
+    "local function rescan(start, ...)\n"
+      "local keys, next_cursor =\n"
+        "scan(redis.acl_check_cmd and literal(start) .. '*' or pattern, ...)\n"
+      "return next_cursor == reply[1] and keys\n"
+    "end\n"
+
+    /* A pattern leaves out the helper keys, so they are then looked up for each key. */
+    "local function find_locks(names)\n"
+      "local keys, is_added = {}, {}\n"
       "for i = 1, #names do\n"
-        "local name = names[i]\n"
-        "local key = byte(name, -6) == 58 and find(name, suffix, -6) and\n"  /* 58 is the colon */
-          "(match(name, '^(.+):dlock:%l+$') or match(name, '^{(.+)}:'))\n"
-        "if key and helper_of(key, string.sub(name, -5)) == name and\n"
-          "(may_use_all or may_use(key)) and has_helpers(key) then\n"
-          "add(key)\n"
+        "if may_examine(names[i]) then keys[#keys + 1] = names[i] end\n"
+      "end\n"
+      "local is_untouched = way + 0 == 2\n"  /* SCAN_UNTOUCHED */
+      "for _, key in ipairs(locks_among(keys, size_of, is_untouched, #names, rescan)) do\n"
+        "add_lock(key)\n"
+        "is_added[key] = true\n"
+      "end\n"
+
+      "for _, key in ipairs(is_whole and names or keys) do\n"
+        "if is_whole then key = lock_of(key) end\n"
+        "if key and not is_added[key] and may_examine(key) and has_helpers(key) then\n"
+          "add_lock(key)\n"
         "end\n"
       "end\n"
-      "reply[1] = next_cursor .. ' ' .. helper_cursor\n"
+    "end\n"
+
+    "local function search()\n"
+      "local names, next_cursor = scan(pattern)\n"
+      "reply[1] = next_cursor\n"
+      /* The pattern stands for the keys that do not exist yet. */
+      "if stem ~= '' and helper_of(ARGV[1], 'queue') and not may_describe(ARGV[1]) then\n"
+        "hides = 1\n"  /* HIDES_MAYBE */
+      "end\n"
+      "find_locks(names)\n"
+      "if not add_probes(stem) and own_lock then add_probes(own_lock) end\n"
+      "if hides > 0 then reply[#reply + 1] = 'h' .. hides end\n"
+
       /* A key can move to a master that was searched already, or that is not in the map. */
       "local nodes = is_cluster and (cursor == '0' or next_cursor == 'x') and\n"
         "may_call(false, 'CLUSTER', 'NODES') and try('CLUSTER', 'NODES')\n"
@@ -832,6 +921,18 @@ static const struct dlocki_script {
     "if string.find(why, 'non local key') then return {'moving'} end\n"
     "return string.find(why, '^%l+$') and {why} or {err = why}\n"},
 
+  {DLOCKI_LUA_SHARD_SHA1,   /* src/scripts/shard.lua */
+    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    /* Replies with a text that differs between servers: the run id, or without the right to */
+    /* INFO a digest of where Lua is in memory. KEYS: none, or one that only guides a proxy. */
+    "local function run_id(ARGV)\n"  /* luacheck: no unused args */
+      DLOCKI_INCLUDE_MARK "\013"  /* run_id */
+    "end\n"
+
+    "local id = run_id({})\n"
+    "if id == '' and redis.sha1hex then id = redis.sha1hex(tostring(redis)) end\n"
+    "return {id}\n"},
+
   {"",   /* src/scripts/shared/prelude.lua */
     /* The beginning of every script. These are the only variables that the files share, and */
     /* they never change. */
@@ -844,6 +945,7 @@ static const struct dlocki_script {
     /*              b, s                     the mark of a break; see leave_mark.lua */
     /*              a sharer's owner         minus the end of its lease: longest first */
     /*              that owner without dl1-  its seat minus DLOCKI_SEATS */
+    /*              an owner, ' ', an id     0: the factory with this id has adopted it */
     /* */
     /* A script that fails half-way must not leave the lock held. So lock_key is set last */
     /* or deleted again, and commands that may fail while it is held use `try`, which returns */
@@ -904,7 +1006,7 @@ static const struct dlocki_script {
     /* lost. On failure it returns nil and the reply for the client. */
     /* The last two parameters are for keep_fence. */
     "local function next_fence(now, span, handed_lease)\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
       "local fence, ahead = now, nil\n"
       "local reply = try('ZADD', fence_key, 'GT', 'CH', now, 'f')\n"
       "if reply ~= 1 then\n"
@@ -950,7 +1052,7 @@ static const struct dlocki_script {
       "local seat, score = (-1), -now - lease * 1000\n"  /* NO_SEAT */
       "if type(reply) ~= 'table' then\n"
         "if max_seat then\n"
-          DLOCKI_INCLUDE_MARK "\022"  /* lowest_free_seat */
+          DLOCKI_INCLUDE_MARK "\023"  /* lowest_free_seat */
           "seat = lowest_free_seat(max_seat)\n"
           "local seat_score = seat - 1048576\n"  /* DLOCKI_SEATS */
           "reply = try('ZADD', fence_key, score, owner, seat_score, string.sub(owner, 5))\n"
@@ -964,7 +1066,7 @@ static const struct dlocki_script {
       "end\n"
 
       "if count > 0 and call('PTTL', lock_key) < lease + 0 then\n"
-        DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
         "call('PEXPIRE', lock_key, lease)\n"
         /* it lists the sharers */
         "keep_fence(lease + 75000)\n"  /* DLOCKI_FENCE_BRIEF_MS */
@@ -977,7 +1079,7 @@ static const struct dlocki_script {
     /* Returns the seat or NO_SEAT; or nil, and an error reply if a write failed. */
     "local function grant_share(owner, lease, kind, inbox, message, now, fence, sharers,\n"
       "is_free)\n"
-      DLOCKI_INCLUDE_MARK "\023"  /* add_sharer */
+      DLOCKI_INCLUDE_MARK "\024"  /* add_sharer */
       "local count = sharers.count\n"
       "local max_seat = kind ~= 's' and (count > 0 and sharers.freed_seat or count)\n"
       "local seat, failure = add_sharer(owner, lease, now, fence, count, max_seat, is_free)\n"
@@ -1012,7 +1114,7 @@ static const struct dlocki_script {
       "if sharers and sharers.count > 0 then\n"
         "fence = sharers.fence\n"
       "elseif kind ~= 'n' then\n"
-        DLOCKI_INCLUDE_MARK "\021"  /* next_fence */
+        DLOCKI_INCLUDE_MARK "\022"  /* next_fence */
         "fence, failure = next_fence(now, lease + 75000, lease)\n"  /* DLOCKI_FENCE_BRIEF_MS */
       "end\n"
       "if not fence then return nil, failure end\n"
@@ -1026,7 +1128,7 @@ static const struct dlocki_script {
 
       "local message = 'g ' .. owner .. ' ' .. fence .. ' ' .. now\n"
       "if sharers then\n"
-        DLOCKI_INCLUDE_MARK "\024"  /* grant_share */
+        DLOCKI_INCLUDE_MARK "\025"  /* grant_share */
         "return grant_share(owner, lease, kind, inbox, message, now, fence, sharers, is_free)\n"
       "end\n"
       "local reply = is_free and try('SET', lock_key, owner, 'PX', lease, 'NX') or\n"
@@ -1075,8 +1177,8 @@ static const struct dlocki_script {
     /*            or another client has taken the free lock */
     /*   more     `max_pops` tickets were popped, and others may remain */
     "local function serve_queue(popped, max_pops, now, sharers, caller, is_free)\n"
-      DLOCKI_INCLUDE_MARK "\017"  /* parse_ticket */
-      DLOCKI_INCLUDE_MARK "\025"  /* grant */
+      DLOCKI_INCLUDE_MARK "\020"  /* parse_ticket */
+      DLOCKI_INCLUDE_MARK "\026"  /* grant */
       "local count, served = sharers and sharers.count or 0, 0\n"
       "for pops = 1, max_pops do\n"
         "if pops > 1 then popped = try('ZPOPMIN', queue_key) end\n"
@@ -1099,7 +1201,7 @@ static const struct dlocki_script {
 
         "if waits then\n"
           "if count > 0 then\n"
-            DLOCKI_INCLUDE_MARK "\026"  /* fits */
+            DLOCKI_INCLUDE_MARK "\027"  /* fits */
             "if not stop and not fits(count, limit) then\n"
               "stop = 'full'\n"
             "elseif served == 100 then\n"  /* DLOCKI_SERVE_MAX */
@@ -1117,7 +1219,7 @@ static const struct dlocki_script {
               "now, limit and sharers, is_free)\n"
           "end\n"
           "if not seat then\n"
-            DLOCKI_INCLUDE_MARK "\027"  /* put_back */
+            DLOCKI_INCLUDE_MARK "\030"  /* put_back */
             "put_back(ticket, score)\n"
             "if stop == 'batch' then try('PUBLISH', inbox, 'h ' .. lock_key) end\n"
             "return stop or 'refused', count, inbox, failure\n"
@@ -1183,7 +1285,7 @@ static const struct dlocki_script {
         "call('PEXPIRE', queue_key, '600000')\n"  /* DLOCKI_QUEUE_MS */
       "end\n"
       "if fence_span then\n"  /* the ticket has no room for it, so the hand-off cannot set it */
-        DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
         "keep_fence(fence_span)\n"
       "end\n"
       "return {0, lease, time, score == now and time or score + 0, place, flags}\n"  /* BUSY */
@@ -1217,6 +1319,47 @@ static const struct dlocki_script {
       "try('HSET', label_key, seat, owner .. ' ' .. label)\n"
     "end\n"},
 
+  {"",   /* src/scripts/shared/may_call.lua */
+    /* May this user run the command? A denied one would be an entry in ACL LOG, even if its */
+    /* error is caught. Before Redis 7 a script cannot ask, and the answer is `unknown`. */
+    "local function may_call(unknown, ...)\n"
+      "if not redis.acl_check_cmd then return unknown end\n"
+      "local exists, may = pcall(redis.acl_check_cmd, ...)\n"
+      "return exists and may\n"
+    "end\n"},
+
+  {"",   /* src/scripts/shared/read_adoptions.lua */
+    /* Returns a map from each adopted owner to the id of the adopter's factory, and its size. */
+    /* It may have owners that no longer hold the lock. */
+    "local function read_adoptions()\n"
+      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      "local members = may_call(true, 'ZRANGE', fence_key, '0', '0') and\n"
+        "try('ZRANGE', fence_key, '0', '0', 'BYSCORE') or {}\n"
+      "local adopters, count = {}, 0\n"
+      "for i = 1, #members do\n"
+        "local owner, id = string.match(members[i], '^(%S+) (%x+)$')\n"
+        "if owner then adopters[owner], count = id, count + 1 end\n"
+      "end\n"
+      "return adopters, count\n"
+    "end\n"},
+
+  {"",   /* src/scripts/shared/note_adoption.lua */
+    /* Records for `span` that the factory `id` now has this owner, and removes the outdated */
+    /* adoptions. A failure must not stop the adoption. */
+    "local function note_adoption(owner, id, span, is_shared)\n"
+      DLOCKI_INCLUDE_MARK "\040"  /* read_adoptions */
+      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+      "for other, adopter in pairs((read_adoptions())) do\n"
+        "local still_holds = is_shared and other ~= owner and try('ZSCORE', fence_key, other)\n"
+        "if not still_holds then try('ZREM', fence_key, other .. ' ' .. adopter) end\n"
+      "end\n"
+
+      "local is_own = string.sub(owner, 5, 20) == id\n"
+      "if not is_own and try('ZADD', fence_key, '0', owner .. ' ' .. id) == 1 then\n"
+        "keep_fence(span)\n"
+      "end\n"
+    "end\n"},
+
   {"",   /* src/scripts/shared/finish_release.lua */
     /* Follows serve_queue after a release, unless a waiter has taken the lock alone. The */
     /* number of sharers has gone from `before` to `count`. Deletes the lock if no client */
@@ -1226,15 +1369,6 @@ static const struct dlocki_script {
       "if stop == 'refused' then try('PUBLISH', inbox, 'h ' .. lock_key) end\n"
       "if count > before then return 4 end\n"  /* HANDED_OVER */
       "return stop == 'refused' and 8 or 0\n"  /* NOT_NOTIFIED */
-    "end\n"},
-
-  {"",   /* src/scripts/shared/may_call.lua */
-    /* May this user run the command? A denied one would be an entry in ACL LOG, even if its */
-    /* error is caught. Before Redis 7 a script cannot ask, and the answer is `unknown`. */
-    "local function may_call(unknown, ...)\n"
-      "if not redis.acl_check_cmd then return unknown end\n"
-      "local exists, may = pcall(redis.acl_check_cmd, ...)\n"
-      "return exists and may\n"
     "end\n"},
 
   {"",   /* src/scripts/shared/replica_error.lua */
@@ -1270,7 +1404,7 @@ static const struct dlocki_script {
       "try('ZREM', fence_key, '')\n"
       "local added = try('ZADD', fence_key, ends, 'b', sum, 's', now_ms, 'r', sum, 't')\n"
       "if type(added) == 'table' then return added end\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
       "keep_fence(ends - now_ms + 86400000)\n"  /* DLOCKI_MARK_MS */
     "end\n"},
 
@@ -1298,13 +1432,19 @@ static const struct dlocki_script {
 
   {"",   /* src/scripts/shared/trim_fence.lua */
     /* The lock is about to be deleted, so fence_key need not outlast the rest of its lease: */
-    /* only `keep` more. It is left alone if it holds more than the fence, or if another */
-    /* client has asked for a longer time. A failure must not stop the release. */
+    /* only `keep` more. It is left alone if it holds more than the fence and adoptions, or if */
+    /* another client has asked for a longer time. A failure must not stop the release. */
     "local function trim_fence(keep)\n"
-      DLOCKI_INCLUDE_MARK "\016"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
       "local now, fence = read_clock(), tonumber(try('ZSCORE', fence_key, 'f'))\n"
       "local lease = tonumber(try('PTTL', lock_key))\n"
-      "if not (now and fence and lease) or try('ZCARD', fence_key) ~= 1 then return end\n"
+      "if not (now and fence and lease) then return end\n"
+      "local members = try('ZCARD', fence_key)\n"
+      "if members ~= 1 then\n"
+        DLOCKI_INCLUDE_MARK "\040"  /* read_adoptions */
+        "local _, adoptions = read_adoptions()\n"
+        "if members ~= 1 + adoptions then return end\n"
+      "end\n"
       "local left = call('PTTL', fence_key)\n"
       "local span = keep + math.max(0, math.ceil((fence - now) / 1000))\n"
       "if span < left and left <= span + lease + 75000 then\n"  /* DLOCKI_FENCE_BRIEF_MS */
@@ -1312,46 +1452,88 @@ static const struct dlocki_script {
       "end\n"
     "end\n"},
 
-  {"",   /* src/scripts/shared/lock_test.lua */
-    /* Returns a function that says whether a string is a lock with an expiry, and whether that */
-    /* function also takes keys of other types. Reading a value counts as a use of its key, and */
-    /* misleads eviction. So unless `is_untouched`, tests that do not count come first. */
-    "local function lock_test(is_untouched)\n"
+  {"",   /* src/scripts/shared/right_test.lua */
+    /* Returns a function that says whether this user may run a command on a key. It asks for */
+    /* the very command, because each selector of an ACL has its own commands and keys. */
+    /* `words` returns the command for a key. `unknown` is a function for servers before 7.0. */
+    "local function right_test(words, unknown)\n"
       DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      "local test = not redis.acl_check_cmd and unknown or\n"
+        "function(key) return may_call(false, words(key)) end\n"
+      "local may_all = test('')\n"
+      "return function(key) return may_all or test(key) end\n"
+    "end\n"},
+
+  {"",   /* src/scripts/shared/strings_among.lua */
+    /* Returns the strings among `keys`, and rarely other keys too. They are from a SCAN that */
+    /* found `total` keys; `rescan` repeats it with other options. Before Redis 8, SCAN TYPE */
+    /* counts a hit for each key that matches, so TYPE is better for a few keys. */
+    "local function strings_among(keys, total, rescan)\n"
+      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      "local common, may_ask = keys[1], 2 * #keys < total\n"
+      "if not common then return keys end\n"
+      "for _, key in ipairs(keys) do\n"
+        "may_ask = may_ask and may_call(false, 'TYPE', key)\n"
+        "while string.sub(key, 1, #common) ~= common do common = string.sub(common, 1, -2) end\n"
+      "end\n"
+
+      "local is_string, strings = {}, {}\n"
+      "if not may_ask then\n"
+        "local found = rescan(common, 'TYPE', 'string')\n"
+        "for _, key in ipairs(found or keys) do is_string[key] = true end\n"
+      "end\n"
+      "for _, key in ipairs(keys) do\n"
+        "if is_string[key] or may_ask and call('TYPE', key).ok == 'string' then\n"
+          "strings[#strings + 1] = key\n"
+        "end\n"
+      "end\n"
+      "return strings\n"
+    "end\n"},
+
+  {"",   /* src/scripts/shared/locks_among.lua */
+    /* Returns those of `keys` that are locks with an expiry. The tests that harm a cache least */
+    /* come first: `size_of` leaves no trace, each other lookup counts as a hit, and unless */
+    /* `is_untouched`, reading a value counts as a use of its key, and misleads eviction. */
+    /* `total` and `rescan` are for strings_among. */
+    "local function locks_among(keys, size_of, is_untouched, total, rescan)\n"
+      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      DLOCKI_INCLUDE_MARK "\051"  /* strings_among */
+      "local function keep(passes)\n"
+        "local passed = {}\n"
+        "for i = 1, #keys do\n"
+          "if passes(keys[i]) then passed[#passed + 1] = keys[i] end\n"
+        "end\n"
+        "keys = passed\n"
+      "end\n"
+
+      /* Redis 7.0 always embeds an owner, and adds 34 bytes or more. Later versions vary. */
+      /* The allocator rounds a long key up by at most a quarter. */
+      "local is_7_0 = redis.acl_check_cmd and (redis['REDIS_VERSION_NUM'] or 0x70200) < 0x70200\n"
+      "local least = 36 + (is_7_0 and 34 or 8)\n"  /* DLOCKI_OWNER_LENGTH */
+      "local function has_size(key)\n"
+        "local size = size_of(key)\n"
+        "return not size or size >= #key + least and size < 1.25 * #key + 136\n"
+      "end\n"
+
+      "local are_strings = is_7_0\n"
+      "local function is_embedded(key)\n"
+        "local may_ask = may_call(false, 'OBJECT', 'ENCODING', key)\n"
+        "are_strings = are_strings and may_ask\n"
+        "return not may_ask or call('OBJECT', 'ENCODING', key) == 'embstr'\n"
+      "end\n"
       "local function expires(key) return call('PTTL', key) >= 0 end\n"
       "local function has_owner(key)\n"
-        "local value = call('GETRANGE', key, '0', '36') or ''\n"  /* DLOCKI_OWNER_LENGTH */
+        "local value = try('GETRANGE', key, '0', '36') or ''\n"  /* DLOCKI_OWNER_LENGTH */
+        "if value.err and not string.find(value.err, 'WRONGTYPE') then error(value.err, 0) end\n"
         "return #value == 36 and string.find(value, '^dl1%-%x+$')\n"  /* DLOCKI_OWNER_LENGTH */
       "end\n"
-      "if is_untouched then return function(key) return has_owner(key) and expires(key) end end\n"
 
-      "local tests = {expires}\n"
-      "local function add_test(name, word, passes)\n"
-        "local may_all = may_call(false, name, word, '')\n"
-        "tests[#tests + 1] = function(key)\n"
-          "return not (may_all or may_call(false, name, word, key)) or\n"
-            "passes(call(name, word, key) or 0, #key)\n"
-        "end\n"
-        "return may_all\n"
-      "end\n"
-      /* Redis 7.0 always embeds an owner, and adds 34 bytes or more. Later versions vary. */
-      "local is_7_0 = redis.acl_check_cmd and (redis['REDIS_VERSION_NUM'] or 0x70200) < 0x70200\n"
-      "local least = is_7_0 and 36 + 34 or 0\n"  /* DLOCKI_OWNER_LENGTH */
-      "local takes_any_type =\n"
-        "is_7_0 and add_test('OBJECT', 'ENCODING', function(is) return is == 'embstr' end)\n"
-      "add_test('MEMORY', 'USAGE', function(size, length)\n"
-        "return size >= length + least and size < 2 * length + 160\n"
-      "end)\n"
-      "return function(key)\n"
-        "for i = 1, #tests do\n"
-          "local test = tests[i]\n"
-          "if not test(key) then\n"  /* the next key is likely to fail the same test */
-            "tests[i], tests[1] = tests[1], test\n"
-            "return false\n"
-          "end\n"
-        "end\n"
-        "return has_owner(key)\n"
-      "end, takes_any_type\n"
+      "keep(has_size)\n"
+      "if is_7_0 then keep(is_embedded) end\n"
+      "if not are_strings then keys = strings_among(keys, total, rescan) end\n"
+      "keep(is_untouched and has_owner or expires)\n"
+      "keep(is_untouched and expires or has_owner)\n"
+      "return keys\n"
     "end\n"},
 };
 /* clang-format on */

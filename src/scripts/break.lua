@@ -11,6 +11,7 @@ local serve_queue = include 'shared/serve_queue'
 local finish_release = include 'shared/finish_release'
 local replica_error = include 'shared/replica_error'
 local leave_mark = include 'shared/leave_mark'
+local read_adoptions = include 'shared/read_adoptions'
 
 -- A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes.
 local function looks_like_lock(value)
@@ -39,7 +40,7 @@ local now, no_clock = read_clock()
 local unmarked = mark and (no_clock or leave_mark(mark, span, now))
 if not holder then return unmarked or replica_error() or 0 end
 
-local owners = {holder}
+local owners, adopters = {holder}, read_adoptions()
 if common_fence(holder) then
   owners = try('ZRANGEBYSCORE', fence_key, '-inf', '(-${DLOCKI_SEATS}')
   try('ZREMRANGEBYSCORE', fence_key, '-inf', '(0')
@@ -49,6 +50,7 @@ local flag = stop == 'taken' and HANDED_OVER or finish_release(stop, 0, count, i
 for _, owner in ipairs(owners) do
   if #owner == DLOCKI_OWNER_LENGTH and string.find(owner, '^dl1%-%x+$') then
     try('PUBLISH', 'dlock:' .. string.sub(owner, 5, 20), 'b ' .. owner)
+    if adopters[owner] then try('PUBLISH', 'dlock:' .. adopters[owner], 'b ' .. owner) end
   end
 end
 return unmarked or WAS_HELD + flag

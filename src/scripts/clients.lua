@@ -6,6 +6,7 @@
 --       run CLIENT LIST; the owner is '?' for another library's value
 --   s owner seat+1 lease label     a sharer; 0 for a reader
 --   w owner kind waited is_dead    a waiter, in the order of the queue
+--   a owner id                     the factory that has adopted one of those holders
 -- The sharers and waiters that this user may not read are left out.
 local first_seat, most = string.match(ARGV[1], '(%d+) (%d+)')
 local function inspect(ARGV)  -- luacheck: no unused args
@@ -18,6 +19,7 @@ local read_clock = include 'shared/read_clock'
 local parse_ticket = include 'shared/parse_ticket'
 local label_of = include 'shared/label_of'
 local may_call = include 'shared/may_call'
+local read_adoptions = include 'shared/read_adoptions'
 
 local lines = {}
 local function add(format, ...)
@@ -34,12 +36,22 @@ add('%.0f %.0f %.0f %.0f %s %s %s %s',
   lock[6] or is_alone and 1 or 0, now or '0',
   may_call(true, 'CLIENT', 'LIST') and '1' or '0',
   holder or is_alone and '?' or '', printable(lock[5]))
-if not now then return lines end
+
+local holders = {holder or nil}
+local function with_adopters()
+  local adopters = holders[1] and read_adoptions()
+  for _, owner in ipairs(holders) do
+    if adopters[owner] then add('a %s %s', owner, adopters[owner]) end
+  end
+  return lines
+end
+if not now then return with_adopters() end
 
 local function add_sharer(owner, seat, ends)
   if ends <= now + 0 or #lines > most + 0 then return end
   local label = seat ~= NO_SEAT and label_of(owner, read('HGET', KEYS[4], seat)) or ''
   add('s %s %.0f %.0f %s', owner, seat + 1, (ends - now) / 1000, printable(label))
+  holders[#holders + 1] = owner
 end
 
 -- Seats whose lease has ended take no line, so this may need several parts.
@@ -72,4 +84,4 @@ for i = 1, #tickets, 2 do
       tonumber(heard) == 0 and '1' or '0')
   end
 end
-return lines
+return with_adopters()

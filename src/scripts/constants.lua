@@ -39,5 +39,9 @@ SCAN_ASKS = 0       -- only 'offer', if the user may run CLIENT NO-TOUCH
 SCAN_SPARING = 1    -- it reads as few values as it can
 SCAN_UNTOUCHED = 2  -- CLIENT NO-TOUCH is on
 
+-- What the ACL hides from a search.
+HIDES_MAYBE = 1      -- keys that do not exist yet, or that the user could not lock
+HIDES_REQUESTED = 2  -- a requested key that exists, or the helper keys of its lock
+
 NO_SEAT = -1
 TEXT_MAX = 64  -- bytes of a holder or a label in the reply of inspect

@@ -4,7 +4,7 @@
 local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3]
 local exactly = ARGV[4] == 'exactly'
 local expected_seat = ARGV[5] and tonumber(ARGV[5])
-local label_key = KEYS[4]
+local label_key = label ~= '' and KEYS[4]
 
 local read_clock = include 'shared/read_clock'
 local common_fence = include 'shared/common_fence'

@@ -1,33 +1,30 @@
 -- Searches a part of the server's keys for held locks. It has no KEYS, because it finds
 -- them. ARGV: a literal prefix joined to a pattern, and these words in one string:
 --   the lengths of the longest key and of the prefix; the number of a cluster's masters,
---   or 0; the way to read (SCAN_ASKS and so on); the cursors for locks and for helper
---   keys, 'x' once done.
--- Replies {both cursors, 'k' .. key, ...} without the prefix, and with percent codes for
--- control bytes and '%'; or with one word: offer, denied, long or moving.
+--   or 0; the way to read (SCAN_ASKS and so on); the number of probes wanted; the cursor.
+-- Replies with one word: offer, denied, long or moving. Or with lines, in which keys have
+-- no prefix, and percent codes for control bytes and '%':
+--   cursor       'x' once done
+--   'k' .. key   a lock
+--   'p' .. key   a probe: a key that this user may give to shard.lua
+--   'h' .. what  the ACL hides something: HIDES_MAYBE or HIDES_REQUESTED
 -- Only the keys that this user may not use are left out. Any other error is a failure.
 local may_call = include 'shared/may_call'
-local lock_test = include 'shared/lock_test'
-local longest, prefix_length, masters, way, cursor, helper_cursor =
-  string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%S+) (%S+)')
-local prefix = string.sub(ARGV[1], 1, prefix_length)
-local pattern = string.gsub(prefix, '[*?[\\]', '\\%0') ..
-  string.sub(ARGV[1], prefix_length + 1)
-local is_cluster, is_whole, reply = masters ~= '0', pattern == '*', {''}
+local right_test = include 'shared/right_test'
+local locks_among = include 'shared/locks_among'
+local longest, prefix_length, masters, way, probes, cursor =
+  string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%d+) (%S+)')
 if way + 0 == SCAN_ASKS and may_call(false, 'CLIENT', 'NO-TOUCH', 'ON') then
   return {'offer'}
 end
 
--- Either command tests the key. A user who lacks the other one must get its error.
-local function may_use(key)
-  if redis.acl_check_cmd then
-    return may_call(true, 'GETRANGE', key, '0', '0') or
-      may_call(true, 'EVAL', '', '1', key)
-  end
-  local exists = try('EXISTS', key)  -- Redis 6.2 can only try
-  return type(exists) ~= 'table' or not string.find(exists.err, 'access at least')
-end
-local may_use_all = may_use('')
+local function literal(text) return (string.gsub(text, '[*?[\\]', '\\%0')) end
+local prefix = string.sub(ARGV[1], 1, prefix_length)
+local given = string.sub(ARGV[1], prefix_length + 1)
+local pattern = literal(prefix) .. given
+local stem = prefix .. string.match(given, '^[^*?[\\]*')  -- of all requested keys
+local is_cluster, is_whole, reply = masters ~= '0', pattern == '*', {''}
+local hides, own_lock = 0, nil
 
 -- The same names as in protocol/keys.h. nil: a cluster has them in another slot.
 local function helper_of(key, name)
@@ -35,65 +32,126 @@ local function helper_of(key, name)
   if not (is_cluster and string.find(key, '}')) then return '{' .. key .. '}:' .. name end
 end
 
+local function try_key(key)  -- Redis 6.2 can only try
+  local exists = try('EXISTS', key)
+  return type(exists) ~= 'table' or not string.find(exists.err, 'access at least')
+end
+local may_declare = right_test(function(key) return 'EVAL', '', '1', key end, try_key)
+local may_read = right_test(function(key) return 'GETRANGE', key, '0', '0' end, may_declare)
+local may_time = right_test(function(key) return 'PTTL', key end, may_declare)
+local may_size = right_test(function(key) return 'MEMORY', 'USAGE', key end)
+
+-- clients.lua declares four keys, and one selector must allow them all.
+local function may_describe(key)
+  local queue = may_declare(key) and helper_of(key, 'queue')
+  return queue and may_declare(queue) and may_call(true, 'EVAL', '', '4', key, queue,
+    helper_of(key, 'fence'), helper_of(key, 'label'))
+end
+
+-- Without a stem, the request is for the keys that this user could lock.
+local function note_hidden(key)
+  local is_requested = stem ~= '' or may_declare(key) and may_call(true, 'ZPOPMIN', key)
+  hides = math.max(hides, is_requested and HIDES_REQUESTED or HIDES_MAYBE)
+end
+
+local function may_examine(key)
+  if may_read(key) and may_time(key) then return true end
+  if stem ~= '' or redis.acl_check_cmd and may_describe(key) then note_hidden(key) end
+end
+
+-- The only lookup that counts as neither hit nor miss. 0: no such key; nil: unknown.
+local function size_of(key)
+  return may_size(key) and tonumber(try('MEMORY', 'USAGE', key) or 0) or nil
+end
+
 -- Another library's lock shows only by its queue, and a lock that never expires only by
 -- its fence. The queue counts twice.
 local function has_helpers(key)
   local queue, fence = helper_of(key, 'queue'), helper_of(key, 'fence')
-  local score = queue and (may_use_all or may_use(queue) and may_use(fence)) and
-    call('EXISTS', queue, queue, fence) or 0
+  if not queue or size_of(queue) == 0 and size_of(fence) == 0 then return false end
+  local score = may_describe(key) and call('EXISTS', queue, queue, fence) or 0
   local lease = score > 0 and call('PTTL', key)
   return lease == NO_EXPIRY or score > 1 and lease ~= NO_KEY
 end
 
-local function add(key)
+-- Returns the key whose queue or fence has this name.
+local function lock_of(name)
+  local key = string.byte(name, -6) == 58 and  -- 58 is the colon
+    string.find(name, ':[qf][ue][en][uc]e', -6) and
+    (string.match(name, '^(.+):dlock:%l+$') or string.match(name, '^{(.+)}:'))
+  return key and helper_of(key, string.sub(name, -5)) == name and key
+end
+
+local function add_line(letter, key)
+  reply[#reply + 1] = letter .. string.gsub(string.sub(key, prefix_length + 1), '[%c%%]',
+    function(byte) return string.format('%%%02x', string.byte(byte)) end)
+end
+
+local function add_lock(key)
+  if key == prefix then return end  -- the prefix alone is no key of this factory
+  if helper_of(key, 'queue') and not may_describe(key) then return note_hidden(key) end
   if #key > longest + 0 then error('long', 0) end
-  key = string.sub(key, prefix_length + 1)
-  if key == '' then return end  -- the prefix alone is no key of this factory
-  reply[#reply + 1] = 'k' .. string.gsub(key, '[%c%%]', function(byte)
-    return string.format('%%%02x', string.byte(byte))
-  end)
+  own_lock = key
+  add_line('k', key)
+end
+
+-- The endings differ in many bits, so that any hash spreads them over the shards.
+local function add_probes(start)
+  local before = #reply
+  for i = 1, probes + 0 do
+    local key = start .. i * 40503
+    if #key > longest + 0 or not may_declare(key) then break end
+    add_line('p', key)
+  end
+  return #reply > before
 end
 
 -- Returns the keys, and the next cursor.
-local function scan(from, ...)
-  if from == 'x' then return {}, from end
-  local found = try('SCAN', from, 'COUNT', '${DLOCKI_SCAN_COUNT}', ...)
+local function scan(...)
+  local found = try('SCAN', cursor, 'COUNT', '${DLOCKI_SCAN_COUNT}', 'MATCH', ...)
   if found.err then error('denied', 0) end
   return found[2], found[1] .. '' == '0' and 'x' or found[1] .. ''
 end
 
--- A second SCAN for helper keys is cheaper than a lookup for each key, but cannot apply a
--- pattern. If the test takes keys of any type, one SCAN serves for both.
-local function search()
-  local suffix = ':[qf][ue][en][uc]e'  -- queue or fence
-  local keys, next_cursor, names
-  local is_lock, takes_any_type = lock_test(way + 0 == SCAN_UNTOUCHED)
-  if is_whole and takes_any_type then
-    keys, next_cursor = scan(cursor)
-    names, helper_cursor = keys, next_cursor
-  else
-    keys, next_cursor = scan(cursor, 'MATCH', pattern, 'TYPE', 'string')
-    names, helper_cursor =
-      scan(is_whole and helper_cursor or 'x', 'MATCH', '*' .. suffix, 'TYPE', 'zset')
-  end
-  for i = 1, #keys do
-    local key = keys[i]
-    if (may_use_all or may_use(key)) and
-      (is_lock(key) or not is_whole and has_helpers(key)) then
-      add(key)
-    end
-  end
-  local byte, find, match = string.byte, string.find, string.match
+-- With another next cursor, it has covered another part of the keys. Servers that are not
+-- Redis 7 may tie a cursor to its pattern.
+local function rescan(start, ...)
+  local keys, next_cursor =
+    scan(redis.acl_check_cmd and literal(start) .. '*' or pattern, ...)
+  return next_cursor == reply[1] and keys
+end
+
+-- A pattern leaves out the helper keys, so they are then looked up for each key.
+local function find_locks(names)
+  local keys, is_added = {}, {}
   for i = 1, #names do
-    local name = names[i]
-    local key = byte(name, -6) == 58 and find(name, suffix, -6) and  -- 58 is the colon
-      (match(name, '^(.+):dlock:%l+$') or match(name, '^{(.+)}:'))
-    if key and helper_of(key, string.sub(name, -5)) == name and
-      (may_use_all or may_use(key)) and has_helpers(key) then
-      add(key)
+    if may_examine(names[i]) then keys[#keys + 1] = names[i] end
+  end
+  local is_untouched = way + 0 == SCAN_UNTOUCHED
+  for _, key in ipairs(locks_among(keys, size_of, is_untouched, #names, rescan)) do
+    add_lock(key)
+    is_added[key] = true
+  end
+
+  for _, key in ipairs(is_whole and names or keys) do
+    if is_whole then key = lock_of(key) end
+    if key and not is_added[key] and may_examine(key) and has_helpers(key) then
+      add_lock(key)
     end
   end
-  reply[1] = next_cursor .. ' ' .. helper_cursor
+end
+
+local function search()
+  local names, next_cursor = scan(pattern)
+  reply[1] = next_cursor
+  -- The pattern stands for the keys that do not exist yet.
+  if stem ~= '' and helper_of(ARGV[1], 'queue') and not may_describe(ARGV[1]) then
+    hides = HIDES_MAYBE
+  end
+  find_locks(names)
+  if not add_probes(stem) and own_lock then add_probes(own_lock) end
+  if hides > 0 then reply[#reply + 1] = 'h' .. hides end
+
   -- A key can move to a master that was searched already, or that is not in the map.
   local nodes = is_cluster and (cursor == '0' or next_cursor == 'x') and
     may_call(false, 'CLUSTER', 'NODES') and try('CLUSTER', 'NODES')

@@ -9,6 +9,7 @@
 --              b, s                     the mark of a break; see leave_mark.lua
 --              a sharer's owner         minus the end of its lease: longest first
 --              that owner without dl1-  its seat minus DLOCKI_SEATS
+--              an owner, ' ', an id     0: the factory with this id has adopted it
 --
 -- A script that fails half-way must not leave the lock held. So lock_key is set last
 -- or deleted again, and commands that may fail while it is held use `try`, which returns

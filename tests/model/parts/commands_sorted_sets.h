@@ -176,7 +176,7 @@ static void run_zpopmin(struct call *call)
     members_delete(call, key, 0, count);
 }
 
-static void run_zrange(struct call *call)
+static void run_zrange_by_rank(struct call *call)
 {
     struct model_key *key;
     bool scores = word_is_like(call, 4, "WITHSCORES");
@@ -275,6 +275,17 @@ static void run_zrangebyscore(struct call *call)
             skip < 0 || skip > (long long)slice.count ? 0 : (long long)slice.count - skip;
         put_members(call, slice.key, slice.from + (size_t)skip,
                     (size_t)(most >= 0 && most < left ? most : left), scores);
+    }
+}
+
+/* BYSCORE is known only without further options. */
+static void run_zrange(struct call *call)
+{
+    struct slice slice = {0};
+    if (call->argc != 5 || !word_is_like(call, 4, "BYSCORE")) {
+        run_zrange_by_rank(call);
+    } else if (slice_by_score(call, &slice)) {
+        put_members(call, slice.key, slice.from, slice.count, false);
     }
 }
 
