@@ -37,7 +37,10 @@ static dlock_factory *open_as_user(const struct live *live, const char *prefix)
     char url[SERVER_URL_MAX + 64];
     (void)snprintf(url, sizeof url, "unix://locker:secret@%s%s%s", live->server.socket,
                    prefix[0] != '\0' ? "?prefix=" : "", prefix);
-    return open_factory(url, patient_config());
+
+    dlock_config config = *patient_config();
+    config.fence_keep_ms = HOUR_MS / 10;
+    return open_factory(url, &config);
 }
 
 /* Returns the number of locks, or -1. */
@@ -182,12 +185,14 @@ static void an_adoption_is_stored_for_as_long_as_the_lock(void **state)
     /* A release still shortens the expiry of the fence key. */
     server_do(&live->server, "FLUSHALL");
     hour.no_fence = false;
-    assert_yes(dlock_acquire(live->factory, &lock, "orders:1", &hour), &lock);
+    dlock_factory *giver = open_program(live, "giver");
+    assert_yes(dlock_acquire(giver, &lock, "orders:1", &hour), &lock);
     pass_on(&lock, worker, &hour);
     assert_yes(dlock_release(&lock), &lock);
     assert_true(fence_key_ms(live) < HOUR_MS / 2);
 
     assert_logged_no_denial(live);
+    dlock_close(giver);
     dlock_close(worker);
 }
 
