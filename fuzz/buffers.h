@@ -139,7 +139,7 @@ static const struct fuzz_member fuzz_of_step[] = {
 };
 
 static const struct fuzz_member fuzz_of_scan[] = {
-    FUZZ_STRING(dlocki_scan, cursors),
+    FUZZ_STRING(dlocki_scan, cursor),
     FUZZ_STRING(dlocki_scan, argument),
     {0},
 };

@@ -44,8 +44,8 @@
 #define DLOCKI_LUA_SCAN_UNTOUCHED 2  /* CLIENT NO-TOUCH is on */
 
 /* What the ACL hides from a search. */
-#define DLOCKI_LUA_HIDES_MAYBE 1      /* keys that do not exist yet, or that the user could not lock */
-#define DLOCKI_LUA_HIDES_REQUESTED 2  /* a requested key that exists, or the helper keys of its lock */
+#define DLOCKI_LUA_HIDES_MAYBE 1      /* future keys, or ones that the user cannot lock */
+#define DLOCKI_LUA_HIDES_REQUESTED 2  /* a requested key that exists, or its helper keys */
 
 #define DLOCKI_LUA_NO_SEAT (-1)
 #define DLOCKI_LUA_TEXT_MAX 64  /* bytes of a holder or a label in the reply of inspect */

@@ -40,8 +40,8 @@ SCAN_SPARING = 1    -- it reads as few values as it can
 SCAN_UNTOUCHED = 2  -- CLIENT NO-TOUCH is on
 
 -- What the ACL hides from a search.
-HIDES_MAYBE = 1      -- keys that do not exist yet, or that the user could not lock
-HIDES_REQUESTED = 2  -- a requested key that exists, or the helper keys of its lock
+HIDES_MAYBE = 1      -- future keys, or ones that the user cannot lock
+HIDES_REQUESTED = 2  -- a requested key that exists, or its helper keys
 
 NO_SEAT = -1
 TEXT_MAX = 64  -- bytes of a holder or a label in the reply of inspect

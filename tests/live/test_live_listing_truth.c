@@ -202,7 +202,7 @@ static void assert_is_denied(int count)
 {
     assert_int_equal(count, -1);
     assert_int_equal(error.code, DLOCK_REFUSED);
-    assert_non_null(strstr(error.text, "ACL"));
+    assert_non_null(strstr(error.text, "denies this user"));
 }
 
 static void a_denial_of_all_requested_locks_is_a_failure(void **state)
