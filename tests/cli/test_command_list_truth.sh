@@ -66,12 +66,14 @@ adopter=bbbbbbbbbbbbbbbb
 connect "$giver" giver
 connect "$adopter" adopter
 
-watch_lines orders:1
+watch_lines --match 'orders:*'
 reports 'held by host:7 giver'
 redis zadd '{orders:1}:fence' 0 "$owner $adopter" >/dev/null
 run 20 "$dlock" -v -n orders:1 true
 check 'an adopted lock: -v names the adopter' says 'host:7 adopter'
-check 'an adopted lock: --watch reports the adopter' reports 'held by host:7 adopter'
+redis set orders:2 "$owner" ex 600 >/dev/null
+reports 'orders:2: held'   # so it has read the adopted lock again
+check 'an adopted lock: --watch reports the adopter' says 'held by host:7 adopter'
 watch_ends
 
 echo "$passed passed, $failed failed"
