@@ -23,7 +23,7 @@ static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request
         lock->_seat = subject->seat;
     } else if (request->call == DLOCKI_EVENT_ADOPT) {
         memcpy(lock->_owner, subject->owner, DLOCKI_OWNER_LENGTH);
-        lock->_subject.adopter = request->factory->id;
+        lock->_subject.owner = request->factory->id;
     }
 }
 

@@ -26,8 +26,7 @@ struct dlocki_item {
 
 /* What a call is about, besides its key. */
 typedef struct dlocki_subject {
-    const char *owner;     /* ADOPT; valid only until the call has begun         */
-    const char *adopter;   /* ADOPT: the id of the factory                       */
+    const char *owner;     /* ADOPT; once the call has begun, the adopter's id   */
     dlock_info *info;      /* INSPECT: receives the result                       */
     dlocki_query *query;   /* QUERY                                              */
     int32_t seat;          /* INSPECT: -1 = the whole lock                       */

@@ -48,7 +48,7 @@ static bool dlocki_is_fenced(const dlocki_record *lock)
 /* The fence key names the adopter, so an adopted lock keeps that key even if it has no fence. */
 static int64_t dlocki_adoption_span(const dlocki_record *lock)
 {
-    return dlocki_plus(lock->_lease_ms, DLOCKI_FENCE_BRIEF_MS);
+    return lock->_lease_ms + DLOCKI_FENCE_BRIEF_MS;
 }
 
 /* The command of the handle's phase. An ask carries a ticket only while the inbox is subscribed,
@@ -78,9 +78,10 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.score = command.fenced ? 0 : DLOCKI_LUA_NEEDS_NO_CLOCK;
     } else if (lock->_phase == DLOCKI_PHASE_ADOPT) {
         command.letter = dlocki_letter(lock, true);
-        command.adopter = lock->_subject.adopter;
+        command.adopter = lock->_subject.owner;
         command.keep_ms = dlocki_adoption_span(lock);
     } else {
+        command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
         command.seated = lock->_seat >= 0;
         command.seat = lock->_seat;
         command.mark = lock->_mark;
@@ -90,7 +91,6 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
     command.holders = lock->_options.holders;
     command.plain = (char)lock->_plain;
     command.label = lock->_label;
-    command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
     command.owner = lock->_owner;
     command.key = lock->_key;
     command.key_length = lock->_key_length;
