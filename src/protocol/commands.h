@@ -56,10 +56,13 @@ typedef struct dlocki_query {
     bool is_single;        /* it is not sent again after a connection has failed           */
 } dlocki_query;
 
-/* A call of dlock_once_begin or dlock_once_finish. */
+/* The verbs of once.lua. */
+enum dlocki_job_verb { DLOCKI_JOB_BEGIN, DLOCKI_JOB_KEEP, DLOCKI_JOB_FINISH, DLOCKI_JOB_SETTLE };
+
+/* What an extend does to the record of a job. */
 typedef struct dlocki_job {
     const char *id;
-    bool finishes;
+    enum dlocki_job_verb verb;
     int64_t remember_ms;
     int attempt;   /* from the reply; 0 = the job is done */
 } dlocki_job;
@@ -198,6 +201,13 @@ static bool dlocki_releases_by_extend(const dlocki_command *command)
     return command->detour.split && command->holders == 0 && command->letter == 0;
 }
 
+/* For the same reason, a renewal then leaves out the record of its attempt. */
+static const dlocki_job *dlocki_job_of(const dlocki_command *command)
+{
+    bool only_keeps = command->job != NULL && command->job->verb == DLOCKI_JOB_KEEP;
+    return only_keeps && command->detour.split ? NULL : command->job;
+}
+
 static inline int dlocki_script_of(const dlocki_command *command)
 {
     if (command->plain != DLOCKI_PLAIN_NO) {
@@ -209,9 +219,9 @@ static inline int dlocki_script_of(const dlocki_command *command)
     case DLOCKI_COMMAND_ADOPT:
         return DLOCKI_SCRIPT_ADOPT;
     case DLOCKI_COMMAND_EXTEND:
-        return command->job != NULL    ? DLOCKI_SCRIPT_ONCE
-               : command->holders != 0 ? DLOCKI_SCRIPT_PROLONG
-                                       : DLOCKI_SCRIPT_EXTEND;
+        return dlocki_job_of(command) != NULL ? DLOCKI_SCRIPT_ONCE
+               : command->holders != 0        ? DLOCKI_SCRIPT_PROLONG
+                                              : DLOCKI_SCRIPT_EXTEND;
     case DLOCKI_COMMAND_RELEASE:
         return dlocki_releases_by_extend(command) ? DLOCKI_SCRIPT_EXTEND : DLOCKI_SCRIPT_RELEASE;
     case DLOCKI_COMMAND_INSPECT:
@@ -264,17 +274,25 @@ static void dlocki_put_script(dlocki_out *out, const dlocki_command *command, in
     }
 }
 
-/* The same for once.lua. After K Q F come the running job, the job's record, and perhaps L. */
-static void dlocki_put_once(dlocki_out *out, const dlocki_command *command, const char *id,
-                            bool labelled, size_t argument_count)
+/* The names of the latest job and of a job's record. Without an id, the first stands for both. */
+static void dlocki_put_job_keys(dlocki_out *out, const dlocki_command *command, const char *id)
 {
     const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
     char record[DLOCK_ONCE_ID_MAX + 16];
     (void)snprintf(record, sizeof record, "%s:%s", names->once, id);
 
-    dlocki_put_script(out, command, 5 + labelled, argument_count);
     dlocki_put_helper(out, command, names->head, names->once);
-    dlocki_put_helper(out, command, names->head, record);
+    dlocki_put_helper(out, command, names->head, id[0] != 0 ? record : names->once);
+}
+
+/* As dlocki_put_script, for once.lua. After K Q F come those two keys, and perhaps L. */
+static void dlocki_put_once(dlocki_out *out, const dlocki_command *command, const char *id,
+                            bool labelled, size_t argument_count)
+{
+    const dlocki_helpers *names = dlocki_helpers_of(command->key, command->key_length);
+
+    dlocki_put_script(out, command, 5 + labelled, argument_count);
+    dlocki_put_job_keys(out, command, id);
     if (labelled) {
         dlocki_put_helper(out, command, names->head, names->label);
     }
@@ -366,7 +384,7 @@ static void dlocki_put_release(dlocki_out *out, const dlocki_command *command)
 static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
 {
     const char *label = command->label != NULL && !command->detour.split ? command->label : "";
-    const dlocki_job *job = command->job;
+    const dlocki_job *job = dlocki_job_of(command);
     char kind[32] = {command->letter, 0};
     bool adopts = command->kind == DLOCKI_COMMAND_ADOPT;
     bool lifts = command->lift != 0 || command->reads_mark;
@@ -377,8 +395,8 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
                                                                : 2;
     int keys = command->holders != 0 || adopts || lifts || count == 6 ? 3 : 1;
     if (job != NULL) {
-        (void)snprintf(kind, sizeof kind, "%s %lld", job->finishes ? "finish" : "begin",
-                       (long long)job->remember_ms);
+        static const char verbs[][8] = {"begin", "keep", "finish", "settle"};
+        (void)snprintf(kind, sizeof kind, "%s %lld", verbs[job->verb], (long long)job->remember_ms);
         dlocki_put_once(out, command, job->id, label[0] != 0, count);
     } else if (command->adopter != NULL) {
         DLOCK_ASSERT(count == 6);
@@ -455,6 +473,11 @@ static void dlocki_put_query_script(dlocki_out *out, const dlocki_command *comma
 {
     if (command->query->script == DLOCKI_SCRIPT_ONCE) {   /* the argument is a job's id */
         dlocki_put_once(out, command, command->query->argument, false, 0);
+        return;
+    }
+    if (command->query->script == DLOCKI_SCRIPT_ONCE_RIGHTS) {
+        dlocki_put_script(out, command, 1, 2);
+        dlocki_put_job_keys(out, command, command->query->argument);
         return;
     }
 

@@ -54,10 +54,12 @@
 #define DLOCKI_LUA_ADOPT_SHA1 "fa9c11f04f35637afef9ceb3607d344a6b8ca03f"
 #define DLOCKI_LUA_BREAK_SHA1 "0b3e71c2e83e3913d9d8126262538f7eacb2c15f"
 #define DLOCKI_LUA_CLIENTS_SHA1 "12da0f33bcf2a2c78c2200480ebab7a10258c3a6"
+#define DLOCKI_LUA_EVICTION_SHA1 "649a94f9f64820a326ba2c85b6156eea519117b1"
 #define DLOCKI_LUA_EXTEND_SHA1 "3b5569fdf8bf37864b82ff77622fb06c27bc614a"
 #define DLOCKI_LUA_INSPECT_SHA1 "ed598e94110ad54cd9aab2ffeed08df2ef79302c"
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
-#define DLOCKI_LUA_ONCE_SHA1 "9b464d586110c30d60fb8bfff8ecf6f91528d5bc"
+#define DLOCKI_LUA_ONCE_SHA1 "b79f97f76b6f6df84bed5b5221d97df824d8b5f9"
+#define DLOCKI_LUA_ONCE_RIGHTS_SHA1 "f2459037bbb965bf4435672544a3cc126389fd00"
 #define DLOCKI_LUA_PROLONG_SHA1 "6f48cefd7ef7f6bfeb0d13d24c51c49c8cf5f3da"
 #define DLOCKI_LUA_RELEASE_SHA1 "99354db3b5c835bd915f3a1849bbf9ac489f4d2c"
 #define DLOCKI_LUA_RUN_ID_SHA1 "a1281cbf30ed90aea64bd8ffc8e9ab552fa4eca7"
@@ -67,9 +69,9 @@
 
 enum dlocki_script_name {
     DLOCKI_SCRIPT_NONE, DLOCKI_SCRIPT_ACQUIRE, DLOCKI_SCRIPT_ADOPT, DLOCKI_SCRIPT_BREAK,
-    DLOCKI_SCRIPT_CLIENTS, DLOCKI_SCRIPT_EXTEND, DLOCKI_SCRIPT_INSPECT, DLOCKI_SCRIPT_JOIN,
-    DLOCKI_SCRIPT_ONCE, DLOCKI_SCRIPT_PROLONG, DLOCKI_SCRIPT_RELEASE, DLOCKI_SCRIPT_RUN_ID,
-    DLOCKI_SCRIPT_SCAN, DLOCKI_SCRIPT_SHARD,
+    DLOCKI_SCRIPT_CLIENTS, DLOCKI_SCRIPT_EVICTION, DLOCKI_SCRIPT_EXTEND, DLOCKI_SCRIPT_INSPECT,
+    DLOCKI_SCRIPT_JOIN, DLOCKI_SCRIPT_ONCE, DLOCKI_SCRIPT_ONCE_RIGHTS, DLOCKI_SCRIPT_PROLONG,
+    DLOCKI_SCRIPT_RELEASE, DLOCKI_SCRIPT_RUN_ID, DLOCKI_SCRIPT_SCAN, DLOCKI_SCRIPT_SHARD,
     DLOCKI_SCRIPTS
 };
 
@@ -80,7 +82,7 @@ static const struct dlocki_script {
 } dlocki_scripts[] = {{"", ""},
 
   {DLOCKI_LUA_ACQUIRE_SHA1,   /* src/scripts/acquire.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Acquires the lock alone, or queues for it. KEYS: lock, queue, fence; label if ARGV[7] */
     /* has one for a grant. Replies: */
     /*   fence                         granted for a full lease. Cheaper than a table, and */
@@ -97,7 +99,7 @@ static const struct dlocki_script {
     "local fenced = ARGV[5] ~= '0'\n"
     "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */
 
-    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
     "local now, no_clock = read_clock()\n"
     "if not now and old_score ~= '-1' then return no_clock end\n"  /* NEEDS_NO_CLOCK */
     "local time = now or 1\n"  /* UNKNOWN_TIME */
@@ -111,7 +113,7 @@ static const struct dlocki_script {
 
     /* The lock has expired while clients were waiting. They come first. */
     "if popped and popped[1] then\n"
-      DLOCKI_INCLUDE_MARK "\031"  /* serve_queue */
+      DLOCKI_INCLUDE_MARK "\033"  /* serve_queue */
       "local stop, count = serve_queue(popped, 128, now, nil, owner, true)\n"  /* DLOCKI_DEAD_ASK */
       "if stop == 'taken' or count > 0 then\n"
         "busy = true\n"
@@ -125,7 +127,7 @@ static const struct dlocki_script {
     "if not busy then\n"  /* the lock is free, or the caller holds it already */
       "local fence, failure = 0, nil\n"
       "if fenced then\n"
-        DLOCKI_INCLUDE_MARK "\022"  /* next_fence */
+        DLOCKI_INCLUDE_MARK "\024"  /* next_fence */
         "fence = holder and call('ZSCORE', fence_key, 'f')\n"
         "if fence then\n"
           "fence = math.floor(fence)\n"
@@ -146,28 +148,28 @@ static const struct dlocki_script {
       "holder = call('GET', lock_key)\n"  /* another client was faster */
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\032"  /* reply_busy */
+    DLOCKI_INCLUDE_MARK "\034"  /* reply_busy */
     "local lease = call('PTTL', lock_key)\n"
     "return reply_busy(owner, expiry, kind, old_score, time, holder, lease, fence_span)\n"},
 
   {DLOCKI_LUA_ADOPT_SHA1,   /* src/scripts/adopt.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Extends a given owner's lease, and replies as join does for a grant; 0: not held. */
     /* It cannot acquire a free lock, so it is harmless if it is repeated or arrives late. */
     /* KEYS: lock, queue, fence; label if there is one, or an adopter. */
     /* ARGV: owner, expiry, label, kind; with a fence also '' and the expiry of its key. */
     /* dlock_adopt always passes all six, and then the id of the adopter's factory. */
-    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\034"  /* seat_of */
-    DLOCKI_INCLUDE_MARK "\022"  /* next_fence */
+    DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\035"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\036"  /* seat_of */
+    DLOCKI_INCLUDE_MARK "\024"  /* next_fence */
 
     /* Each runs that script, with the keys and arguments of this one. */
     "local function extend()\n"
-      DLOCKI_INCLUDE_MARK "\005"  /* extend */
+      DLOCKI_INCLUDE_MARK "\006"  /* extend */
     "end\n"
     "local function prolong()\n"
-      DLOCKI_INCLUDE_MARK "\011"  /* prolong */
+      DLOCKI_INCLUDE_MARK "\013"  /* prolong */
     "end\n"
 
     "local owner, label, kind, fence_span, adopter = ARGV[1], ARGV[3], ARGV[4], ARGV[6], ARGV[7]\n"
@@ -181,7 +183,7 @@ static const struct dlocki_script {
     "local holder, lease = call('GET', lock_key), call('PTTL', lock_key)\n"
     "local seat = kind == 's' and seat_of(owner)\n"
     "if adopter then\n"
-      DLOCKI_INCLUDE_MARK "\041"  /* note_adoption */
+      DLOCKI_INCLUDE_MARK "\043"  /* note_adoption */
       "note_adoption(owner, adopter, math.max(fence_span + 0, lease), kind == 's')\n"
     "end\n"
     "if adopter and label == '' then\n"  /* the stored label is about the former holder */
@@ -199,7 +201,7 @@ static const struct dlocki_script {
     "return {1, math.floor(fence), lease, (now or 1) + 0}\n"  /* GRANTED, UNKNOWN_TIME */},
 
   {DLOCKI_LUA_BREAK_SHA1,   /* src/scripts/break.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Releases the lock, whoever holds it, and notifies the holders. One script does it all, */
     /* so they cannot change midway. KEYS: lock, queue, fence. */
     /* Replies as release does; or NOT_A_LOCK if the key may be data, unless ARGV[3] is set. */
@@ -207,13 +209,13 @@ static const struct dlocki_script {
     /* lock is still released, but the reply is that error. */
     "local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]\n"
 
-    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\031"  /* serve_queue */
-    DLOCKI_INCLUDE_MARK "\042"  /* finish_release */
-    DLOCKI_INCLUDE_MARK "\043"  /* replica_error */
-    DLOCKI_INCLUDE_MARK "\044"  /* leave_mark */
-    DLOCKI_INCLUDE_MARK "\040"  /* read_adoptions */
+    DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\035"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\033"  /* serve_queue */
+    DLOCKI_INCLUDE_MARK "\044"  /* finish_release */
+    DLOCKI_INCLUDE_MARK "\045"  /* replica_error */
+    DLOCKI_INCLUDE_MARK "\046"  /* leave_mark */
+    DLOCKI_INCLUDE_MARK "\042"  /* read_adoptions */
 
     /* A lock ends in 32 hex digits or a UUID, or is 20 to 24 letters, digits or raw bytes. */
     "local function looks_like_lock(value)\n"
@@ -260,7 +262,7 @@ static const struct dlocki_script {
     "return unmarked or 1 + flag\n"  /* WAS_HELD */},
 
   {DLOCKI_LUA_CLIENTS_SHA1,   /* src/scripts/clients.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Describes a lock, its sharers and its waiters. KEYS: lock, queue, fence, label. */
     /* ARGV: the first seat to list, and the most sharers and waiters, in one string. */
     /* Replies with lines: */
@@ -273,16 +275,16 @@ static const struct dlocki_script {
     /* The sharers and waiters that this user may not read are left out. */
     "local first_seat, most = string.match(ARGV[1], '(%d+) (%d+)')\n"
     "local function inspect(ARGV)\n"  /* luacheck: no unused args */
-      DLOCKI_INCLUDE_MARK "\006"  /* inspect */
+      DLOCKI_INCLUDE_MARK "\007"  /* inspect */
     "end\n"
     "local lock = inspect({})\n"
     "if lock.err then return lock end\n"
 
-    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\020"  /* parse_ticket */
-    DLOCKI_INCLUDE_MARK "\045"  /* label_of */
-    DLOCKI_INCLUDE_MARK "\037"  /* may_call */
-    DLOCKI_INCLUDE_MARK "\040"  /* read_adoptions */
+    DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\022"  /* parse_ticket */
+    DLOCKI_INCLUDE_MARK "\047"  /* label_of */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\042"  /* read_adoptions */
 
     "local lines = {}\n"
     "local function add(format, ...)\n"
@@ -352,8 +354,21 @@ static const struct dlocki_script {
     "end\n"
     "return with_adopters()\n"},
 
+  {DLOCKI_LUA_EVICTION_SHA1,   /* src/scripts/eviction.lua */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
+    /* Can the server evict keys? It asks without an entry in ACL LOG if INFO is denied. */
+    /* KEYS: lock, queue, fence, label; they only select the server. */
+    /* ARGV: '1' to try even if the server cannot say whether this user may. */
+    /* Replies with the policy; or with an empty string if it evicts nothing, or is unknown. */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+
+    "local info = may_call(ARGV[1] == '1', 'INFO', 'memory') and try('INFO', 'memory')\n"
+    "if type(info) ~= 'string' or string.find(info, 'maxmemory:0%s') then return '' end\n"
+    "local policy = string.match(info, 'maxmemory_policy:([%w-]+)')\n"
+    "return policy ~= 'noeviction' and policy or ''\n"},
+
   {DLOCKI_LUA_EXTEND_SHA1,   /* src/scripts/extend.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Makes the lease at least `expiry`, or exactly that. Never recreates the lock. */
     /* KEYS: lock; queue and fence if the fence key is used; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember */
@@ -366,7 +381,7 @@ static const struct dlocki_script {
 
     "local holder = try('GET', lock_key)\n"
     "if holder ~= owner then\n"
-      DLOCKI_INCLUDE_MARK "\035"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\037"  /* is_unknown */
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
@@ -388,7 +403,7 @@ static const struct dlocki_script {
 
     "local quorum_fence, fence_span = ARGV[5] ~= '' and ARGV[5], ARGV[6]\n"
     "if quorum_fence and quorum_fence ~= '0' then\n"
-      DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
       "local ahead = math.max(0, math.ceil((quorum_fence - now) / 1000))\n"
@@ -396,13 +411,13 @@ static const struct dlocki_script {
       "fence_span = fence_span + ahead\n"
     "end\n"
     "if fence_span then\n"
-      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\023"  /* keep_fence */
       "keep_fence(fence_span)\n"
     "end\n"
 
     "local ends = quorum_fence and tonumber(try('ZSCORE', fence_key, 'b'))\n"
     "if not ends then return 1 end\n"
-    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
     "local now, no_clock = read_clock()\n"
     "if not now then return no_clock end\n"
     "local ends_in = math.floor(ends) - math.floor(now / 1000)\n"
@@ -413,17 +428,17 @@ static const struct dlocki_script {
     "return {4, math.floor(sum), ends_in, ran and math.floor(now / 1000 - ran) or 0}\n"},
 
   {DLOCKI_LUA_INSPECT_SHA1,   /* src/scripts/inspect.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Reads the lock's state. KEYS: lock, queue, fence, label. Replies: */
     /*   {lease, fence, waiters, holder, label}  the lease may be NO_KEY or NO_EXPIRY */
     /*   {..., holders}        a shared lock; 1 if this user may not count them */
     /*   {..., holders, seat}  the holder of `from_seat` or the next one; NO_KEY: none */
     "local from_seat, label_key = ARGV[1], KEYS[4]\n"
 
-    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\045"  /* label_of */
-    DLOCKI_INCLUDE_MARK "\037"  /* may_call */
-    DLOCKI_INCLUDE_MARK "\043"  /* replica_error */
+    DLOCKI_INCLUDE_MARK "\035"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\047"  /* label_of */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\045"  /* replica_error */
 
     "local no_master = replica_error()\n"
     "if no_master then return no_master end\n"
@@ -450,7 +465,7 @@ static const struct dlocki_script {
     "local stored_label = not fence and try('GET', label_key)\n"
     "local holders, seat\n"
     "if fence then\n"
-      DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
       "local now, no_clock = read_clock()\n"
       "if not now then return no_clock end\n"
       "holder, holders = '', may_call(true, 'ZCOUNT', fence_key, '0', '0') and\n"
@@ -468,7 +483,7 @@ static const struct dlocki_script {
     "return {lease, fence, waiters, holder, label_of(holder, stored_label), holders, seat}\n"},
 
   {DLOCKI_LUA_JOIN_SHA1,   /* src/scripts/join.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Acquire for a sharer. KEYS: lock, queue, fence; label if ARGV[7] has one for a seat. */
     /* Replies as acquire does, but always with a fence. A grant has the seat as its fifth */
     /* value, and a plain fence means seat 0 or none. If the lock is busy, `lease` is the one */
@@ -479,11 +494,11 @@ static const struct dlocki_script {
     "local limit = ARGV[5] or ''\n"  /* of holders; '': any number */
     "local fence_span = ARGV[6]\n"  /* nil: a little longer than the lease */
 
-    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\027"  /* fits */
-    DLOCKI_INCLUDE_MARK "\022"  /* next_fence */
-    DLOCKI_INCLUDE_MARK "\024"  /* add_sharer */
+    DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\035"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\031"  /* fits */
+    DLOCKI_INCLUDE_MARK "\024"  /* next_fence */
+    DLOCKI_INCLUDE_MARK "\026"  /* add_sharer */
 
     "local now, failure = read_clock()\n"
     "if not now then return failure end\n"
@@ -500,14 +515,14 @@ static const struct dlocki_script {
       "local scores = call('ZMSCORE', fence_key, 'f', owner)\n"
       "local left = scores[2] and math.floor((-scores[2] - now) / 1000)\n"
       "if left and left >= 0 then\n"  /* granted earlier */
-        DLOCKI_INCLUDE_MARK "\034"  /* seat_of */
+        DLOCKI_INCLUDE_MARK "\036"  /* seat_of */
         "return {1, fence + 0, left, now + 0, seat_of(owner)}\n"  /* GRANTED */
       "end\n"
       /* Without f, the list of sharers was lost. A reader with no queue ahead needs no */
       /* exact count. One in 16 counts anyway, so that dead readers are removed. */
       "count = scores[1] and 1 or 0\n"
       "if count > 0 and (queued or limit ~= '' or string.sub(owner, -1) == '0') then\n"
-        DLOCKI_INCLUDE_MARK "\046"  /* count_sharers */
+        DLOCKI_INCLUDE_MARK "\050"  /* count_sharers */
         "count, failure = count_sharers(now)\n"
         "if not count then return failure end\n"
       "end\n"
@@ -516,7 +531,7 @@ static const struct dlocki_script {
     /* Waiters come first. If the caller's ticket has vanished, it is put back meanwhile, */
     /* so that it is not overtaken. */
     "if may_join and queued then\n"
-      DLOCKI_INCLUDE_MARK "\031"  /* serve_queue */
+      DLOCKI_INCLUDE_MARK "\033"  /* serve_queue */
       "local ticket = owner .. ' ' .. expiry .. ' s' .. limit\n"
       "local restored = kind ~= '' and old_score and\n"
         "try('ZADD', queue_key, 'LT', old_score, ticket) == 1\n"
@@ -549,11 +564,11 @@ static const struct dlocki_script {
       /* the winner may share the lock */
       "if not seat then return refusal or {2} end\n"  /* ASK_AGAIN */
       "if fence_span and count > 0 then\n"  /* the first sharer may have set a shorter one */
-        DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\023"  /* keep_fence */
         "keep_fence(fence_span)\n"
       "end\n"
       "if KEYS[4] then\n"
-        DLOCKI_INCLUDE_MARK "\036"  /* label_seat */
+        DLOCKI_INCLUDE_MARK "\040"  /* label_seat */
         "label_seat(KEYS[4], seat, owner, ARGV[7])\n"
         "try('PEXPIRE', KEYS[4], call('PTTL', lock_key))\n"
       "end\n"
@@ -562,7 +577,7 @@ static const struct dlocki_script {
       "return {1, fence, expiry + 0, now + 0, seat}\n"  /* GRANTED */
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\032"  /* reply_busy */
+    DLOCKI_INCLUDE_MARK "\034"  /* reply_busy */
     "local shortest = count > 0 and\n"
       "call('ZRANGE', fence_key, count - 1, count - 1, 'WITHSCORES')[2]\n"
     "local lease = shortest and math.max(0, math.ceil((-shortest - now) / 1000)) or\n"
@@ -570,45 +585,105 @@ static const struct dlocki_script {
     "return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)\n"},
 
   {DLOCKI_LUA_ONCE_SHA1,   /* src/scripts/once.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
-    /* Extends an exclusive lock, and then counts an attempt at a job, or records it as done. */
-    /* KEYS: lock, queue, fence, the running job, the job's record; label if there is one. */
-    /* ARGV: as for extend, but the fourth is 'begin MS' or 'finish MS': how long to remember. */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
+    /* Extends an exclusive lock, and then changes the record of a job. */
+    /* KEYS: lock, queue, fence, the latest job, the job's record; label if there is one. */
+    /* ARGV: as for extend, but the fourth is 'VERB MS', with the time to remember: */
+    /*   begin   counts an attempt */
+    /*   keep    renews the record of this owner's attempt, and replies as extend */
+    /*   finish  records the job as done, or forgets it if the time is 0 */
+    /*   settle  the same without the lock, if the record names this owner; else replies 0 */
     /* Replies {JOB, the attempt or 0 for done}, or as extend if the lock is not held. */
-    /* Without ARGV it only reads, and replies {1 if done or else 0, the running job or ''}. */
-    /* A record is "done" or "attempts owner", and the running job is "owner attempt id". */
-    /* The extend has written, so a full server allows the rest, and WAIT covers a repetition. */
-    "local owner, running_key, record_key = ARGV[1], KEYS[4], KEYS[5]\n"
+    /* Without ARGV it only reads, and replies {state, the latest job or ''}. The state is */
+    /* 'none', 'done', 'running ATTEMPT' or 'failed ATTEMPTS'. */
+    /* A record is "done" or "attempts owner". The latest job is "owner attempt id", or */
+    /* "done 0 id", which version 0.6 ignores because it names no holder. */
+    /* Each verb first writes without needing memory. So a full server allows the rest, and */
+    /* WAIT covers a repetition. */
+    "local owner, latest_key, record_key = ARGV[1], KEYS[4], KEYS[5]\n"
+    "local id = string.sub(record_key, #latest_key + 2)\n"
+
+    /* A key of another type must not make a renewal or a finish fail. */
+    "local function match(key, pattern)\n"
+      "local value = try('GET', key)\n"
+      "return string.match(type(value) == 'string' and value or '', pattern)\n"
+    "end\n"
+    "local is_done = match(record_key, '^done$')\n"
+    "local before, last = match(record_key, '^(%d+) (.*)')\n"
+    "local latest_id = match(latest_key, '^%S+ %d+ (.*)')\n"
+
     "if not owner then\n"
-      "return {call('GET', record_key) == 'done' and 1 or 0, call('GET', running_key) or ''}\n"
+      "local state = is_done or 'none'\n"
+      "if before then\n"
+        "state = (try('GET', lock_key) == last and 'running ' or 'failed ') .. before\n"
+      "end\n"
+      "return {state, call('GET', latest_key) or ''}\n"
+    "end\n"
+
+    "local verb, span = string.match(ARGV[4], '(%l+) (%d+)')\n"
+
+    /* While a slot moves, a key that was deleted cannot be set again. So this overwrites. */
+    "local function finish(is_latest)\n"
+      "if span == '0' then\n"
+        "call('DEL', record_key)\n"
+        "if latest_id == id then call('DEL', latest_key) end\n"
+      "else\n"
+        "call('SET', record_key, 'done', 'PX', span)\n"
+        "if is_latest then call('SET', latest_key, 'done 0 ' .. id, 'PX', span) end\n"
+      "end\n"
+      "return {5, 0}\n"  /* JOB */
+    "end\n"
+
+    "if verb == 'settle' then\n"
+      "if last ~= owner and not is_done then return 0 end\n"
+      "local left = call('PTTL', record_key)\n"
+      "if left > 0 then call('PEXPIRE', record_key, left) end\n"
+      "if is_done then return {5, 0} end\n"  /* JOB */
+      "return finish(latest_id == id or not latest_id)\n"
     "end\n"
 
     "local function extend()\n"
-      DLOCKI_INCLUDE_MARK "\005"  /* extend */
+      DLOCKI_INCLUDE_MARK "\006"  /* extend */
     "end\n"
     "local held = extend()\n"
     "if held ~= 1 then return held end\n"
 
-    "local verb, span = string.match(ARGV[4], '(%l+) (%d+)')\n"
-    "if verb == 'finish' then\n"
-      "call('DEL', running_key, record_key)\n"
-      "if span ~= '0' then call('SET', record_key, 'done', 'PX', span) end\n"
+    "if verb == 'finish' then return finish(true) end\n"
+
+    "span = span + math.max(call('PTTL', lock_key), 0)\n"
+    "if verb == 'keep' then\n"
+      "if last ~= owner then return 1 end\n"
+      "try('PEXPIRE', record_key, span)\n"
+      "if latest_id == id then try('PEXPIRE', latest_key, span) end\n"
+      "return 1\n"
+    "end\n"
+
+    "if is_done then\n"  /* a finish of version 0.6 has left no latest job */
+      "local left = call('PTTL', record_key)\n"
+      "if left > 0 then call('SET', latest_key, 'done 0 ' .. id, 'PX', left, 'NX') end\n"
       "return {5, 0}\n"  /* JOB */
     "end\n"
 
-    "local record = call('GET', record_key) or '0 '\n"
-    "if record == 'done' then return {5, 0} end\n"  /* JOB */
-    "local before, last = string.match(record, '^(%d+) (.*)')\n"
-    "if not before then return {err = 'WRONGTYPE The record of this job holds other data.'} end\n"
-    "local attempt = math.min(before + (last == owner and 0 or 1), 1000000000)\n"  /* ATTEMPT_MAX */
-    "local id = string.sub(record_key, #running_key + 2)\n"
-    "span = span + math.max(call('PTTL', lock_key), 0)\n"
-    "call('SET', running_key, owner .. ' ' .. attempt .. ' ' .. id, 'PX', span)\n"
+    "if not before and call('GET', record_key) then\n"
+      "return {err = 'WRONGTYPE The record of this job holds other data.'}\n"
+    "end\n"
+    /* ATTEMPT_MAX */
+    "local attempt = math.min((before or 0) + (last == owner and 0 or 1), 1000000000)\n"
+    "call('SET', latest_key, owner .. ' ' .. attempt .. ' ' .. id, 'PX', span)\n"
     "call('SET', record_key, attempt .. ' ' .. owner, 'PX', span)\n"
     "return {5, attempt}\n"  /* JOB */},
 
+  {DLOCKI_LUA_ONCE_RIGHTS_SHA1,   /* src/scripts/once_rights.lua */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
+    /* May this user read the keys of a job? To name a forbidden key in KEYS would be an entry */
+    /* in ACL LOG. KEYS: lock. ARGV: the names of the latest job and of the job's record. */
+    /* Replies 'no', or 'yes' if it may or if the server cannot say. */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+
+    "return may_call(true, 'EVAL', '', '2', ARGV[1], ARGV[2]) and 'yes' or 'no'\n"},
+
   {DLOCKI_LUA_PROLONG_SHA1,   /* src/scripts/prolong.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Extend for a sharer. KEYS: lock, queue, fence; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of */
     /* the fence key. Replies as extend does. */
@@ -617,9 +692,9 @@ static const struct dlocki_script {
     "local expected_seat = ARGV[5] and tonumber(ARGV[5])\n"
     "local label_key = label ~= '' and KEYS[4]\n"
 
-    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
-    DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
-    DLOCKI_INCLUDE_MARK "\034"  /* seat_of */
+    DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\035"  /* common_fence */
+    DLOCKI_INCLUDE_MARK "\036"  /* seat_of */
 
     "local now, no_clock = read_clock()\n"
     "if not now then return no_clock end\n"
@@ -627,7 +702,7 @@ static const struct dlocki_script {
 
     "local holder = try('GET', lock_key)\n"
     "if not common_fence(holder) then\n"
-      DLOCKI_INCLUDE_MARK "\035"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\037"  /* is_unknown */
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
@@ -638,7 +713,7 @@ static const struct dlocki_script {
 
     "local new_end = now + expiry * 1000\n"
     "if exactly or new_end > old_end then\n"
-      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\023"  /* keep_fence */
       /* Removes nothing: a server that is out of memory allows it, and then also the ZADD. */
       "call('ZREM', fence_key, '')\n"
       "call('ZADD', fence_key, -new_end, owner)\n"
@@ -649,14 +724,14 @@ static const struct dlocki_script {
     "call('PEXPIREAT', lock_key, expires_at)\n"
 
     "if label_key and seat >= 0 then\n"
-      DLOCKI_INCLUDE_MARK "\036"  /* label_seat */
+      DLOCKI_INCLUDE_MARK "\040"  /* label_seat */
       "label_seat(label_key, seat, owner, label)\n"
       "try('PEXPIREAT', label_key, expires_at)\n"
     "end\n"
     "return 1\n"},
 
   {DLOCKI_LUA_RELEASE_SHA1,   /* src/scripts/release.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Gives up the caller's lock and ticket. KEYS: lock, queue, fence; label if it has one. */
     /* Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED. */
     /* Fails if the lock cannot be read, or if the owner did not hold it and the ticket */
@@ -673,8 +748,8 @@ static const struct dlocki_script {
     "if holder == owner then\n"
       "flags = flags + 1\n"  /* WAS_HELD */
     "else\n"
-      DLOCKI_INCLUDE_MARK "\035"  /* is_unknown */
-      DLOCKI_INCLUDE_MARK "\033"  /* common_fence */
+      DLOCKI_INCLUDE_MARK "\037"  /* is_unknown */
+      DLOCKI_INCLUDE_MARK "\035"  /* common_fence */
       "if is_unknown(holder) then return holder end\n"
       "local not_held = type(removed) == 'table' and removed or flags\n"
       "fence = common_fence(holder)\n"
@@ -686,7 +761,7 @@ static const struct dlocki_script {
         "call('ZRANGE', fence_key, '0', '0')[1] ~= owner\n"
       "local seat = (-1)\n"  /* NO_SEAT */
       "if may_have_queue and may_have_seat then\n"
-        DLOCKI_INCLUDE_MARK "\034"  /* seat_of */
+        DLOCKI_INCLUDE_MARK "\036"  /* seat_of */
         "seat = seat_of(owner)\n"
       "end\n"
       "local held = call('ZREM', fence_key, owner, string.sub(owner, 5)) > 0\n"
@@ -715,43 +790,43 @@ static const struct dlocki_script {
     "if not popped or not popped[1] then\n"
       "if others_hold then return flags end\n"
       "if fence_keep then\n"
-        DLOCKI_INCLUDE_MARK "\047"  /* trim_fence */
+        DLOCKI_INCLUDE_MARK "\051"  /* trim_fence */
         "trim_fence(fence_keep)\n"
       "end\n"
       "call('DEL', lock_key)\n"
       "return flags\n"
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+    DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
     "local now = read_clock()\n"
     "local before, sharers = 0, nil\n"
     "if others_hold then\n"
-      DLOCKI_INCLUDE_MARK "\046"  /* count_sharers */
+      DLOCKI_INCLUDE_MARK "\050"  /* count_sharers */
       "before = now and count_sharers(now)\n"
       "if not before then now, before = nil, 1 end\n"  /* keep the lock, and grant nothing */
       "sharers = {count = before, fence = fence, freed_seat = freed_seat}\n"
     "end\n"
 
-    DLOCKI_INCLUDE_MARK "\031"  /* serve_queue */
+    DLOCKI_INCLUDE_MARK "\033"  /* serve_queue */
     /* DLOCKI_DEAD_RELEASE */
     "local stop, count, inbox = serve_queue(popped, 1024, now, sharers)\n"
     "if stop == 'taken' then return flags + 4 end\n"  /* HANDED_OVER */
-    DLOCKI_INCLUDE_MARK "\042"  /* finish_release */
+    DLOCKI_INCLUDE_MARK "\044"  /* finish_release */
     "return flags + finish_release(stop, before, count, inbox)\n"},
 
   {DLOCKI_LUA_RUN_ID_SHA1,   /* src/scripts/run_id.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Reads the id of the server's process, without an entry in ACL LOG if that is denied. */
     /* ARGV: '1' to try even if the server cannot say whether this user may. */
     /* Replies with the line of INFO, or with an empty string. */
-    DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
 
     "if not may_call(ARGV[1] == '1', 'INFO', 'server') then return '' end\n"
     "local info = redis.pcall('INFO', 'server')\n"
     "return type(info) == 'string' and string.match(info, 'run_id:%x+') or ''\n"},
 
   {DLOCKI_LUA_SCAN_SHA1,   /* src/scripts/scan.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Searches a part of the server's keys for held locks. It has no KEYS, because it finds */
     /* them. ARGV: a literal prefix joined to a pattern, and these words in one string: */
     /*   the lengths of the longest key and of the prefix; the number of a cluster's masters, */
@@ -763,9 +838,9 @@ static const struct dlocki_script {
     /*   'p' .. key   a probe: a key that this user may give to shard.lua */
     /*   'h' .. what  the ACL hides something: HIDES_MAYBE or HIDES_REQUESTED */
     /* Only the keys that this user may not use are left out. Any other error is a failure. */
-    DLOCKI_INCLUDE_MARK "\037"  /* may_call */
-    DLOCKI_INCLUDE_MARK "\050"  /* right_test */
-    DLOCKI_INCLUDE_MARK "\052"  /* locks_among */
+    DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+    DLOCKI_INCLUDE_MARK "\052"  /* right_test */
+    DLOCKI_INCLUDE_MARK "\054"  /* locks_among */
     "local longest, prefix_length, masters, way, probes, cursor =\n"
       "string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%d+) (%S+)')\n"
     "if way + 0 == 0 and may_call(false, 'CLIENT', 'NO-TOUCH', 'ON') then\n"  /* SCAN_ASKS */
@@ -922,11 +997,11 @@ static const struct dlocki_script {
     "return string.find(why, '^%l+$') and {why} or {err = why}\n"},
 
   {DLOCKI_LUA_SHARD_SHA1,   /* src/scripts/shard.lua */
-    DLOCKI_INCLUDE_MARK "\016"  /* prelude */
+    DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Replies with a text that differs between servers: the run id, or without the right to */
     /* INFO a digest of where Lua is in memory. KEYS: none, or one that only guides a proxy. */
     "local function run_id(ARGV)\n"  /* luacheck: no unused args */
-      DLOCKI_INCLUDE_MARK "\013"  /* run_id */
+      DLOCKI_INCLUDE_MARK "\015"  /* run_id */
     "end\n"
 
     "local id = run_id({})\n"
@@ -1006,7 +1081,7 @@ static const struct dlocki_script {
     /* lost. On failure it returns nil and the reply for the client. */
     /* The last two parameters are for keep_fence. */
     "local function next_fence(now, span, handed_lease)\n"
-      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\023"  /* keep_fence */
       "local fence, ahead = now, nil\n"
       "local reply = try('ZADD', fence_key, 'GT', 'CH', now, 'f')\n"
       "if reply ~= 1 then\n"
@@ -1052,7 +1127,7 @@ static const struct dlocki_script {
       "local seat, score = (-1), -now - lease * 1000\n"  /* NO_SEAT */
       "if type(reply) ~= 'table' then\n"
         "if max_seat then\n"
-          DLOCKI_INCLUDE_MARK "\023"  /* lowest_free_seat */
+          DLOCKI_INCLUDE_MARK "\025"  /* lowest_free_seat */
           "seat = lowest_free_seat(max_seat)\n"
           "local seat_score = seat - 1048576\n"  /* DLOCKI_SEATS */
           "reply = try('ZADD', fence_key, score, owner, seat_score, string.sub(owner, 5))\n"
@@ -1066,7 +1141,7 @@ static const struct dlocki_script {
       "end\n"
 
       "if count > 0 and call('PTTL', lock_key) < lease + 0 then\n"
-        DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\023"  /* keep_fence */
         "call('PEXPIRE', lock_key, lease)\n"
         /* it lists the sharers */
         "keep_fence(lease + 75000)\n"  /* DLOCKI_FENCE_BRIEF_MS */
@@ -1079,7 +1154,7 @@ static const struct dlocki_script {
     /* Returns the seat or NO_SEAT; or nil, and an error reply if a write failed. */
     "local function grant_share(owner, lease, kind, inbox, message, now, fence, sharers,\n"
       "is_free)\n"
-      DLOCKI_INCLUDE_MARK "\024"  /* add_sharer */
+      DLOCKI_INCLUDE_MARK "\026"  /* add_sharer */
       "local count = sharers.count\n"
       "local max_seat = kind ~= 's' and (count > 0 and sharers.freed_seat or count)\n"
       "local seat, failure = add_sharer(owner, lease, now, fence, count, max_seat, is_free)\n"
@@ -1114,7 +1189,7 @@ static const struct dlocki_script {
       "if sharers and sharers.count > 0 then\n"
         "fence = sharers.fence\n"
       "elseif kind ~= 'n' then\n"
-        DLOCKI_INCLUDE_MARK "\022"  /* next_fence */
+        DLOCKI_INCLUDE_MARK "\024"  /* next_fence */
         "fence, failure = next_fence(now, lease + 75000, lease)\n"  /* DLOCKI_FENCE_BRIEF_MS */
       "end\n"
       "if not fence then return nil, failure end\n"
@@ -1128,7 +1203,7 @@ static const struct dlocki_script {
 
       "local message = 'g ' .. owner .. ' ' .. fence .. ' ' .. now\n"
       "if sharers then\n"
-        DLOCKI_INCLUDE_MARK "\025"  /* grant_share */
+        DLOCKI_INCLUDE_MARK "\027"  /* grant_share */
         "return grant_share(owner, lease, kind, inbox, message, now, fence, sharers, is_free)\n"
       "end\n"
       "local reply = is_free and try('SET', lock_key, owner, 'PX', lease, 'NX') or\n"
@@ -1177,8 +1252,8 @@ static const struct dlocki_script {
     /*            or another client has taken the free lock */
     /*   more     `max_pops` tickets were popped, and others may remain */
     "local function serve_queue(popped, max_pops, now, sharers, caller, is_free)\n"
-      DLOCKI_INCLUDE_MARK "\020"  /* parse_ticket */
-      DLOCKI_INCLUDE_MARK "\026"  /* grant */
+      DLOCKI_INCLUDE_MARK "\022"  /* parse_ticket */
+      DLOCKI_INCLUDE_MARK "\030"  /* grant */
       "local count, served = sharers and sharers.count or 0, 0\n"
       "for pops = 1, max_pops do\n"
         "if pops > 1 then popped = try('ZPOPMIN', queue_key) end\n"
@@ -1201,7 +1276,7 @@ static const struct dlocki_script {
 
         "if waits then\n"
           "if count > 0 then\n"
-            DLOCKI_INCLUDE_MARK "\027"  /* fits */
+            DLOCKI_INCLUDE_MARK "\031"  /* fits */
             "if not stop and not fits(count, limit) then\n"
               "stop = 'full'\n"
             "elseif served == 100 then\n"  /* DLOCKI_SERVE_MAX */
@@ -1219,7 +1294,7 @@ static const struct dlocki_script {
               "now, limit and sharers, is_free)\n"
           "end\n"
           "if not seat then\n"
-            DLOCKI_INCLUDE_MARK "\030"  /* put_back */
+            DLOCKI_INCLUDE_MARK "\032"  /* put_back */
             "put_back(ticket, score)\n"
             "if stop == 'batch' then try('PUBLISH', inbox, 'h ' .. lock_key) end\n"
             "return stop or 'refused', count, inbox, failure\n"
@@ -1285,7 +1360,7 @@ static const struct dlocki_script {
         "call('PEXPIRE', queue_key, '600000')\n"  /* DLOCKI_QUEUE_MS */
       "end\n"
       "if fence_span then\n"  /* the ticket has no room for it, so the hand-off cannot set it */
-        DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+        DLOCKI_INCLUDE_MARK "\023"  /* keep_fence */
         "keep_fence(fence_span)\n"
       "end\n"
       "return {0, lease, time, score == now and time or score + 0, place, flags}\n"  /* BUSY */
@@ -1332,7 +1407,7 @@ static const struct dlocki_script {
     /* Returns a map from each adopted owner to the id of the adopter's factory, and its size. */
     /* It may have owners that no longer hold the lock. */
     "local function read_adoptions()\n"
-      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      DLOCKI_INCLUDE_MARK "\041"  /* may_call */
       "local members = may_call(true, 'ZRANGE', fence_key, '0', '0') and\n"
         "try('ZRANGE', fence_key, '0', '0', 'BYSCORE') or {}\n"
       "local adopters, count = {}, 0\n"
@@ -1347,8 +1422,8 @@ static const struct dlocki_script {
     /* Records for `span` that the factory `id` now has this owner, and removes the outdated */
     /* adoptions. A failure must not stop the adoption. */
     "local function note_adoption(owner, id, span, is_shared)\n"
-      DLOCKI_INCLUDE_MARK "\040"  /* read_adoptions */
-      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\042"  /* read_adoptions */
+      DLOCKI_INCLUDE_MARK "\023"  /* keep_fence */
       "for other, adopter in pairs((read_adoptions())) do\n"
         "local still_holds = is_shared and other ~= owner and try('ZSCORE', fence_key, other)\n"
         "if not still_holds then try('ZREM', fence_key, other .. ' ' .. adopter) end\n"
@@ -1375,7 +1450,7 @@ static const struct dlocki_script {
     /* Returns an error reply on a replica, which may lack a lock that is held. */
     /* Without INFO, a replica shows by rejecting a write. This one changes nothing. */
     "local function replica_error()\n"
-      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      DLOCKI_INCLUDE_MARK "\041"  /* may_call */
       "local role = may_call(false, 'INFO', 'replication') and try('INFO', 'replication')\n"
       "if type(role) ~= 'string' then\n"
         "role = may_call(true, 'ZREM', queue_key, '') and try('ZREM', queue_key, '')\n"
@@ -1404,7 +1479,7 @@ static const struct dlocki_script {
       "try('ZREM', fence_key, '')\n"
       "local added = try('ZADD', fence_key, ends, 'b', sum, 's', now_ms, 'r', sum, 't')\n"
       "if type(added) == 'table' then return added end\n"
-      DLOCKI_INCLUDE_MARK "\021"  /* keep_fence */
+      DLOCKI_INCLUDE_MARK "\023"  /* keep_fence */
       "keep_fence(ends - now_ms + 86400000)\n"  /* DLOCKI_MARK_MS */
     "end\n"},
 
@@ -1435,13 +1510,13 @@ static const struct dlocki_script {
     /* only `keep` more. It is left alone if it holds more than the fence and adoptions, or if */
     /* another client has asked for a longer time. A failure must not stop the release. */
     "local function trim_fence(keep)\n"
-      DLOCKI_INCLUDE_MARK "\017"  /* read_clock */
+      DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
       "local now, fence = read_clock(), tonumber(try('ZSCORE', fence_key, 'f'))\n"
       "local lease = tonumber(try('PTTL', lock_key))\n"
       "if not (now and fence and lease) then return end\n"
       "local members = try('ZCARD', fence_key)\n"
       "if members ~= 1 then\n"
-        DLOCKI_INCLUDE_MARK "\040"  /* read_adoptions */
+        DLOCKI_INCLUDE_MARK "\042"  /* read_adoptions */
         "local _, adoptions = read_adoptions()\n"
         "if members ~= 1 + adoptions then return end\n"
       "end\n"
@@ -1457,7 +1532,7 @@ static const struct dlocki_script {
     /* the very command, because each selector of an ACL has its own commands and keys. */
     /* `words` returns the command for a key. `unknown` is a function for servers before 7.0. */
     "local function right_test(words, unknown)\n"
-      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      DLOCKI_INCLUDE_MARK "\041"  /* may_call */
       "local test = not redis.acl_check_cmd and unknown or\n"
         "function(key) return may_call(false, words(key)) end\n"
       "local may_all = test('')\n"
@@ -1469,7 +1544,7 @@ static const struct dlocki_script {
     /* found `total` keys; `rescan` repeats it with other options. Before Redis 8, SCAN TYPE */
     /* counts a hit for each key that matches, so TYPE is better for a few keys. */
     "local function strings_among(keys, total, rescan)\n"
-      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
+      DLOCKI_INCLUDE_MARK "\041"  /* may_call */
       "local common, may_ask = keys[1], 2 * #keys < total\n"
       "if not common then return keys end\n"
       "for _, key in ipairs(keys) do\n"
@@ -1496,8 +1571,8 @@ static const struct dlocki_script {
     /* `is_untouched`, reading a value counts as a use of its key, and misleads eviction. */
     /* `total` and `rescan` are for strings_among. */
     "local function locks_among(keys, size_of, is_untouched, total, rescan)\n"
-      DLOCKI_INCLUDE_MARK "\037"  /* may_call */
-      DLOCKI_INCLUDE_MARK "\051"  /* strings_among */
+      DLOCKI_INCLUDE_MARK "\041"  /* may_call */
+      DLOCKI_INCLUDE_MARK "\053"  /* strings_among */
       "local function keep(passes)\n"
         "local passed = {}\n"
         "for i = 1, #keys do\n"
