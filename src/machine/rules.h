@@ -45,6 +45,12 @@ static bool dlocki_is_fenced(const dlocki_record *lock)
     return !lock->_options.no_fence || lock->_options.holders != 0;
 }
 
+/* The fence key names the adopter, so an adopted lock keeps that key even if it has no fence. */
+static int64_t dlocki_adoption_span(const dlocki_record *lock)
+{
+    return lock->_lease_ms + DLOCKI_FENCE_BRIEF_MS;
+}
+
 /* The job of the call, or else the attempt whose record must last as long as the lock.
  * If this were inlined, it would make an acquire and a release slower. */
 static DLOCKI_ATTRIBUTE((noinline)) const dlocki_job *dlocki_job_carried(const dlocki_record *lock)
@@ -85,7 +91,10 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.score = command.fenced ? 0 : DLOCKI_LUA_NEEDS_NO_CLOCK;
     } else if (lock->_phase == DLOCKI_PHASE_ADOPT) {
         command.letter = dlocki_letter(lock, true);
+        command.adopter = lock->_subject.owner;
+        command.keep_ms = dlocki_adoption_span(lock);
     } else {
+        command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
         command.seated = lock->_seat >= 0;
         command.seat = lock->_seat;
         command.mark = lock->_mark;
@@ -93,9 +102,8 @@ static dlocki_command dlocki_lock_command(const dlocki_record *lock, bool subscr
         command.job = dlocki_job_carried(lock);
     }
     command.holders = lock->_options.holders;
-    command.plain = lock->_plain;
+    command.plain = (char)lock->_plain;
     command.label = lock->_label;
-    command.exactly = lock->_phase == DLOCKI_PHASE_LEAVE;
     command.owner = lock->_owner;
     command.key = lock->_key;
     command.key_length = lock->_key_length;
