@@ -187,7 +187,7 @@ static void settings_check(const struct settings *is)
 {
     struct arguments again = {0};
     const struct settings *other = &again.settings;
-    FUZZ_CHECK(is->url != NULL && is->lease_ms >= 100 && 2 * is->grace_ms <= is->lease_ms);
+    FUZZ_CHECK(is->url != NULL && is->lease_ms >= 100);
     FUZZ_CHECK(is->grace_ms >= 0 && is->wait_ms >= DLOCK_FOREVER);
     FUZZ_CHECK(is->lease_ms <= MS_MAX && is->wait_ms <= MS_MAX && is->max_hold_ms <= MS_MAX);
     FUZZ_CHECK(is->seats <= DLOCK_HOLDERS_MAX && is->busy_status <= 255);

@@ -1,5 +1,6 @@
 #include "cli/job/guard.h"
 
+#include "cli/job/grace.h"
 #include "cli/job/relay.h"
 #include "cli/job/takeover.h"
 #include "cli/system/processes.h"
@@ -21,9 +22,6 @@ enum { GRACE_SCAN_MS = 20, SCAN_MS = 100, SPARE_SCAN_MS = 1000 };
 /* How long the lock stays held for processes that a command leaves behind when it exits. */
 enum { LINGER_MS = 500 };
 
-/* KILL is sent one twentieth of the lease before the lock expires: ending a process takes time. */
-enum { MARGIN_PART = 20 };
-
 /* The state of the guard process. */
 struct watch {
     struct guard guard;   /* a copy of dlock's, with the other end of the socket */
@@ -31,6 +29,8 @@ struct watch {
     struct relay relay;
     struct takeover takeover;
     struct some detached;
+    struct some killed;
+    enum kill_cause kill_cause;
     int wait_status;      /* of the command; -1 = not known                      */
     bool is_parent;       /* of the command                                      */
     int64_t pause_ms;     /* between two scans                                   */
@@ -146,26 +146,20 @@ static void wait_for_events(struct watch *watch, int64_t until)
     }
 }
 
-/* The latest time for KILL. */
-static int64_t kill_due(const struct watch *watch)
+/* The time for KILL, if the grace period started at `began`. */
+static struct deadline kill_due(const struct watch *watch, int64_t began)
 {
     const struct guard *guard = &watch->guard;
-    const struct settings *settings = guard->settings;
-    if (settings->on_lost == ON_LOST_KILL &&
-        (guard->orders.lost || watch->alone || clock_ms() >= guard->overdue_at)) {
-        return 0;
-    }
-    if (settings->on_lost == ON_LOST_IGNORE) {
-        return NEVER;
-    }
-    return guard->orders.valid_until - settings->lease_ms / MARGIN_PART;
+    const struct lock_state lock = {.valid_until = guard->orders.valid_until,
+                                    .is_lost = guard->orders.lost,
+                                    .is_orphaned = watch->alone,
+                                    .is_overdue = clock_ms() >= guard->overdue_at};
+    return grace_end(guard->settings, lock, began);
 }
 
 int64_t guard_ends_command_at(const struct guard *guard)
 {
-    const struct settings *settings = guard->settings;
-    int64_t grace_ms = settings->on_lost == ON_LOST_TERM ? settings->grace_ms : 0;
-    return guard->orders.valid_until - settings->lease_ms / MARGIN_PART - grace_ms;
+    return grace_latest_start(guard->settings, guard->orders.valid_until);
 }
 
 /* When the guard must begin to end the command, unless the lock is renewed first. */
@@ -233,19 +227,21 @@ static bool end_descendants(struct watch *watch)
     if (watch->relay.due_at != 0) {
         relay_flush(&watch->relay);
     }
-    if (began < kill_due(watch)) {
+    struct deadline due = kill_due(watch, began);
+    if (began < due.at || due.cause == KILL_AFTER_GRACE) {   /* --grace 0 sends TERM too */
         int64_t last_term = watch->relay.delivered_at;
         descendants_terminate(all, last_term != 0 && began < last_term + grace_ms);
     }
     while (descendants_remain(all)) {
-        int64_t kill_at = earlier(began + grace_ms, kill_due(watch));
-        if (clock_ms() >= kill_at) {
-            return descendants_kill(all);
+        due = kill_due(watch, began);
+        if (clock_ms() >= due.at) {
+            watch->kill_cause = due.cause;
+            return descendants_kill(all, watch->relay.witness, &watch->killed);
         }
         if (watch->relay.witness != 0) {
             relay_flush(&watch->relay);
         }
-        wait_for_events(watch, earlier(kill_at, clock_ms() + GRACE_SCAN_MS));
+        wait_for_events(watch, earlier(due.at, clock_ms() + GRACE_SCAN_MS));
     }
     return true;
 }
@@ -335,13 +331,17 @@ static bool see_job_through(struct watch *watch)
     takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0,
                     has_succeeded && !must_end);
 
+    if (watch->killed.count > 0) {
+        grace_tell_killed(&watch->settings, watch->kill_cause, name_some(watch->killed).text);
+    }
     if (must_end && !survivors && watch->detached.count > 0) {
         complain("the command was interrupted, so dlock has also ended its detached %s",
                  name_some(watch->detached).text);
     }
     if (left.count > 0) {
-        complain("the command has left %s running, without the lock %s; -o hides this message",
-                 name_some(left).text, watch->settings.key);
+        complain("the command has left %s running, without the lock %s; %s-o hides this message",
+                 name_some(left).text, watch->settings.key,
+                 left.has_new_session ? "if setsid starts the job, use setsid -w; " : "");
     }
     return survivors;
 }

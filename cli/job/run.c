@@ -7,6 +7,7 @@
 #include "cli/holder/launch.h"
 #include "cli/holder/once.h"
 #include "cli/holder/outer.h"
+#include "cli/job/grace.h"
 #include "cli/job/guard.h"
 #include "cli/job/listener.h"
 #include "cli/system/terminal.h"
@@ -201,7 +202,9 @@ static void replace_guard(struct run *run)
         complain("killing the command, because its guard died and cannot be replaced: %s",
                  can_wait ? strerror(errno) : "this system does not let dlock adopt the command");
         listener_stop(&run->listener);
-        while (!descendants_kill(&run->guard.descendants) && dlock_is_acquired(&run->holder.lock) &&
+        struct some killed = {.count = 0};
+        while (!descendants_kill(&run->guard.descendants, 0, &killed) &&
+               dlock_is_acquired(&run->holder.lock) &&
                descendants_running(&run->guard.descendants).count > 0) {
             dlock_process(run->holder.factory);
         }
@@ -338,6 +341,7 @@ static void wait_for_terminal(struct run *run)
         kill(-run->command, SIGTERM);
     } else if (overdue_ms >= run->holder.settings->grace_ms) {
         kill(-run->command, SIGKILL);
+        grace_tell_killed(run->holder.settings, KILL_AFTER_GRACE, "the command");
     } else {
         signals_wait(-1, -1, clock_ms() + PAUSE_MS);
     }

@@ -118,8 +118,4 @@ void check_combinations(const struct settings *settings)
     check_status(settings);
     check_job(settings);
     check_once(settings);
-
-    if (settings->grace_ms > settings->lease_ms / 2) {
-        usage("--grace must be at most half of --lease");
-    }
 }

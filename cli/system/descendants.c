@@ -128,6 +128,11 @@ static void add(struct some *some, const struct process *process)
         some->pid = process->pid;
         memcpy(some->name, process->name, sizeof some->name);
     }
+
+    pid_t session = getsid(process->pid);
+    if (session >= 0 && session != getsid(0)) {
+        some->has_new_session = true;
+    }
 }
 
 struct some descendants_running(struct descendants *all)
@@ -280,16 +285,39 @@ void descendants_kill_new(struct descendants *all)
     (void)kill_round(all, false);
 }
 
-bool descendants_kill(struct descendants *all)
+/* Uses the first scan that shows any, because a scan of its own would delay KILL. A process that
+ * KILL has ended stays in the list until it is reaped. */
+static void note_killed(const struct descendants *all, pid_t witness, struct some *killed)
+{
+    if (killed->count > 0) {
+        return;
+    }
+
+    for (size_t i = 0; i < all->count; i++) {
+        const struct process *process = &all->table[i];
+        bool is_helper = process->pid == witness || is_inner_guard(process);
+        if (process->is_descendant && !is_helper && kill(process->pid, 0) == 0) {
+            add(killed, process);
+        }
+    }
+
+    if (all->count == 0) {   /* there is no list of processes */
+        killed->count = 1;
+    }
+}
+
+bool descendants_kill(struct descendants *all, pid_t witness, struct some *killed)
 {
     bool remain = true;
     if (!all->is_ancestor) {   /* stop the work now; find the children before their parents die */
         kill(-all->command, SIGSTOP);
         scan(all, true);
+        note_killed(all, witness, killed);
     }
     kill(group_target(all), SIGKILL);
     for (int idle = 0, round = 0; remain && idle < IDLE_ROUNDS; round++) {
         idle = kill_round(all, round < SPARING_ROUNDS) ? 0 : idle + 1;
+        note_killed(all, witness, killed);
         (void)poll(NULL, 0, 1 + idle);   /* two seconds for all idle rounds */
         while (waitpid(-1, NULL, WNOHANG) > 0) {
         }

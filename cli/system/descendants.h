@@ -26,6 +26,7 @@ struct some {
     int count;
     pid_t pid;               /* of the first; 0 = the system does not list it              */
     char name[16];
+    bool has_new_session;    /* one of them has left dlock's session                       */
 };
 
 /* Notes the descendants while their parents live. An ancestor does not need to. */
@@ -48,8 +49,9 @@ bool descendants_has_command(struct descendants *all);
 void descendants_terminate(struct descendants *all, bool group_has_term);
 
 /* Sends KILL until none is left, and reaps this process's children. False: some have survived,
- * because they belong to another user or hang in the kernel. */
-bool descendants_kill(struct descendants *all);
+ * because they belong to another user or hang in the kernel. `killed` must start with zeros, and
+ * receives the others, except for the process `witness` (or 0). */
+bool descendants_kill(struct descendants *all, pid_t witness, struct some *killed);
 
 /* Sends KILL to the processes that those survivors have started since. */
 void descendants_kill_new(struct descendants *all);

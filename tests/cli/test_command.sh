@@ -146,7 +146,7 @@ run 20 "$dlock" -u "unix://guest:x@$socket" "$key" true
 check 'a user without rights: status 77' is "$status" 77
 for arguments in '' 'k' '-n' '-w' '-w x k true' '-w -1 k true' '-w 1e3 k true' '-E 256 k true' \
     '-E x k true' '-z k true' '--what k true' '--json=1 k true' 'k -n true' 'k -c' 'k -c a b' \
-    '-c a k b' '--on-lost x k true' '--lease 0 k true' '--lease 10 --grace 6 k true' '-F k true' \
+    '-c a k b' '--on-lost x k true' '--lease 0 k true' '--grace -1 k true' '-F k true' \
     'hold' 'status k true' 'break' '--keep 0 k true' '--keep 9x k true' \
     '--keep 9 hold k' '--keep 2592001 k true' '--holders 0 k true' '--holders -1 k true' \
     '--holders 2.5 k true' '--holders 1048577 k true' '--holders k true' '-s --holders 2 k true' \

@@ -1,0 +1,89 @@
+#!/bin/sh
+# A grace period may be longer than the lease, but never outlasts the lock. dlock reports each KILL.
+#
+#     sh tests/cli/test_command_grace.sh build/debug/dlock
+# shellcheck disable=SC2016 # many strings are for eval, or for other shells
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/cli/test_command_grace.sh PROGRAM}")
+cd "$(dirname "$0")/../.." || exit 1
+. tests/cli/command.sh
+
+lease=$(stretched 2)
+
+# drains OPTION...: TERM ends a start script, and its workers go on.
+drains() {
+    key=drain$homes
+    : >"$ticks"
+    : >"$told"
+    start "$dlock" "$@" "$key" sh -c 'echo $$ >"$work/script"; bash "$work/tick" : 2>&-; :'
+    until_true 20 eval 'ticking || has_ended' && ticking && kill "$running" &&
+        until_true 20 has_exited "$(cat "$work/script")"
+}
+says_killed() { grep -q "^dlock: killed process [0-9]* ([a-z]*).*$1" "$out"; }
+outlasts_lease() { sleep "$lease.2" && held && ! silent; }
+
+# --------------------------------------------------------------------------------------- messages
+
+drains --grace 0.2
+ends
+check 'a KILL after the grace period is reported' says_killed 'of 0.2 s; a longer --grace'
+run 60 "$dlock" --max-hold 0.5 --on-lost kill k sleep 600
+check 'so is that of --on-lost kill' says 'because of --on-lost kill; --on-lost term'
+run 60 "$dlock" --grace 0 k sh -c 'kill -s KILL $$'
+check "the end of dlock's own processes is not reported" says_nothing
+
+waits='while [ -d "$work" ]; do sleep 0.5; done'
+run 60 "$dlock" k sh -c 'setsid -f sh -c "echo; $0" | read -r line' "$waits"
+check 'a job that setsid leaves behind leads to setsid -w' says 'use setsid -w'
+run 60 "$dlock" k sh -c "$waits &"
+check 'another leftover does not' eval 'says "has left" && ! says setsid'
+
+# ---------------------------------------------------------------------------- a long grace period
+
+run 60 "$dlock" --lease 600 --grace 1h k sleep 0.2
+check 'a long grace period does not end a healthy job' is "$status" 0
+
+drains --lease "$lease" --grace 1h
+check 'the workers drain for longer than the lease' outlasts_lease
+kill -s STOP "$running"
+check 'dlock is stopped: KILL comes before the expiry' next_is_alone
+kill -s CONT "$running"
+ends
+check 'dlock is stopped: the message names --lease' says_killed 'not renewed; a longer --lease'
+
+drains --lease "$lease" --grace 1h
+end KILL
+check 'dlock is killed: KILL comes before the next holder' next_is_alone
+check 'dlock is killed: the guard says so' until_true 20 says_killed 'dlock itself was killed'
+
+drains --lease "$lease" --grace 1h
+"$dlock" break "$key"
+ends
+check 'a break shortens the grace period' \
+    eval 'is "$status" 75 && silent && says_killed "the lock was lost"'
+
+drains --lease "$lease" --grace 1h --on-lost ignore
+"$dlock" break "$key"
+ends
+check 'so it does with --on-lost ignore' eval 'silent && says_killed "the lock was lost"'
+
+drains --lease "$lease" --grace 1h
+first_guard=$(guard)
+kill -s KILL "$first_guard"
+until_true 20 eval 'has_ended || guard | grep -qvx "$first_guard"'
+kill -s STOP "$running"
+check 'a second guard is on time too' next_is_alone
+kill -s CONT "$running"
+ends
+
+drains --lease "$lease" --grace 1h
+redis client pause 600000 write >/dev/null
+expiry=$(($(redis pttl "$key") * 1000000 + $(date +%s%N)))
+until_true 20 silent
+redis client unpause >/dev/null
+ends
+check 'renewals fail: KILL comes before the expiry' [ "$(last_tick)" -lt "$expiry" ]
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
