@@ -294,7 +294,8 @@ static void outer_try(struct fuzz_input input)
     char *list = fuzz_copy(input.at, input.left, 1);
     outers_parse(&outers, list, owner, fence);
     FUZZ_CHECK(outers.count <= OUTERS_MAX && outers_find(&outers, "") < 0);
-    FUZZ_CHECK((outers_find(&outers, owner) >= 0) == (factory_of(owner) != NULL));
+    FUZZ_CHECK((outers_find(&outers, owner) >= 0) == outers_is_owner(owner));
+    outers_describe(&outers.each[0], owner, fence);
     outers_print(&outers, text);
     outers_parse(&again, text, NULL, NULL);
     FUZZ_CHECK(again.count == outers.count);
@@ -303,6 +304,8 @@ static void outer_try(struct fuzz_input input)
         const struct outer *other = &again.each[i];
         FUZZ_CHECK(strcmp(one->factory, other->factory) == 0 && one->fence == other->fence);
         FUZZ_CHECK(one->pid == other->pid && one->pid_namespace == other->pid_namespace);
+        FUZZ_CHECK(one->lease_ms == other->lease_ms && one->key_hash == other->key_hash);
+        FUZZ_CHECK(one->attempt == other->attempt);
         FUZZ_CHECK((pid_t)one->pid >= 0);   /* kill() would take it for a group */
     }
     free(list);
@@ -551,7 +554,9 @@ static void label_try(char *text)
         write_label(label, &settings, finished ? FINISHED_SUFFIX : "");
         FUZZ_CHECK(fuzz_is_printable(label, sizeof label));
         FUZZ_CHECK(strstr(describe_label(label, finished).shown, "(finished)") == NULL);
+        (void)label_local_pid(label);
     }
+    (void)label_local_pid(text);
 }
 
 /* Looks at a busy lock, with and without scripts. The text is the lock's value. */
@@ -560,7 +565,10 @@ static void busy_try(const char *text)
     world.value = text;
     for (int no_scripts = 0; no_scripts < 2; no_scripts++) {
         const struct settings settings = {.key = "k", .no_scripts = no_scripts};
-        struct look look = {.settings = &settings, .factory = &world_master, .seeks_outer = true};
+        struct look look = {.settings = &settings,
+                            .factory = &world_master,
+                            .seeks_outer = true,
+                            .has_hidden_outer = true};
         look_start(&look, true);
         for (int requests = 0; look_continue(&look); requests++) {
             FUZZ_CHECK(requests < 4);

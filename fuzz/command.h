@@ -280,6 +280,12 @@ void outer_consider(struct outer_holder *outer, const dlock_client *holder)
     FUZZ_CHECK(fuzz_ends_with_nul(holder->owner, sizeof holder->owner));
 }
 
+bool outer_may_be(const dlock_client *holder)
+{
+    FUZZ_CHECK(fuzz_ends_with_nul(holder->label, sizeof holder->label));
+    return false;
+}
+
 void dlocki_tool_shorten_host(char *host, size_t most)
 {
     host[strnlen(host, most)] = 0;

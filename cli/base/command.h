@@ -75,6 +75,11 @@ static inline int32_t holders_of(const struct settings *settings)
     return settings->mode == MODE_SHARED ? DLOCK_SHARED : settings->seats;
 }
 
+static inline bool waits_for_lock(const struct settings *settings)
+{
+    return settings->wait_ms != 0 && settings->keep_ms == 0;
+}
+
 static inline bool wants_sharing(const struct settings *settings)
 {
     return settings->mode == MODE_SHARED || settings->seats > 1;

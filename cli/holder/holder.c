@@ -115,7 +115,17 @@ static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struc
 static bool may_reenter(const struct holder *holder)
 {
     const struct look *look = &holder->waiting.look;
-    return holder->settings->reenter && (look->seeks_outer || look->outer.is_found);
+    return holder->settings->reenter &&
+           (look->outer.is_found || (look->seeks_outer && outer_exists()));
+}
+
+/* For how long an enclosing dlock may survive an outage with the lock to reenter; 0 = none has it. */
+static int64_t outer_patience_ms(const struct holder *holder)
+{
+    if (!may_reenter(holder)) {
+        return 0;
+    }
+    return outer_lease_ms(dlocki_tool_stored_key(holder->factory, holder->settings->key).text);
 }
 
 /* One attempt to reenter or to acquire. Returns its result, or NULL if `signal` interrupted it. */
@@ -187,7 +197,8 @@ static bool is_late(const struct holder *holder, const dlock_error *error)
 /* A first login that is refused is more likely a mistake than a token that is late. */
 static bool awaits_login(const struct holder *holder, const dlock_error *error)
 {
-    return holder->waiting.has_logged_in && login_may_be_late(holder->factory, error);
+    bool has_logged_in = holder->waiting.has_logged_in || outer_patience_ms(holder) > 0;
+    return has_logged_in && login_may_be_late(holder->factory, error);
 }
 
 /* For how long single attempts are repeated after this error. With -w, the library repeats them
@@ -202,6 +213,11 @@ static int64_t patience_ms(const struct holder *holder, const dlock_error *error
     if (settings->wait_ms > 0) {
         bool waits_here = settings->keep_ms > 0 || may_reenter(holder);
         return waits_here ? settings->wait_ms : 0;
+    }
+
+    int64_t outer_ms = outer_patience_ms(holder);
+    if (outer_ms > 0) {
+        return outer_ms;
     }
 
     bool may_wait = settings->wait_ms == DLOCK_FOREVER;

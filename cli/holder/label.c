@@ -4,8 +4,11 @@
 #include "cli/base/library.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+enum { HOST_LEAST = 32 };
 
 const char *job_name(const struct settings *settings)
 {
@@ -23,7 +26,6 @@ const char *job_name(const struct settings *settings)
  * the host's domain makes room for it, and dots show a cut. */
 void write_label(char label[LABEL_MAX + 1], const struct settings *settings, const char *suffix)
 {
-    enum { HOST_LEAST = 32 };
     static const char dots[] = "...";
     int room = LABEL_MAX - (int)strlen(suffix);
 
@@ -49,4 +51,22 @@ void write_label(char label[LABEL_MAX + 1], const struct settings *settings, con
             *c = '?';
         }
     }
+}
+
+long label_local_pid(const char *text)
+{
+    size_t length = strcspn(text, ":");
+    char host[257] = "";
+    gethostname(host, sizeof host - 1);
+
+    if (strlen(host) > length) {
+        host[strcspn(host, ".")] = '\0';
+    }
+    dlocki_tool_shorten_host(host, length > HOST_LEAST ? length : HOST_LEAST);
+
+    bool is_local = strlen(host) == length && memcmp(host, text, length) == 0;
+    if (!is_local || text[length] != ':') {
+        return 0;
+    }
+    return strtol(text + length + 1, NULL, 10);
 }

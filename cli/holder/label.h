@@ -12,4 +12,7 @@ const char *job_name(const struct settings *settings);
 /* "HOST:PID JOB" and then `suffix`, in printable ASCII. */
 void write_label(char label[LABEL_MAX + 1], const struct settings *settings, const char *suffix);
 
+/* The pid in a label or in a connection's name, if that text names this host; else 0. */
+long label_local_pid(const char *text);
+
 #endif /* LABEL_H */

@@ -3,6 +3,7 @@
 
 #include "cli/base/library.h"
 #include "cli/base/words.h"
+#include "cli/holder/outer_text.h"
 
 #include <string.h>
 
@@ -10,6 +11,7 @@
 enum { NAMES_PAUSE_MS = 10000, REPLY_MAX = 256 * 1024 };
 
 static char reply_text[REPLY_MAX];
+static dlock_client unlabelled[DLOCK_LISTED_MAX];
 
 /* look_continue() reads the result once the request is no longer pending. */
 static void ignore_answer(dlock_lock *request, bool answer, void *user)
@@ -64,12 +66,42 @@ static void note_expiry(struct look *look, bool has_reply)
     }
 }
 
-static void note_only_holder(struct look *look, const char *value, bool finished)
+static void suspect(struct look *look, const dlock_client *holder)
 {
-    dlock_client holder = {.mode = DLOCK_MODE_EXCLUSIVE, .finished = finished};
+    look->suspects_outer = look->suspects_outer || outer_may_be(holder);
+}
+
+static void consider(struct look *look, const dlock_client *holder)
+{
+    outer_consider(&look->outer, holder);
+    if (!look->has_hidden_outer || holder->finished || !outers_is_owner(holder->owner)) {
+        return;
+    }
+
+    if (holder->label[0] != '\0') {
+        suspect(look, holder);
+    } else if (look->unlabelled_count < DLOCK_LISTED_MAX) {
+        unlabelled[look->unlabelled_count++] = *holder;
+    }
+}
+
+/* At the end of a look, with the names that it could get. */
+static void suspect_unlabelled(struct look *look)
+{
+    for (int i = 0; i < look->unlabelled_count; i++) {
+        suspect(look, &unlabelled[i]);
+    }
+    look->unlabelled_count = 0;
+}
+
+/* Without scripts, look->info is all zeros. */
+static void note_only_holder(struct look *look, const char *value)
+{
+    dlock_client holder = {.mode = DLOCK_MODE_EXCLUSIVE, .finished = look->info.finished};
+    memcpy(holder.label, look->info.label, sizeof holder.label);
     if (strlen(value) < sizeof holder.owner) {
         memcpy(holder.owner, value, strlen(value));
-        outer_consider(&look->outer, &holder);
+        consider(look, &holder);
     }
 
     look->seeks_outer = false;
@@ -77,7 +109,7 @@ static void note_only_holder(struct look *look, const char *value, bool finished
 
 static void note_value(struct look *look, bool has_reply)
 {
-    note_only_holder(look, has_reply ? reply_text : "", false);
+    note_only_holder(look, has_reply ? reply_text : "");
     if (look->outer.is_found) {
         return;
     }
@@ -92,7 +124,7 @@ static void note_sharers(struct look *look)
 {
     dlock_client sharer;
     for (const char *rest = reply_text; dlocki_tool_next_sharer(&rest, &sharer);) {
-        outer_consider(&look->outer, &sharer);
+        consider(look, &sharer);
     }
     look->seeks_outer = false;
 }
@@ -123,7 +155,7 @@ static void note_lock(struct look *look)
 
     bool is_shared = now->held && !now->foreign && now->owner[0] == '\0';
     if (look->seeks_outer && !is_shared) {
-        note_only_holder(look, now->owner, now->finished);
+        note_only_holder(look, now->owner);
     }
 }
 
@@ -135,6 +167,14 @@ static void note_clients(struct look *look)
         look->names_due_at = NEVER;
     }
     look->has_read_clients = true;
+}
+
+static void note_names(struct look *look)
+{
+    dlocki_tool_read_name(reply_text, &look->first);
+    for (int i = 0; i < look->unlabelled_count; i++) {
+        dlocki_tool_read_name(reply_text, &unlabelled[i]);
+    }
 }
 
 static void note_holders(struct look *look, enum look_step step)
@@ -154,14 +194,16 @@ static void ask_about_holder(struct look *look)
         ask(look, LOOK_SHARERS, DLOCKI_TOOL_ASK_SHARERS);
         return;
     }
-    if (!look->wants_holder || !look->info.held || look->info.foreign) {
+
+    bool needs_names = look->unlabelled_count > 0 && !look->outer.is_found;
+    if (!(look->wants_holder || needs_names) || !look->info.held || look->info.foreign) {
         return;
     }
 
     bool lacks_name = look->first.label[0] == '\0' && !look->has_read_names;
     if (!look->has_read_clients) {
         ask(look, LOOK_CLIENTS, DLOCKI_TOOL_ASK_CLIENTS);
-    } else if (lacks_name && clock_ms() >= look->names_due_at) {
+    } else if ((lacks_name || needs_names) && clock_ms() >= look->names_due_at) {
         look->has_read_names = true;
         look->names_due_at = clock_ms() + NAMES_PAUSE_MS;
         ask(look, LOOK_NAMES, DLOCKI_TOOL_ASK_NAMES);
@@ -199,10 +241,14 @@ bool look_continue(struct look *look)
     } else if (code != DLOCK_OK) {
         note_failure(look, step, code);
     } else if (step == LOOK_NAMES) {
-        dlocki_tool_read_name(reply_text, &look->first);
+        note_names(look);
     } else {
         note_holders(look, step);
         ask_about_holder(look);
+    }
+
+    if (look->step == LOOK_IDLE) {
+        suspect_unlabelled(look);
     }
     return look->step != LOOK_IDLE;
 }

@@ -16,13 +16,15 @@ enum look_step {
     LOOK_NAMES
 };
 
-/* Set the first three members, and all others to zero. It must live until dlock_close(). */
+/* Set the first four members, and all others to zero. It must live until dlock_close(). */
 struct look {
     const struct settings *settings;
     dlock_factory *factory;
     bool seeks_outer;      /* becomes false once the server has named the holders           */
+    bool has_hidden_outer; /* see outer_is_hidden()                                         */
     /* The results so far. */
     struct outer_holder outer;
+    bool suspects_outer;   /* see outer_may_be()                                            */
     dlock_info info;
     dlock_client first;    /* the first holder; its label and its name may both be ""       */
     bool never_expires;
@@ -34,6 +36,7 @@ struct look {
     bool is_refused;       /* asking again would only fill the server's ACL log             */
     bool has_read_clients; /* for this holder                                               */
     bool has_read_names;   /* for this holder                                               */
+    int unlabelled_count;  /* the holders that only their names can tell from a hidden dlock */
     int64_t names_due_at;
     int64_t offset_ms;     /* from clock_ms() to the server's clock; 0 = unknown            */
     int server;            /* of a quorum, from 0                                           */

@@ -1,13 +1,18 @@
 /* See outer.h. */
 #include "cli/holder/outer.h"
 
+#include "cli/holder/label.h"
 #include "cli/holder/outer_text.h"
+#include "cli/system/ancestors.h"
 #include "cli/system/system.h"
 
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+/* The default of 0.6.0, which does not pass its lease on. */
+enum { ASSUMED_LEASE_MS = 30000 };
 
 /* The server cannot show every end of a job: a kept lock may have no label, and a release may fail.
  * If the process is unknown, or out of sight, the server's word must do. */
@@ -17,9 +22,22 @@ static bool has_ended(const struct outer *outer)
            kill((pid_t)outer->pid, 0) != 0 && errno == ESRCH;
 }
 
+/* For the entry of $DLOCK_OWNER. */
+static void describe(struct outer *outer, int64_t lease_ms)
+{
+    outer->lease_ms = (uint64_t)lease_ms;
+    outers_describe(outer, getenv("DLOCK_REDIS_KEY"), getenv("DLOCK_ATTEMPT"));
+}
+
 static void read_running(struct outers *outers)
 {
     outers_parse(outers, getenv("DLOCK_OUTER"), getenv("DLOCK_OWNER"), getenv("DLOCK_FENCE"));
+
+    /* 0.6.0 lists a pid but no lease. Earlier versions set neither of the two variables. */
+    int nearest = outers_find(outers, getenv("DLOCK_OWNER"));
+    if (nearest >= 0 && outers->each[nearest].pid != 0 && outers->each[nearest].lease_ms == 0) {
+        describe(&outers->each[nearest], ASSUMED_LEASE_MS);
+    }
 
     int running = 0;
     for (int i = 0; i < outers->count; i++) {
@@ -37,6 +55,49 @@ bool outer_exists(void)
     return outers.count > 0;
 }
 
+int64_t outer_lease_ms(const char *stored_key)
+{
+    struct outers outers;
+    read_running(&outers);
+
+    uint64_t longest_ms = 0;
+    for (int i = 0; i < outers.count; i++) {
+        const struct outer *outer = &outers.each[i];
+        if (outer->key_hash == outers_hash(stored_key) && outer->lease_ms > longest_ms) {
+            longest_ms = outer->lease_ms;
+        }
+    }
+    return (int64_t)longest_ms;
+}
+
+bool outer_is_hidden(void)
+{
+    struct outers outers;
+    read_running(&outers);
+    return ancestors_find_dlocks().count > outers.count;
+}
+
+bool outer_may_be(const dlock_client *holder)
+{
+    const char *text = holder->label[0] != '\0' ? holder->label : holder->name;
+    if (text[0] == '\0') {
+        return true;
+    }
+
+    long pid = label_local_pid(text);
+    if (pid == 0) {
+        return false;
+    }
+
+    struct ancestors dlocks = ancestors_find_dlocks();
+    for (int i = 0; i < dlocks.count; i++) {
+        if (dlocks.pids[i] == pid) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void outer_consider(struct outer_holder *outer, const dlock_client *holder)
 {
     struct outers outers;
@@ -45,8 +106,11 @@ void outer_consider(struct outer_holder *outer, const dlock_client *holder)
     int i = outers_find(&outers, holder->owner);
     bool is_nearest = !outer->is_found || i < outer->distance;
     if (i >= 0 && !holder->finished && is_nearest) {
-        *outer = (struct outer_holder){
-            .is_found = true, .distance = i, .client = *holder, .fence = outers.each[i].fence};
+        *outer = (struct outer_holder){.is_found = true,
+                                       .distance = i,
+                                       .client = *holder,
+                                       .fence = outers.each[i].fence,
+                                       .attempt = (int)outers.each[i].attempt};
     }
 }
 
@@ -76,12 +140,13 @@ bool outer_pass_on(void)
     return export_outers(&outers);
 }
 
-bool outer_add_own(void)
+bool outer_add_own(const struct settings *settings)
 {
     struct outers outers;
     read_running(&outers);   /* puts $DLOCK_OWNER first */
 
     outers.each[0].pid = (uint64_t)getpid();
     outers.each[0].pid_namespace = system_pid_namespace();
+    describe(&outers.each[0], settings->lease_ms);
     return export_outers(&outers);
 }

@@ -36,9 +36,18 @@ static const char *read_decimal(const char *text, uint64_t *number)
     return text + length;
 }
 
+/* The same for a colon and a number. `text` may be NULL. */
+static const char *read_field(const char *text, uint64_t *number)
+{
+    if (text == NULL || *text != ':') {
+        return NULL;
+    }
+    return read_decimal(text + 1, number);
+}
+
 static bool read_entry(const char *text, struct outer *outer)
 {
-    uint64_t *const fields[] = {&outer->fence, &outer->pid, &outer->pid_namespace};
+    *outer = (struct outer){.fence = 0};
     if (strspn(text, hex_digits) != FACTORY_DIGITS) {
         return false;
     }
@@ -46,12 +55,13 @@ static bool read_entry(const char *text, struct outer *outer)
     snprintf(outer->factory, sizeof outer->factory, "%.*s", FACTORY_DIGITS, text);
     text += FACTORY_DIGITS;
 
-    for (size_t i = 0; text != NULL && i < sizeof fields / sizeof fields[0]; i++) {
-        if (*text != ':') {
-            return false;
-        }
-        text = read_decimal(text + 1, fields[i]);
-    }
+    text = read_field(text, &outer->fence);
+    text = read_field(text, &outer->pid);
+    text = read_field(text, &outer->pid_namespace);
+
+    const char *optional = read_field(text, &outer->lease_ms);
+    optional = read_field(optional, &outer->key_hash);
+    (void)read_field(optional, &outer->attempt);
     return text != NULL && outer->pid <= INT32_MAX;
 }
 
@@ -88,9 +98,32 @@ void outers_print(const struct outers *outers, char text[OUTER_TEXT_MAX])
     for (int i = 0; i < outers->count && used < OUTER_TEXT_MAX; i++) {
         const struct outer *outer = &outers->each[i];
         used += (size_t)snprintf(text + used, OUTER_TEXT_MAX - used,
-                                 "%s:%" PRIu64 ":%" PRIu64 ":%" PRIu64 " ", outer->factory,
-                                 outer->fence, outer->pid, outer->pid_namespace);
+                                 "%s:%" PRIu64 ":%" PRIu64 ":%" PRIu64 ":%" PRIu64 ":%" PRIu64
+                                 ":%" PRIu64 " ",
+                                 outer->factory, outer->fence, outer->pid, outer->pid_namespace,
+                                 outer->lease_ms, outer->key_hash, outer->attempt);
     }
+}
+
+void outers_describe(struct outer *outer, const char *stored_key, const char *attempt)
+{
+    outer->key_hash = outers_hash(stored_key != NULL ? stored_key : "");
+    (void)read_decimal(attempt, &outer->attempt);
+}
+
+/* FNV-1a with 32 bits. A collision only makes dlock wait longer for a server. */
+uint64_t outers_hash(const char *stored_key)
+{
+    uint64_t hash = 2166136261U;
+    for (const char *c = stored_key; *c != '\0'; c++) {
+        hash = ((hash ^ (unsigned char)*c) * 16777619U) & UINT32_MAX;
+    }
+    return hash;
+}
+
+bool outers_is_owner(const char *value)
+{
+    return factory_of(value) != NULL;
 }
 
 int outers_find(const struct outers *outers, const char *owner)

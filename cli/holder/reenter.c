@@ -22,8 +22,10 @@ static int tell_uncovered(const struct settings *settings, const dlock_client *h
 int reenter(const struct settings *settings, dlock_factory *factory,
             const struct outer_holder *outer)
 {
-    const struct grant grant = {
-        .owner = outer->client.owner, .fence = outer->fence, .seat = outer->client.seat};
+    const struct grant grant = {.owner = outer->client.owner,
+                                .fence = outer->fence,
+                                .seat = outer->client.seat,
+                                .attempt = outer->attempt};
     bool is_prepared = launch_prepare(settings, factory, grant);
     dlock_close(factory);
 
@@ -42,9 +44,25 @@ int reenter(const struct settings *settings, dlock_factory *factory,
     launch(settings);
 }
 
+static const char *advice(const struct settings *settings, const struct outer_holder *outer)
+{
+    if (reenter_conflict(settings) != NULL) {
+        return "";
+    }
+    if (!outer->is_found) {
+        return "; --reenter works only while that dlock's command runs, and needs $DLOCK_OUTER, "
+               "which sudo and env -i remove";
+    }
+    return outer_covers(outer, settings) ? "; --reenter would run at once" : "";
+}
+
 void reenter_suggest(const struct settings *settings, const struct outer_holder *outer)
 {
-    bool helps = reenter_conflict(settings) == NULL && outer_covers(outer, settings);
-    complain("waiting for %s, which an enclosing dlock holds%s", settings->key,
-             helps ? "; --reenter would run at once" : "");
+    const char *outcome = "waiting for";
+    if (!waits_for_lock(settings)) {
+        outcome = settings->action == ACTION_RUN ? "skipped the command for" : "gave up on";
+    }
+
+    complain("%s %s, which an enclosing dlock %s%s", outcome, settings->key,
+             outer->is_found ? "holds" : "may hold", advice(settings, outer));
 }

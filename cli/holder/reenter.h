@@ -10,7 +10,8 @@
 int reenter(const struct settings *settings, dlock_factory *factory,
             const struct outer_holder *outer);
 
-/* Says that dlock waits for that lock, and whether --reenter would help. */
+/* Says that dlock waits for that lock or gives up, and whether --reenter would help. If `outer` is
+ * not found, dlock only suspects it. */
 void reenter_suggest(const struct settings *settings, const struct outer_holder *outer);
 
 #endif /* REENTER_H */

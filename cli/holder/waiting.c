@@ -15,7 +15,7 @@ enum {
     QUIET_MS = 1000,     /* a shorter wait shows nothing              */
     DRAW_MS = 250,
     LOOK_MS = 1000,
-    LAST_LOOK_MS = 1000  /* the most that a look adds to a skipped job */
+    LAST_LOOK_MS = 1000  /* the most that an optional look adds to a skipped job */
 };
 
 struct phrase {
@@ -24,12 +24,12 @@ struct phrase {
 
 void waiting_open(struct waiting *waiting, const struct settings *settings, dlock_factory *factory)
 {
-    bool may_wait = settings->wait_ms != 0 && settings->keep_ms == 0;
     *waiting = (struct waiting){.look = {.settings = settings, .factory = factory},
                                 .is_at_terminal = isatty(STDERR_FILENO),
                                 .began = clock_ms()};
 
-    waiting->look.seeks_outer = (may_wait || settings->reenter) && outer_exists();
+    waiting->look.has_hidden_outer = outer_is_hidden();
+    waiting->look.seeks_outer = waiting->look.has_hidden_outer || outer_exists();
     waiting->draws_at = waiting->is_at_terminal ? waiting->began + QUIET_MS : NEVER;
     waiting->looks_at = waiting->began + QUIET_MS - DRAW_MS;
 }
@@ -215,6 +215,17 @@ static bool take_turn(struct waiting *waiting, int64_t until, struct signal *sig
     return true;
 }
 
+/* With --reenter, the look comes before the acquire, which may yet succeed. */
+static void tell_outer(struct waiting *waiting)
+{
+    const struct look *look = &waiting->look;
+    bool is_known = look->outer.is_found || look->suspects_outer;
+    if (is_known && is_held(&waiting->why) && !waiting->has_told_outer) {
+        waiting->has_told_outer = true;
+        reenter_suggest(look->settings, &look->outer);
+    }
+}
+
 /* True: the look is still under way. */
 static bool continue_look(struct waiting *waiting)
 {
@@ -223,15 +234,12 @@ static bool continue_look(struct waiting *waiting)
         tell_no_expiry(waiting);
     }
 
-    const struct look *look = &waiting->look;
-    if (look->outer.is_found && !look->settings->reenter && !waiting->has_told_outer) {
-        waiting->has_told_outer = true;
-        reenter_suggest(look->settings, &look->outer);
-    }
+    tell_outer(waiting);
     return goes_on;
 }
 
-/* Without a terminal, one look at the expiry is enough. Returns the time of the next look. */
+/* Without a terminal, one look at the expiry is enough, unless it has failed to rule out an
+ * enclosing dlock. Returns the time of the next look. */
 static int64_t follow_holder(struct waiting *waiting)
 {
     (void)continue_look(waiting);
@@ -240,7 +248,8 @@ static int64_t follow_holder(struct waiting *waiting)
     }
 
     if (clock_ms() >= waiting->looks_at) {
-        waiting->looks_at = waiting->is_at_terminal ? clock_ms() + LOOK_MS : NEVER;
+        bool repeats = waiting->is_at_terminal || waiting->look.seeks_outer;
+        waiting->looks_at = repeats ? clock_ms() + LOOK_MS : NEVER;
         look_start(&waiting->look, waiting->is_at_terminal);
     }
     return waiting->looks_at;
@@ -287,7 +296,7 @@ static void tell_skipped(const struct waiting *waiting)
     struct phrase holder = holder_phrase(&waiting->look);
     struct phrase age = age_phrase(&waiting->look);
 
-    if (settings->keep_ms > 0 || settings->wait_ms == 0) {
+    if (!waits_for_lock(settings)) {
         complain("%s: %s is held by %s%s", settings->action == ACTION_RUN ? "skipped" : "gave up",
                  settings->key, holder.text, age.text);
     } else {
@@ -314,6 +323,7 @@ bool waiting_find_holder(struct waiting *waiting, int64_t until, struct signal *
 
 bool waiting_find_outer(struct waiting *waiting, int64_t until, struct signal *signal)
 {
+    waiting->look.is_refused = false;   /* the caller repeats this only if a login may be late */
     look_start(&waiting->look, false);
     return await_look(waiting, until, signal);
 }
@@ -324,13 +334,14 @@ bool waiting_explain_skip(struct waiting *waiting, struct signal *signal)
 {
     bool is_verbose = waiting->look.settings->verbose;
     bool names_holder = waiting->is_at_terminal && !is_verbose;
+    bool needs_reply = is_verbose || waiting->look.seeks_outer;
     waiting->draws_at = NEVER;
 
-    if (names_holder || is_verbose || !waiting->has_told_expiry) {
+    if (names_holder || needs_reply || !waiting->has_told_expiry) {
         look_start(&waiting->look, names_holder || is_verbose);
     }
 
-    int64_t until = is_verbose ? NEVER : clock_ms() + LAST_LOOK_MS;
+    int64_t until = needs_reply ? NEVER : clock_ms() + LAST_LOOK_MS;
     if (!await_look(waiting, until, signal)) {
         return false;
     }

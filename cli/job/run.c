@@ -70,7 +70,7 @@ static void become_command(void *user)
     if (terminal_is_of(run->terminal, run->guard.callers_group)) {
         signal(SIGTTIN, SIG_DFL);   /* to ask for it; an interactive shell ignores it in $(...) */
     }
-    if (!outer_add_own()) {
+    if (!outer_add_own(run->holder.settings)) {
         complain("%s", dlock_code_text(DLOCK_MEMORY));
         _exit(STATUS_SYSTEM);
     }

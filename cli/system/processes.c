@@ -69,6 +69,21 @@ size_t processes_list(struct process **table)
     return count;
 }
 
+bool processes_read(int id, struct process *process)
+{
+    struct process *table;
+    size_t count = processes_list(&table);
+
+    bool found = false;
+    for (size_t i = 0; i < count && !found; i++) {
+        *process = table[i];
+        found = process->id == id;
+    }
+
+    free(table);
+    return found;
+}
+
 /* The value holds argc, the program's path, padding, the arguments and the environment. The
  * arguments are skipped: `grep DLOCK_OWNER=...` is not a descendant. */
 bool processes_has_variable(int id, const char *variable)
@@ -212,6 +227,11 @@ size_t processes_list(struct process **table)
     }
     closedir(proc);
     return count;
+}
+
+bool processes_read(int id, struct process *process)
+{
+    return id > 0 && read_process(read_view(), id, process);
 }
 
 bool processes_has_variable(int id, const char *variable)

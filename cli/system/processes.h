@@ -33,6 +33,9 @@ int processes_own_id(void);
 /* Returns the number of processes. The caller frees the table. */
 size_t processes_list(struct process **table);
 
+/* False: the list has no process with this id. */
+bool processes_read(int id, struct process *process);
+
 /* Was the process started with this NAME=VALUE in its environment? False if we may not see that. */
 bool processes_has_variable(int id, const char *variable);
 

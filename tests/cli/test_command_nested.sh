@@ -33,7 +33,7 @@ check '-w: a short wait reports it too' until_true 3 \
     eval 'times_out run 60 "$dlock" k "$dlock" -w 0.2 k true && says "an enclosing dlock"'
 for options in -n '--keep 60'; do
     run 60 "$dlock" k "$dlock" $options k true
-    check "$options: skips silently" eval 'is "$status" 1 && says_nothing'
+    check "$options: reports its skip" eval 'is "$status" 1 && says "an enclosing dlock holds"'
 done
 client stranger
 holds stranger
@@ -215,7 +215,7 @@ nests orders:1 "-u $DLOCK_URL?replicas=1 --reenter orders:1"
 check 'the replicas are a matter of the enclosing dlock' has_reentered
 
 late="-u unix://$work/late.sock --reenter"
-nests k "$late k"
+nests other "$late k"
 check 'no server: status 69' is "$status" 69
 nests k "$late -w 0.3 k"
 check 'no server within -w: status 69' is "$status" 69

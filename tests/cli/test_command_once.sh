@@ -194,7 +194,7 @@ key=nested
 run 20 "$dlock" --once outer "$key" "$dlock" inner sh -c 'echo "${DLOCK_ATTEMPT-none}"'
 check 'a dlock without --once passes no attempt on' says_only none
 run 20 "$dlock" --once again "$key" "$dlock" --reenter "$key" sh -c 'echo "${DLOCK_ATTEMPT-none}"'
-check 'nor does one that reenters' says_only none
+check 'one that reenters is part of the same attempt' says_only 1
 
 id=$(printf 'a "b"\n\033:dlock:queue')
 run 20 "$dlock" --once "$id" odd "$dlock" status odd
