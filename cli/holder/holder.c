@@ -119,7 +119,7 @@ static bool may_reenter(const struct holder *holder)
            (look->outer.is_found || (look->seeks_outer && outer_exists()));
 }
 
-/* For how long an enclosing dlock may survive an outage with the lock to reenter; 0 = none has it. */
+/* For how long an enclosing dlock with this key may survive an outage; 0 = there is none. */
 static int64_t outer_patience_ms(const struct holder *holder)
 {
     if (!may_reenter(holder)) {

@@ -232,6 +232,10 @@ static bool end_descendants(struct watch *watch)
         int64_t last_term = watch->relay.delivered_at;
         descendants_terminate(all, last_term != 0 && began < last_term + grace_ms);
     }
+
+    /* If dlock and the guard both die from now on, a second TERM would not end the job. */
+    system_sharpen_tripwire(watch->guard.tripwire);
+
     while (descendants_remain(all)) {
         due = kill_due(watch, began);
         if (clock_ms() >= due.at) {

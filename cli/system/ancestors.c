@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* The program may be installed under any name, so a guard's parent counts. The name alone counts
- * too: a guard that replaces a killed one is no ancestor, and on macOS a guard keeps dlock's name. */
+ * too: a guard that replaces a killed one is no ancestor, and on macOS a guard is named dlock. */
 static bool is_dlock(const struct process *process, const struct process *child)
 {
     return strcmp(child->name, GUARD_NAME) == 0 || strcmp(process->name, "dlock") == 0;

@@ -76,6 +76,12 @@ bool system_aim_tripwire(const int ends[2], pid_t group)
     return true;
 }
 
+void system_sharpen_tripwire(const int ends[2])
+{
+    fcntl(ends[0], F_SETSIG, SIGKILL);
+    fcntl(ends[1], F_SETSIG, SIGKILL);
+}
+
 enum origin system_origin(int number, int code, pid_t sender)
 {
     (void)number;
@@ -141,6 +147,11 @@ bool system_aim_tripwire(const int ends[2], pid_t group)
     (void)ends;
     (void)group;
     return false;
+}
+
+void system_sharpen_tripwire(const int ends[2])
+{
+    (void)ends;
 }
 
 /* macOS gives Ctrl-C the same code as kill(), and records no sender for a blocked signal. So the

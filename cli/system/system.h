@@ -24,6 +24,9 @@ void system_close_all_but(const int *own, size_t count);
  * has died. Group 0 turns that off. False: the system cannot. */
 bool system_aim_tripwire(const int ends[2], pid_t group);
 
+/* Makes an aimed tripwire send KILL instead. */
+void system_sharpen_tripwire(const int ends[2]);
+
 /* Processes for which this number differs may not see each other's pids. 0 = unknown. */
 uint64_t system_pid_namespace(void);
 

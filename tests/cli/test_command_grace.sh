@@ -21,6 +21,7 @@ drains() {
         until_true 20 has_exited "$(cat "$work/script")"
 }
 says_killed() { grep -q "^dlock: killed process [0-9]* ([a-z]*).*$1" "$out"; }
+read_expiry() { echo $(($(redis pttl "$key") * 1000000 + $(date +%s%N))); }
 outlasts_lease() { sleep "$lease.2" && held && ! silent; }
 
 # --------------------------------------------------------------------------------------- messages
@@ -58,8 +59,12 @@ check 'dlock is killed: KILL comes before the next holder' next_is_alone
 check 'dlock is killed: the guard says so' until_true 20 says_killed 'dlock itself was killed'
 
 drains --lease "$lease" --grace 1h
+sleep $(((lease + 1) / 2))
+expiry=$(read_expiry)
 "$dlock" break "$key"
 ends
+check 'after a late break, KILL does not wait for the expiry' \
+    [ "$(last_tick)" -lt $((expiry - lease * 200000000)) ]
 check 'a break shortens the grace period' \
     eval 'is "$status" 75 && silent && says_killed "the lock was lost"'
 
@@ -79,11 +84,26 @@ ends
 
 drains --lease "$lease" --grace 1h
 redis client pause 600000 write >/dev/null
-expiry=$(($(redis pttl "$key") * 1000000 + $(date +%s%N)))
+expiry=$(read_expiry)
 until_true 20 silent
 redis client unpause >/dev/null
 ends
 check 'renewals fail: KILL comes before the expiry' [ "$(last_tick)" -lt "$expiry" ]
+
+# The grace period begins with TERM for the job, and the guard then goes to sleep.
+: >"$ticks"
+key=both
+start "$dlock" --lease 600 --grace 1h $key sh -c 'bash "$work/tick" : 2>&-; :'
+until_true 20 ticking
+script=$(command)
+first_guard=$(guard)
+: >"$told"
+kill -s KILL "$script"
+until_true 20 [ -s "$told" ] && until_true 20 grep -q '^State:.S' "/proc/$first_guard/status"
+kill -s STOP "$running" "$first_guard"   # so that neither reacts to the other's death
+kill -s KILL "$first_guard" "$running"
+ends
+check 'dlock and its guard are killed: the group gets KILL' until_true 5 silent
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
