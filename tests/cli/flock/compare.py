@@ -34,6 +34,8 @@ DELIBERATE = [
      ['-o, cancelled job has started a daemon'], {'worker runs': False, 'message': True}),
     ('what a job leaves when it exits has no lock, as with flock -o, and dlock says so',
      ['job exits, and leaves a worker'], {'overlap': True, 'message': True}),
+    ("a skip because of the caller's own lock would recur on every run, so dlock says so",
+     ['-n while held'], {'message': True}),
 ]
 
 # The same for what dlock cannot do as flock does, because COMMAND has its own process group.
