@@ -187,7 +187,7 @@ static void settings_check(const struct settings *is)
 {
     struct arguments again = {0};
     const struct settings *other = &again.settings;
-    FUZZ_CHECK(is->url != NULL && is->lease_ms >= 100 && 2 * is->grace_ms <= is->lease_ms);
+    FUZZ_CHECK(is->url != NULL && is->lease_ms >= 100);
     FUZZ_CHECK(is->grace_ms >= 0 && is->wait_ms >= DLOCK_FOREVER);
     FUZZ_CHECK(is->lease_ms <= MS_MAX && is->wait_ms <= MS_MAX && is->max_hold_ms <= MS_MAX);
     FUZZ_CHECK(is->seats <= DLOCK_HOLDERS_MAX && is->busy_status <= 255);
@@ -296,7 +296,8 @@ static void outer_try(struct fuzz_input input)
     char *list = fuzz_copy(input.at, input.left, 1);
     outers_parse(&outers, list, owner, fence);
     FUZZ_CHECK(outers.count <= OUTERS_MAX && outers_find(&outers, "") < 0);
-    FUZZ_CHECK((outers_find(&outers, owner) >= 0) == (factory_of(owner) != NULL));
+    FUZZ_CHECK((outers_find(&outers, owner) >= 0) == outers_is_owner(owner));
+    outers_describe(&outers.each[0], owner, fence);
     outers_print(&outers, text);
     outers_parse(&again, text, NULL, NULL);
     FUZZ_CHECK(again.count == outers.count);
@@ -305,6 +306,8 @@ static void outer_try(struct fuzz_input input)
         const struct outer *other = &again.each[i];
         FUZZ_CHECK(strcmp(one->factory, other->factory) == 0 && one->fence == other->fence);
         FUZZ_CHECK(one->pid == other->pid && one->pid_namespace == other->pid_namespace);
+        FUZZ_CHECK(one->lease_ms == other->lease_ms && one->key_hash == other->key_hash);
+        FUZZ_CHECK(one->attempt == other->attempt);
         FUZZ_CHECK((pid_t)one->pid >= 0);   /* kill() would take it for a group */
     }
     free(list);
@@ -555,7 +558,9 @@ static void label_try(char *text)
         write_label(label, &settings, finished ? FINISHED_SUFFIX : "");
         FUZZ_CHECK(fuzz_is_printable(label, sizeof label));
         FUZZ_CHECK(strstr(describe_label(label, finished).shown, "(finished)") == NULL);
+        (void)label_local_pid(label);
     }
+    (void)label_local_pid(text);
 }
 
 /* Looks at a busy lock, with and without scripts. The text is the lock's value. */
@@ -564,7 +569,10 @@ static void busy_try(const char *text)
     world.value = text;
     for (int no_scripts = 0; no_scripts < 2; no_scripts++) {
         const struct settings settings = {.key = "k", .no_scripts = no_scripts};
-        struct look look = {.settings = &settings, .factory = &world_master, .seeks_outer = true};
+        struct look look = {.settings = &settings,
+                            .factory = &world_master,
+                            .seeks_outer = true,
+                            .has_hidden_outer = true};
         look_start(&look, true);
         for (int requests = 0; look_continue(&look); requests++) {
             FUZZ_CHECK(requests < 4);

@@ -4,6 +4,7 @@
 
 #include "cli/base/library.h"
 #include "cli/base/words.h"
+#include "cli/holder/outer_text.h"
 
 #include <string.h>
 
@@ -11,6 +12,7 @@
 enum { NAMES_PAUSE_MS = 10000, REPLY_MAX = 256 * 1024 };
 
 static char reply_text[REPLY_MAX];
+static dlock_client unlabelled[DLOCK_LISTED_MAX];
 
 /* look_continue() reads the result once the request is no longer pending. */
 static void ignore_answer(dlock_lock *request, bool answer, void *user)
@@ -65,12 +67,42 @@ static void note_expiry(struct look *look, bool has_reply)
     }
 }
 
-static void note_only_holder(struct look *look, const char *value, bool finished)
+static void suspect(struct look *look, const dlock_client *holder)
 {
-    dlock_client holder = {.mode = DLOCK_MODE_EXCLUSIVE, .finished = finished};
+    look->suspects_outer = look->suspects_outer || outer_may_be(holder);
+}
+
+static void consider(struct look *look, const dlock_client *holder)
+{
+    outer_consider(&look->outer, holder);
+    if (!look->has_hidden_outer || holder->finished || !outers_is_owner(holder->owner)) {
+        return;
+    }
+
+    if (holder->label[0] != '\0') {
+        suspect(look, holder);
+    } else if (look->unlabelled_count < DLOCK_LISTED_MAX) {
+        unlabelled[look->unlabelled_count++] = *holder;
+    }
+}
+
+/* At the end of a look, with the names that it could get. */
+static void suspect_unlabelled(struct look *look)
+{
+    for (int i = 0; i < look->unlabelled_count; i++) {
+        suspect(look, &unlabelled[i]);
+    }
+    look->unlabelled_count = 0;
+}
+
+/* Without scripts, look->info is all zeros. */
+static void note_only_holder(struct look *look, const char *value)
+{
+    dlock_client holder = {.mode = DLOCK_MODE_EXCLUSIVE, .finished = look->info.finished};
+    memcpy(holder.label, look->info.label, sizeof holder.label);
     if (strlen(value) < sizeof holder.owner) {
         memcpy(holder.owner, value, strlen(value));
-        outer_consider(&look->outer, &holder);
+        consider(look, &holder);
     }
 
     look->seeks_outer = false;
@@ -78,7 +110,7 @@ static void note_only_holder(struct look *look, const char *value, bool finished
 
 static void note_value(struct look *look, bool has_reply)
 {
-    note_only_holder(look, has_reply ? reply_text : "", false);
+    note_only_holder(look, has_reply ? reply_text : "");
     if (look->outer.is_found) {
         return;
     }
@@ -93,7 +125,7 @@ static void note_sharers(struct look *look)
 {
     dlock_client sharer;
     for (const char *rest = reply_text; dlocki_tool_next_sharer(&rest, &sharer);) {
-        outer_consider(&look->outer, &sharer);
+        consider(look, &sharer);
     }
     look->seeks_outer = false;
 }
@@ -131,7 +163,7 @@ static void note_lock(struct look *look)
 
     bool is_shared = now->held && !now->foreign && now->owner[0] == '\0';
     if (look->seeks_outer && !is_shared) {
-        note_only_holder(look, now->owner, now->finished);
+        note_only_holder(look, now->owner);
     }
 }
 
@@ -154,6 +186,15 @@ static void note_clients(struct look *look)
     look->has_read_clients = true;
 }
 
+static void note_names(struct look *look)
+{
+    dlocki_tool_read_name(reply_text, look->factory_id, &look->first);
+    for (int i = 0; i < look->unlabelled_count; i++) {
+        const char *factory_id = unlabelled[i].owner + strlen("dl1-");
+        dlocki_tool_read_name(reply_text, factory_id, &unlabelled[i]);
+    }
+}
+
 static void note_holders(struct look *look, enum look_step step)
 {
     if (step == LOOK_LOCK) {
@@ -171,12 +212,14 @@ static void ask_about_holder(struct look *look)
         ask(look, LOOK_SHARERS, DLOCKI_TOOL_ASK_SHARERS);
         return;
     }
-    if (!look->wants_holder || !look->info.held || look->info.foreign) {
+
+    bool needs_names = look->unlabelled_count > 0 && !look->outer.is_found;
+    if (!(look->wants_holder || needs_names) || !look->info.held || look->info.foreign) {
         return;
     }
 
     bool lacks_name = look->first.label[0] == '\0' && !look->has_read_names;
-    bool asks_name = lacks_name && clock_ms() >= look->names_due_at;
+    bool asks_name = (lacks_name || needs_names) && clock_ms() >= look->names_due_at;
     if (!look->has_read_clients) {
         ask(look, LOOK_CLIENTS, DLOCKI_TOOL_ASK_CLIENTS);
     } else if (asks_name && look->factory_id[0] != '\0') {
@@ -217,10 +260,14 @@ bool look_continue(struct look *look)
     } else if (code != DLOCK_OK) {
         note_failure(look, step, code);
     } else if (step == LOOK_NAMES) {
-        dlocki_tool_read_name(reply_text, look->factory_id, &look->first);
+        note_names(look);
     } else {
         note_holders(look, step);
         ask_about_holder(look);
+    }
+
+    if (look->step == LOOK_IDLE) {
+        suspect_unlabelled(look);
     }
     return look->step != LOOK_IDLE;
 }
