@@ -158,6 +158,9 @@ void pause_until(struct client *client, int64_t until);
 /* The client has dialled a sentinel, and holds back its writes until the vote or the refusal. */
 void pause_for_vote(struct client *client, const struct socket *socket);
 
+/* That wait begins as soon as the old connection to the sentinel ends, before the new lookup. */
+void pause_for_lookup(struct client *client, const struct socket *closed);
+
 /* The hand has just lost its lock. */
 void judge_paused_loss(struct world *world, const struct hand *hand);
 

@@ -3,6 +3,7 @@
 #include "stress/sim/judge.h"
 #include "stress/sim/kernel.h"
 #include "stress/sim/trials.h"
+#include "stress/sim/net.h"
 #include "stress/sim/world.h"
 
 static struct socket *socket_to(struct world *world, int pod)
@@ -110,6 +111,15 @@ static bool has_two_votes(struct world *world, bool excuse)
     return knows_master_since(&world->clients[0]) < NEVER;
 }
 
+static bool holds_back_writes(struct world *world, bool excuse)
+{
+    struct socket *socket = socket_to(world, excuse ? HOSTS : 0);
+    socket->heard = 1;
+    world->now += SECOND;
+    net_close(world, socket);
+    return world->clients[0].awaits_until < world->now;
+}
+
 const struct trial names_trials[] = {
     {writes_to_a_stranger, "what it sends to a stranger begins nothing"},
     {dials_an_old_address, "an answer has just given it the old address that it asks"},
@@ -123,6 +133,7 @@ const struct trial names_trials[] = {
 
 const struct trial sentinel_names_trials[] = {
     {misses_a_sentinel, "the sentinel that it does not hear is down"},
+    {holds_back_writes, "the connection whose end delays its writes led to a sentinel"},
     {has_two_votes, "the two votes that it does not follow are those of one sentinel"},
     {NULL, NULL},
 };

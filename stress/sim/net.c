@@ -163,6 +163,7 @@ void net_close(struct world *world, struct socket *socket)
 {
     int64_t due = most(stream_last(&socket->up.stream), world->now + travel_us(world, socket));
     socket->open = false;
+    pause_for_lookup(&world->clients[socket->client], socket);
     if (socket->is_retired) {
         pause_until(&world->clients[socket->client], world->now);
     } else if (net_carries_requests(socket) && !net_is_sound(socket)) {

@@ -24,6 +24,14 @@ void pause_for_vote(struct client *client, const struct socket *socket)
     client->awaits_until = most(client->awaits_until, heard_at + UNREAD_US);
 }
 
+void pause_for_lookup(struct client *client, const struct socket *closed)
+{
+    const struct world *world = client->world;
+    if (world->fleet.stands && closed->server >= SENTINEL && closed->heard > 0) {
+        client->awaits_until = most(client->awaits_until, world->now + UNREAD_US);
+    }
+}
+
 void warning_send(struct world *world, struct socket *socket)
 {
     struct warnings *warnings = &socket->warnings;
