@@ -4,23 +4,11 @@
 #include "cli/system/processes.h"
 #include "cli/system/signals.h"
 
-#include <stdlib.h>
-
 /* As a set of SIGNAL_BIT. In `dlock KEY nohup COMMAND`, only the command ignores HUP. */
 static unsigned signals_ignored_by(pid_t command)
 {
-    struct process *table;
-    size_t count = processes_list(&table);
-
-    unsigned ignored = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (table[i].pid == command && !table[i].is_dead) {
-            ignored = table[i].ignores;
-        }
-    }
-
-    free(table);
-    return ignored;
+    const struct process process = processes_find(command);
+    return process.is_dead ? 0 : process.ignores;
 }
 
 void cut_short_note(struct cut_short *cut, int number, const struct settings *settings,

@@ -258,3 +258,19 @@ void processes_visit_children(bool (*visit)(pid_t))
     fclose(file);
 }
 #endif
+
+struct process processes_find(pid_t pid)
+{
+    struct process *table;
+    size_t count = processes_list(&table);
+
+    struct process found = {.pid = 0};
+    for (size_t i = 0; i < count; i++) {
+        if (table[i].pid == pid) {
+            found = table[i];
+        }
+    }
+
+    free(table);
+    return found;
+}

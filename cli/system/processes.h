@@ -33,6 +33,9 @@ int processes_own_id(void);
 /* Returns the number of processes. The caller frees the table. */
 size_t processes_list(struct process **table);
 
+/* All zeros if the list has no process with this pid. */
+struct process processes_find(pid_t pid);
+
 /* False: the list has no process with this id. */
 bool processes_read(int id, struct process *process);
 

@@ -42,17 +42,7 @@ bool terminal_is_abandoned(int terminal)
 
 bool terminal_controls_jobs(pid_t pid)
 {
-    struct process *table;
-    size_t count = processes_list(&table);
-
-    unsigned ignores = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (table[i].pid == pid) {
-            ignores |= table[i].ignores;
-        }
-    }
-    free(table);
-
+    unsigned ignores = processes_find(pid).ignores;
     return (ignores & SIGNAL_BIT(SIGTSTP)) != 0 && (ignores & SIGNAL_BIT(SIGTTOU)) != 0;
 }
 
