@@ -10,7 +10,8 @@
 --   'h' .. what  the ACL hides something: HIDES_MAYBE or HIDES_REQUESTED
 -- Only the keys that this user may not use are left out. Any other error is a failure.
 local may_call = include 'shared/may_call'
-local right_test = include 'shared/right_test'
+local helper_names = include 'shared/helper_names'
+local key_rights = include 'shared/key_rights'
 local locks_among = include 'shared/locks_among'
 local longest, prefix_length, masters, way, probes, cursor =
   string.match(ARGV[2], '(%d+) (%d+) (%d+) (%d+) (%d+) (%S+)')
@@ -25,28 +26,8 @@ local pattern = literal(prefix) .. given
 local stem = prefix .. string.match(given, '^[^*?[\\]*')  -- of all requested keys
 local is_cluster, is_whole, reply = masters ~= '0', pattern == '*', {''}
 local hides, own_lock = 0, nil
-
--- The same names as in protocol/keys.h. nil: a cluster has them in another slot.
-local function helper_of(key, name)
-  if string.find(key, '^[^{]*{[^}]+}') then return key .. ':dlock:' .. name end
-  if not (is_cluster and string.find(key, '}')) then return '{' .. key .. '}:' .. name end
-end
-
-local function try_key(key)  -- Redis 6.2 can only try
-  local exists = try('EXISTS', key)
-  return type(exists) ~= 'table' or not string.find(exists.err, 'access at least')
-end
-local may_declare = right_test(function(key) return 'EVAL', '', '1', key end, try_key)
-local may_read = right_test(function(key) return 'GETRANGE', key, '0', '0' end, may_declare)
-local may_time = right_test(function(key) return 'PTTL', key end, may_declare)
-local may_size = right_test(function(key) return 'MEMORY', 'USAGE', key end)
-
--- clients.lua declares four keys, and one selector must allow them all.
-local function may_describe(key)
-  local queue = may_declare(key) and helper_of(key, 'queue')
-  return queue and may_declare(queue) and may_call(true, 'EVAL', '', '4', key, queue,
-    helper_of(key, 'fence'), helper_of(key, 'label'))
-end
+local helper_of, lock_of = helper_names(is_cluster)
+local may_declare, may_read, may_time, may_describe, size_of = key_rights(helper_of)
 
 -- Without a stem, the request is for the keys that this user could lock.
 local function note_hidden(key)
@@ -59,11 +40,6 @@ local function may_examine(key)
   if stem ~= '' or redis.acl_check_cmd and may_describe(key) then note_hidden(key) end
 end
 
--- The only lookup that counts as neither hit nor miss. 0: no such key; nil: unknown.
-local function size_of(key)
-  return may_size(key) and tonumber(try('MEMORY', 'USAGE', key) or 0) or nil
-end
-
 -- Another library's lock shows only by its queue, and a lock that never expires only by
 -- its fence. The queue counts twice.
 local function has_helpers(key)
@@ -72,14 +48,6 @@ local function has_helpers(key)
   local score = may_describe(key) and call('EXISTS', queue, queue, fence) or 0
   local lease = score > 0 and call('PTTL', key)
   return lease == NO_EXPIRY or score > 1 and lease ~= NO_KEY
-end
-
--- Returns the key whose queue or fence has this name.
-local function lock_of(name)
-  local key = string.byte(name, -6) == 58 and  -- 58 is the colon
-    string.find(name, ':[qf][ue][en][uc]e', -6) and
-    (string.match(name, '^(.+):dlock:%l+$') or string.match(name, '^{(.+)}:'))
-  return key and helper_of(key, string.sub(name, -5)) == name and key
 end
 
 local function add_line(letter, key)
