@@ -11,6 +11,9 @@ cd "$(dirname "$0")/../.." || exit 1
 
 lease=$(stretched 2)
 
+# If this script ends early, TERM would not end a dlock that drains or is stopped.
+trap '[ -z "$running" ] || kill -s KILL "$running"; tidy' EXIT
+
 # drains OPTION...: TERM ends a start script, and its workers go on.
 drains() {
     key=drain$homes
