@@ -27,7 +27,7 @@ typedef struct dlocki_tool_setup {
 typedef struct dlocki_tool_server {
     const char *url;       /* does not end with NUL         */
     size_t url_length;
-    const char *host;      /* or the socket's path          */
+    const char *host;      /* or the path; only for display */
     int port;              /* 0 = a socket                  */
     dlock_config config;   /* the quorum's common settings  */
 } dlocki_tool_server;
@@ -50,6 +50,10 @@ DLOCK_DEF void dlocki_tool_allow_late_replies(dlock_factory *factory, int64_t ti
 
 /* Lets dlock_close() wait for replies for this long at most. */
 DLOCK_DEF void dlocki_tool_limit_close(dlock_factory *factory, int32_t limit_ms);
+
+/* If this pending acquire times out, its error has `name` instead of a number: one -w spans several
+ * calls. Later acquires may use the name too, so it must outlive the factory. */
+DLOCK_DEF void dlocki_tool_name_limit(dlock_lock *lock, const char *name);
 
 /* Keeps the advice that names the options of C programs out of the factory's errors. */
 DLOCK_DEF void dlocki_tool_omit_advice(dlock_factory *factory);
@@ -94,6 +98,7 @@ DLOCK_DEF bool dlocki_tool_question_start(dlock_factory *factory, dlock_lock *re
 typedef struct dlocki_tool_clients {
     int64_t now_us;   /* the server's time; 0 = unknown */
     bool has_names;   /* this user may ask for them     */
+    char factory_id[17];   /* of the first holder       */
 } dlocki_tool_clients;
 
 /* If the lock is shared, also fills in `first`. */
@@ -102,8 +107,9 @@ DLOCK_DEF dlocki_tool_clients dlocki_tool_read_clients(const char *reply, dlock_
 /* Reads the next holder of a shared lock from the reply, and moves `reply` on. False: no more. */
 DLOCK_DEF bool dlocki_tool_next_sharer(const char **reply, dlock_client *sharer);
 
-/* Fills in the name of the client's owner, if the reply has it. */
-DLOCK_DEF void dlocki_tool_read_name(const char *reply, dlock_client *client);
+/* Fills in the name of the client, whose factory has this id, if the reply has it. */
+DLOCK_DEF void dlocki_tool_read_name(const char *reply, const char *factory_id,
+                                     dlock_client *client);
 
 /* The server's time in microseconds at which the lock was granted; 0 = unknown. */
 DLOCK_DEF int64_t dlocki_tool_granted_us(const dlock_info *info);

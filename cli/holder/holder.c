@@ -367,7 +367,7 @@ static void tell_gave_up(const struct holder *holder)
     } else if (settings->wait_ms == 0) {
         complain("-n does not wait; -w TIME does");
     } else if (settings->wait_ms != DLOCK_FOREVER) {
-        complain("the %.3f s of -w have passed", (double)settings->wait_ms / 1000);
+        complain("the time of %s has passed", settings->typed_wait);
     }
 }
 

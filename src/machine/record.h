@@ -26,7 +26,7 @@ struct dlocki_item {
 
 /* What a call is about, besides its key. */
 typedef struct dlocki_subject {
-    const char *owner;     /* ADOPT; valid only until the call has begun         */
+    const char *owner;     /* ADOPT; once the call has begun, the adopter's id   */
     dlock_info *info;      /* INSPECT: receives the result                       */
     dlocki_query *query;   /* QUERY                                              */
     int32_t seat;          /* INSPECT: -1 = the whole lock                       */
@@ -138,6 +138,7 @@ struct dlocki_record {
     int64_t _valid_before_extend;
     dlock_error _why;
     dlock_error _lost_why;            /* LOST: why; before that, why the last extend failed       */
+    const char *_limit_name;          /* see dlocki_tool_name_limit; NULL = none                  */
     dlocki_job _attempt;              /* with _has_attempt: what its extends carry                */
     char _attempt_id[DLOCK_ONCE_ID_MAX + 1];
 };
