@@ -318,7 +318,7 @@ static bool cannot_find_a_sentinel(struct world *world, bool excuse)
     int name = HOSTS + (world->maintenance.attempt.leader + !excuse) % SENTINELS;
     client->resolver = (struct resolver){.until = NEVER, .hosts = UINT32_MAX, .fails = true};
     resolver_drop(&lookups, resolver_begin(client, &lookups, name));
-    return client->warned_at > 0;
+    return must_keep_its_lock(world, 0);
 }
 
 static bool lacks_a_replica(struct world *world, bool excuse)

@@ -361,6 +361,7 @@ for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     # Flags of other programs.
     case $word in
     --cflags | --libs | --depth | --daemonize | --eval | --health-* | --gc-sections) continue ;;
+    --preserve-env) continue ;;
     esac
     check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
         tests/programs tests/servers tests/support src/url/cli.h

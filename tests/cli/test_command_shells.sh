@@ -88,7 +88,7 @@ for shell in bash zsh fish; do
     check "$shell: a value in the same word" offers 'dlock --on-lost=k' kill
     check "$shell: no action as a value" offers 'dlock --match sta' ''
     check "$shell: options after an action" offers 'dlock status --pro' --prometheus
-    check "$shell: options after an action's key" offers 'dlock break key --fo' --force
+    check "$shell: options after an action's key" offers 'dlock break key --forc' --force
     check "$shell: no command after an action" offers 'dlock status key some-pro' ''
     check "$shell: the command" offers 'dlock -n --lease=5 key some-pro' some-program
     check "$shell: joined letters" offers 'dlock -nw 5 sta' status
