@@ -316,9 +316,10 @@ static bool cannot_find_a_sentinel(struct world *world, bool excuse)
     promise_open(client);
 
     int name = HOSTS + (world->maintenance.attempt.leader + !excuse) % SENTINELS;
+    world->calm_at = world->now + SECOND;
     client->resolver = (struct resolver){.until = NEVER, .hosts = UINT32_MAX, .fails = true};
     resolver_drop(&lookups, resolver_begin(client, &lookups, name));
-    return must_keep_its_lock(world, 0);
+    return client->warned_at > 0;
 }
 
 static bool lacks_a_replica(struct world *world, bool excuse)

@@ -174,7 +174,7 @@ finds deafness 's/^\( *\)\(factory->inbox\.\|inbox->\)stale = true;/\1(void)0;/'
 finds untruth '/^static .* dlocki_answer_collect/,/^}/{
     s/^    if (/&false \&\& /
     }'
-finds forgetful 's/id, true, remember_ms) == 0/id, false, 1000 + remember_ms) >= 0/'
+finds forgetful 's/_FINISH, id, remember_ms) == 0/_BEGIN, id, 1000 + remember_ms) >= 0/'
 check 'forgetful: a job that is done starts again' says 'again, which is recorded as done'
 finds first-vote '/^static void dlocki_votes_count/,/^}/{
     s/dlocki_votes_close_at(node, &best)/best.votes > 0 \&\& best.witness == 0 ? 0 : &/

@@ -1,0 +1,1 @@
+../../cli/status/changes.c

@@ -1,0 +1,1 @@
+../../cli/options/combinations.c

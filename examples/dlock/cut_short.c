@@ -1,0 +1,1 @@
+../../cli/job/cut_short.c

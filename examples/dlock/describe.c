@@ -1,0 +1,1 @@
+../../cli/locks/describe.c

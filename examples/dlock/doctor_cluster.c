@@ -1,0 +1,1 @@
+../../cli/doctor/doctor_cluster.c

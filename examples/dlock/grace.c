@@ -1,0 +1,1 @@
+../../cli/job/grace.c

@@ -1,0 +1,1 @@
+../../cli/job/guard.c

@@ -1,0 +1,1 @@
+../../cli/options/help.c

@@ -1,0 +1,1 @@
+../../cli/status/metrics.c

@@ -1,0 +1,1 @@
+../../cli/locks/once_record.c

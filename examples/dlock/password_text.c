@@ -1,0 +1,1 @@
+../../cli/base/password_text.c

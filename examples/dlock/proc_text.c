@@ -1,0 +1,1 @@
+../../cli/system/proc_text.c

@@ -1,0 +1,1 @@
+../../cli/system/signals.c

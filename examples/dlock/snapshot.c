@@ -1,0 +1,1 @@
+../../cli/locks/snapshot.c

@@ -1,0 +1,1 @@
+../../cli/base/text_file.c

@@ -1,0 +1,1 @@
+../../cli/base/url_text.c

@@ -1,0 +1,1 @@
+../../cli/options/usage.c

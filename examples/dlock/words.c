@@ -1,0 +1,1 @@
+../../cli/base/words.c
