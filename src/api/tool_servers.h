@@ -76,11 +76,7 @@ DLOCK_DEF dlocki_tool_sentinel_count dlocki_tool_count_sentinels(const dlock_fac
             count.reached++;
         }
 
-        dlocki_part field = dlocki_info_value(each->fields, "\nnum-other-sentinels\n");
-        int64_t others;
-        if (dlocki_number(field, INT16_MAX, &others)) {
-            count.known = (int)dlocki_most(count.known, others + 1);
-        }
+        count.known = (int)dlocki_most(count.known, dlocki_sentinels_known_to(each));
     }
     return count;
 }

@@ -59,6 +59,8 @@ static bool dlocki_is_outage(dlock_factory *factory, const dlocki_record *lock)
     if (*until == 0 || dlocki_may_retry(lock)) {
         return false;
     }
+
+    dlocki_pump(factory);   /* first, or the poll would take an outdated attempt for a connection */
     dlocki_look(factory);
     if (*until != 0 && factory->now >= *until) {
         *until = dlocki_plus(factory->now, DLOCKI_OUTAGE_MS);
