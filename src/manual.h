@@ -61,7 +61,7 @@ WHAT IT DOES NOT
     2. It cannot protect a lock that the server loses through a failover, a restart without
        persistence, FLUSHALL or eviction. Set maxmemory-policy noeviction, and run `dlock doctor`.
     3. It cannot correct the server's clock. If the clock jumps forward, all leases expire early.
-    docs/operations.md lists every case, and the settings that make each one rare.
+    docs/set-ups.md lists every case, and the settings that make each one rare.
 
 CONCEPTS
     factory   manages the connections to the servers of one URL, for any number of locks

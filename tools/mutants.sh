@@ -23,9 +23,10 @@
 #         --check         only check the lists, and fuzz/checks.txt: texts, names, suites and tests
 #         --help          show this text
 #
-# tests/mutants/ lists the mutants, and docs/testing.md explains their format. A mutant is caught if
-# a test that passes on the unchanged sources fails or hangs. It is an error if a mutant's text is
-# not found exactly once, if the mutant does not compile, or if its stored test does not catch it.
+# tests/mutants/ lists the mutants, and docs/contributing/testing.md explains their format.
+# A mutant is caught if a test that passes on the unchanged sources fails or hangs. It is an error
+# if a mutant's text is not found exactly once, if the mutant does not compile, or if its stored
+# test does not catch it.
 # The last line is "N passed, N failed", where a caught mutant has passed.
 
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1

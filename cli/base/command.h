@@ -1,5 +1,5 @@
 /* What all files of the dlock command share: settings, exit statuses, messages and the clock.
- * docs/internals.md shows the layers. */
+ * docs/contributing/internals.md shows the layers. */
 #ifndef COMMAND_H
 #define COMMAND_H
 

@@ -1,7 +1,7 @@
 /* Keeps a broken lock broken on a quorum. A break removes the lock from a majority, and leaves a
  * mark on each of those servers. The holder could acquire them again. So a part that was granted
  * after the lock counts for an extend only once it is trusted: its server has no mark of a break
- * that can have hit this lock. docs/protocol.md has the reasoning. */
+ * that can have hit this lock. docs/contributing/protocol.md has the reasoning. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"

@@ -4,7 +4,7 @@
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/building/samples.sh
-pages="README.md $(echo docs/*.md)"
+pages="README.md CHANGELOG.md CONTRIBUTING.md $(echo docs/*.md docs/contributing/*.md)"
 reference=docs/reference.md
 cat Makefile ./*/*.mk ./*/*/*.mk >"$work/makefiles"
 
@@ -24,7 +24,7 @@ version=$(macro DLOCK_VERSION_MAJOR).$(macro DLOCK_VERSION_MINOR).$(macro DLOCK_
 same 'line 1 has the version of the macros' "$version" \
     "$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)"
 same 'the notes on upgrading lead to it' "$version" \
-    "$(sed -n 's/^\*\*From [0-9.]* to \([0-9.]*\)\*\*.*/\1/p' docs/operations.md | head -n 1)"
+    "$(sed -n 's/^\*\*From [0-9.]* to \([0-9.]*\)\*\*.*/\1/p' CHANGELOG.md | head -n 1)"
 
 defaults=$(sed -n 's/^#define DLOCK_DEFAULT_\([A-Z_]*\) .*/\1/p' dlock.h)
 for default in $defaults; do
@@ -67,13 +67,13 @@ done
 sed -n '/^USE IT/,/^[A-VX-Z]/s/^        //p' "$work/preamble" | here >"$work/preamble-1.c"
 
 # This script runs every sample in C and C++, and those in other languages that are named here.
-# workflows.sh checks the YAML. test_command_maintenance.sh runs those of operations.md. The
-# README's first block names make's targets.
+# workflows.sh checks the YAML. test_command_maintenance.sh runs those of operations.md and
+# maintenance.md. The README's first block names make's targets.
 untested=
 for file in "$work"/*-*.*; do
     case ${file##*/} in
     *.c | *.cc | command-*.sh | holders-*.sh | fuzzing-*.sh | building-1.cmake | building-1.ini) ;;
-    building-1.meson | *.yaml | README-1.sh | operations-*.sh) ;;
+    building-1.meson | *.yaml | README-1.sh | operations-*.sh | maintenance-*.sh) ;;
     building-1.python) ;; # test_python.sh
     *) untested="$untested ${file##*/}" ;;
     esac
@@ -209,7 +209,7 @@ for kind in accepted:0 refused:1; do
     done <"$work/strings"
 done
 
-sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/cluster-and-quorum.md >"$work/strings"
+sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md >"$work/strings"
 while read -r string; do
     check "$string is accepted" "$work/opens" "$string"
 done <"$work/strings"
@@ -399,7 +399,12 @@ for page in $pages; do
         esac
     done
     same "the links of $page lead somewhere" "none$broken" none
-    [ "$page" = README.md ] || check "README.md leads to $page" grep -qF "($page)" README.md
+    case $page in
+    README.md) continue ;;
+    docs/contributing/*) index=CONTRIBUTING.md ;;
+    *) index=README.md ;;
+    esac
+    check "$index leads to $page" grep -qF "($page)" $index
 done
 same "README.md has the header's version" "$version" \
     "$(sed -n 's/^This is version \([0-9.]*[0-9]\).*/\1/p' README.md)"

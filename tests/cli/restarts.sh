@@ -58,5 +58,8 @@ stop_servers() {
 }
 trap 'stop_servers; tidy' EXIT
 
-# documented HEADING: the first block for a shell under this heading of docs/operations.md.
-documented() { sed -n "/^##* $1\$/,/^\`\`\`\$/p" docs/operations.md | sed '1,/^```sh$/d; $d'; }
+# documented HEADING: the first block for a shell under this heading of the pages for operators.
+documented() {
+    sed -n "/^##* $1\$/,/^\`\`\`\$/p" docs/operations.md docs/maintenance.md |
+        sed '1,/^```sh$/d; $d'
+}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the settings and the maintenance steps of docs/operations.md, word for word, on real servers.
+# Runs the steps of docs/operations.md and docs/maintenance.md, word for word, on real servers.
 #
 #     sh tests/cli/test_command_maintenance.sh build/debug/dlock
 #

@@ -1,5 +1,5 @@
 /* Tests dlock as a guest in whole programs, against a real server. Each seed gives one short
- * program. docs/testing.md says how to use this, and rules.h lists what it checks. */
+ * program. docs/contributing/testing.md says how to use this, and rules.h lists what it checks. */
 #include "tests/programs/runner.h"
 
 #include <cinttypes>

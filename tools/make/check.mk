@@ -1,4 +1,5 @@
-# `make check`: everything beyond `make test`, in one queue. docs/testing.md says what it shortens.
+# `make check`: everything beyond `make test`, in one queue.
+# docs/contributing/testing.md says what it shortens.
 #
 # make first builds all programs, which keeps every processor busy. Then the suites with real
 # servers mostly wait, and the suites that compute use the processors meanwhile. tools/run.sh

@@ -11,12 +11,15 @@ INSTALLED_COMMAND := cli/share/dlock.1=share/man/man1/dlock.1 \
     cli/share/dlock.bash=share/bash-completion/completions/dlock \
     cli/share/dlock.zsh=share/zsh/$(if $(IN_DEBIANS_USR),vendor-completions,site-functions)/_dlock \
     cli/share/dlock.fish=share/fish/vendor_completions.d/dlock.fish
-# The manuals of the stress programs link to other pages and to pictures, so all of docs/ comes too.
+# The manuals of the stress programs link to other pages and to pictures, so docs/ comes too,
+# except the pages for contributors.
 INSTALLED_STRESS = $(foreach file,$(wildcard stress/any/workers/*.*), \
     $(file)=share/doc/dlock/workers/$(notdir $(file))) \
-    $(foreach file,$(shell find docs -type f),$(file)=$(file:docs/%=share/doc/dlock/%))
+    $(foreach file,$(filter-out docs/contributing/%,$(shell find docs -type f)), \
+    $(file)=$(file:docs/%=share/doc/dlock/%))
 # For sed -z. In an installed page, a link to any other file of the sources becomes plain text.
-RELINK := s,\]\(\.\./stress/any/workers,](workers,g; s,!?\[([^][]*)\]\(\.\./[^)]*\),\1,g
+RELINK := s,\]\(\.\./stress/any/workers,](workers,g; \
+    s,!?\[([^][]*)\]\((\.\.|contributing)/[^)]*\),\1,g
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
 # $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no
