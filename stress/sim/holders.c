@@ -1,5 +1,6 @@
 /* Reads from a server's keys who holds a lock and who waits for it.
- * docs/contributing/protocol.md describes the keys. Nothing here uses the library's own reading of them. */
+ * docs/contributing/protocol.md describes the keys. Nothing here uses the library's
+ * own reading of them. */
 #include "stress/sim/holders.h"
 #include "stress/sim/kernel.h"
 #include "stress/sim/server.h"
