@@ -1,5 +1,5 @@
-# The targets dlock::dlock and dlock::tls, for add_subdirectory and FetchContent, and an install for
-# find_package. The tests are the Makefile's.
+# The targets dlock::dlock, dlock::tls and dlock::libdlock, for add_subdirectory and FetchContent,
+# and an install for find_package. The tests are the Makefile's.
 cmake_minimum_required(VERSION 3.13)
 
 file(STRINGS dlock.h first_line LIMIT_COUNT 1)
@@ -10,6 +10,11 @@ set(dlock_include_dir "${CMAKE_CURRENT_SOURCE_DIR}")
 include(cmake/dlock-config.cmake)
 if(NOT TARGET dlock::dlock)
     message(FATAL_ERROR "${dlock_NOT_FOUND_MESSAGE}")
+endif()
+
+option(DLOCK_BUILD_LIBRARY "Build and install the shared library libdlock" OFF)
+if(DLOCK_BUILD_LIBRARY)
+    include(cmake/library.cmake)
 endif()
 
 if(CMAKE_SOURCE_DIR STREQUAL PROJECT_SOURCE_DIR)

@@ -2,12 +2,13 @@
 # `make help` lists the targets. Each folder's .mk file has that folder's programs and targets, in
 # the words that tools/make/programs.mk explains.
 #
-# You may set CC CXX CPPFLAGS CFLAGS CXXFLAGS LDFLAGS LDLIBS PREFIX DESTDIR. Your flags come after
-# those of this file, and override them. V=1 shows the commands, and WERROR=1 makes warnings fatal.
-# Every target but install and install-stress first installs the packages that it needs. With
+# You may set CC CXX CPPFLAGS CFLAGS CXXFLAGS LDFLAGS LDLIBS PREFIX LIBDIR DESTDIR. Your flags come
+# after those of this file, and override them. V=1 shows the commands; WERROR=1 makes warnings fatal.
+# Every target but install and install-* first installs the packages that it needs. With
 # NO_INSTALL=1 it lists the missing ones instead, and stops.
 #
-# demo, install and uninstall are also for a Mac, which has GNU make 3.81 and BSD's tools.
+# demo, library, install, install-library and uninstall are also for a Mac, which has GNU make 3.81
+# and BSD's tools.
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
@@ -16,7 +17,8 @@
 MAKEFLAGS += --no-builtin-rules
 
 # A file may use the variables of the files before it.
-MAKEFILE_PARTS := tools/make/programs.mk cli/cli.mk examples/examples.mk stress/stress.mk \
+MAKEFILE_PARTS := tools/make/programs.mk tools/make/library.mk \
+    cli/cli.mk examples/examples.mk stress/stress.mk \
     fuzz/fuzz.mk bench/bench.mk tests/servers/servers.mk tests/cxx/cxx.mk tests/tests.mk \
     tests/programs/programs.mk tests/ports/ports.mk tests/windows/windows.mk tools/make/lint.mk \
     tools/make/check.mk tools/make/install.mk tools/make/build.mk
@@ -29,8 +31,8 @@ Stress_and_fuzz := stress-any stress-network stress-peers stress-power install-s
 Test := check test-all test-rest test-cxx test-programs test-windows asan tsan matrix mutants \
     coverage
 Measure := bench bench-quick bench-peers
-Change_dlock := header lint format deps clean help
-Package := library dist deb uninstall
+Change_dlock := header abi lint format deps clean help
+Package := library install-library dist deb uninstall
 COMMANDS := $(foreach group,$(GROUPS),$($(group)))
 .PHONY: $(COMMANDS)
 

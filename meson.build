@@ -1,5 +1,6 @@
 # The variables dlock_dep and, where OpenSSL is found, dlock_tls_dep, for a subproject or a wrap;
 # and an install for dependency('dlock') and dependency('dlock-tls'). The tests are the Makefile's.
+# The option `library` adds the shared library: libdlock_dep, and dependency('libdlock').
 project('dlock', 'c', license: 'MIT OR Unlicense', meson_version: '>=0.56',
     version: run_command('sed', 's/.* - v//; s/ .*//; q', 'dlock.h', check: true).stdout().strip())
 
@@ -24,6 +25,24 @@ if openssl.found()
     meson.override_dependency('dlock-tls', dlock_tls_dep)
 endif
 
+# tools/make/library.mk explains the linker's flag. A project that contains dlock installs the
+# library too, because its programs load it.
+if get_option('library')
+    assert(host_machine.system() != 'windows', 'dlock has no shared library for Windows.')
+    soname_number = run_command('sed', '-n', 's/^#define DLOCKI_SONAME_NUMBER //p', 'dlock.h',
+        check: true).stdout().strip()
+    source = configure_file(output: 'libdlock.c', capture: true,
+        command: ['echo', '#include "dlock.h"'])
+
+    libdlock = shared_library('dlock', source, soversion: soname_number, install: true,
+        c_args: '-DDLOCK_IMPLEMENTATION', gnu_symbol_visibility: 'default',
+        link_args: host_machine.system() == 'darwin' ? [] : ['-Wl,-Bsymbolic-functions'],
+        dependencies: openssl.found() ? dlock_tls_dep : dlock_dep)
+    libdlock_dep = declare_dependency(link_with: libdlock, dependencies: system,
+        include_directories: include_directories('.', is_system: true))
+    meson.override_dependency('libdlock', libdlock_dep)
+endif
+
 if not meson.is_subproject()
     install_headers('dlock.h')
     pkgconfig = import('pkgconfig')
@@ -33,4 +52,9 @@ if not meson.is_subproject()
     pkgconfig.generate(name: 'dlock-tls', requires: ['dlock', 'openssl'],
         extra_cflags: '-DDLOCK_TLS', description: 'dlock with TLS',
         install_dir: get_option('datadir') / 'pkgconfig')
+    if get_option('library')
+        # Given the target instead of flags, Meson would make users need hiredis.pc.
+        pkgconfig.generate(name: 'libdlock', description: 'dlock as a shared library',
+            libraries: ['-L${libdir}', '-ldlock', system_flags])
+    endif
 endif

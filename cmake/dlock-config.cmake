@@ -2,6 +2,35 @@
 # dlock::tls, which adds OpenSSL and DLOCK_TLS if OpenSSL is found. find_package reads this file in
 # PREFIX/share/cmake/dlock; CMakeLists.txt reads it here, and says where the header is.
 
+# With COMPONENTS libdlock it makes only dlock::libdlock, which needs no headers of hiredis.
+list(FIND dlock_FIND_COMPONENTS libdlock dlock_component_index)
+if(dlock_component_index GREATER -1)
+    # A library of another prefix could be older than this header.
+    get_filename_component(dlock_prefix "${CMAKE_CURRENT_LIST_DIR}/../../.." ABSOLUTE)
+    find_library(DLOCK_LIBRARY_FILE dlock PATHS "${dlock_prefix}" NO_DEFAULT_PATH
+        PATH_SUFFIXES "lib/${CMAKE_LIBRARY_ARCHITECTURE}" lib64 lib)
+    mark_as_advanced(DLOCK_LIBRARY_FILE)
+
+    if(DLOCK_LIBRARY_FILE AND NOT TARGET dlock::libdlock)
+        find_package(Threads REQUIRED)
+        add_library(dlock::libdlock SHARED IMPORTED GLOBAL)
+        set_target_properties(dlock::libdlock PROPERTIES
+            IMPORTED_LOCATION "${DLOCK_LIBRARY_FILE}"
+            INTERFACE_INCLUDE_DIRECTORIES "${dlock_prefix}/include"
+            INTERFACE_LINK_LIBRARIES Threads::Threads)
+    endif()
+
+    if(TARGET dlock::libdlock)
+        set(dlock_libdlock_FOUND TRUE)
+        return()
+    elseif(dlock_FIND_REQUIRED_libdlock)
+        set(dlock_FOUND FALSE)
+        set(dlock_NOT_FOUND_MESSAGE "libdlock is not in ${dlock_prefix}. Run `make \
+install-library`, install libdlock-shared-dev, or name the file: -DDLOCK_LIBRARY_FILE=...")
+        return()
+    endif()
+endif()
+
 if(TARGET dlock::dlock)
     return()
 endif()

@@ -20,6 +20,7 @@
 #include "servers/cluster.h"
 #include "servers/quorum.h"
 #include "api/settings.h"
+#include "api/abi.h"
 
 static void dlocki_factory_free(dlock_factory *factory)
 {
@@ -184,9 +185,7 @@ static dlock_factory *dlocki_open_in(const dlocki_kernel *kernel, void *context,
 DLOCK_DEF dlock_factory *dlocki_open(const char *url, const dlock_config *config,
                                      dlock_error *error, size_t lock_size, int version)
 {
-    if (lock_size != sizeof(dlock_lock) + DLOCK_KEY_MAX || version != DLOCK_VERSION) {
-        dlocki_say_argument(error, "This file and the one with DLOCK_IMPLEMENTATION were compiled "
-                                   "with a different dlock.h or DLOCK_KEY_MAX.");
+    if (!dlocki_header_check(version, DLOCK_VERSION, lock_size, error)) {
         return NULL;
     }
     return dlocki_open_in(&dlocki_system, NULL, url, config, error);

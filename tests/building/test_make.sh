@@ -170,6 +170,9 @@ run 60 make CC=finds-all V=1 build/release/dinner
 check "a Mac: Homebrew's directories are used" eval "says ' -I/brew/include' && says ' -L/brew/lib'"
 run 60 make CC=finds-all install PREFIX="$work/prefix"
 check 'a Mac: the command is installed' [ -x "$work/prefix/bin/dlock" ]
+run 60 make CC=finds-all V=1 library install-library PREFIX="$work/prefix"
+check "a Mac: the library gets its linker's flags" eval 'says -install_name && ! says -soname'
+check 'a Mac: the library is installed' [ -f "$work/prefix/lib/libdlock.dylib" ]
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -156,6 +156,31 @@ check 'make deb: libdlock-dev has its own licence' rm -r "$root/usr/share/doc/li
 check 'make install: pkg-config gets PREFIX without DESTDIR' \
     grep -qx prefix=/usr "$work/a build/usr/share/pkgconfig/dlock.pc"
 check 'make install: the same files as both packages' diff -r "$work/a build" "$root"
+
+architecture=$(dpkg --print-architecture)
+lib=lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH 2>/dev/null)
+package=$built/libdlock0_${version}_$architecture.deb
+dpkg-deb -x "$package" "$work/runtime"
+check 'make deb: libdlock0 has only the library' has "$work/runtime/usr" "$lib/libdlock.so.0" \
+    share/doc/libdlock0/copyright
+run 60 dpkg-deb --info "$package" control shlibs triggers
+check 'make deb: libdlock0 needs no development package' \
+    eval 'says libhiredis && says libssl && ! says -dev'
+check 'make deb: libdlock0 registers the library' \
+    eval "says ldconfig && says 'libdlock 0 libdlock0 (>= $version)'"
+
+dpkg-deb -x "$package" "$root"
+dpkg-deb -x "$built/libdlock-shared-dev_${version}_$architecture.deb" "$root"
+goes 'make deb: a program links the library of the packages' "sed -i 1d secured.c
+    echo 'cmake_minimum_required(VERSION 3.14)
+        project(user C)
+        find_package(dlock REQUIRED COMPONENTS libdlock)
+        add_executable(secured secured.c)
+        target_link_libraries(secured dlock::libdlock)' >CMakeLists.txt
+    cmake -S . -B build -DCMAKE_PREFIX_PATH='$root/usr'
+    cmake --build build
+    build/secured"
+
 does 'the command of the package runs' "'$root/usr/bin/dlock' --version"
 check 'it is of this version' says "dlock $version"
 does 'make uninstall: where nothing was built' \

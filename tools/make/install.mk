@@ -19,6 +19,13 @@ INSTALLED_STRESS = $(foreach file,$(wildcard stress/any/workers/*.*), \
 RELINK := s,\]\(\.\./stress/any/workers,](workers,g; s,!?\[([^][]*)\]\(\.\./[^)]*\),\1,g
 # Not every shell makes a home of the ~ in PREFIX=~/.local.
 ROOT = root='$(DESTDIR)$(PREFIX)'; case $$root in '~/'*) root=$$HOME/$${root\#*/} ;; esac
+# Sets $prefix to the place of the root when the files are in use. The root must exist.
+FINAL_PREFIX = prefix='$(PREFIX)'; [ -n '$(DESTDIR)' ] || prefix=$$(cd "$$root" && pwd)
+# The folder of the shared library is below PREFIX, unless it begins with a slash. LIBRARY_FOLDER
+# sets $folder to where the files go, and $libdir to what pkg-config calls that place.
+LIBDIR := lib
+LIBRARY_FOLDER = libdir='$(LIBDIR)'; case $$libdir in /*) folder='$(DESTDIR)'$$libdir ;; \
+    *) folder=$$root/$$libdir; libdir='$${prefix}'/$$libdir ;; esac
 # $(call COPY,files) copies them to their places below the root. On a Mac, install -D creates no
 # directories.
 COPY = for pair in $(1); do file=$$root/$${pair\#*=}; mkdir -p "$${file%/*}"; \
@@ -36,9 +43,9 @@ WHY_NOT_BUILT = missing=$$(sh tools/deps.sh missing $(call NEEDS_OF,build/releas
     why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
     [ -z "$$missing" ] || why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"
 
-install:  ## install the header and the command in DESTDIR/PREFIX
-	@set -e; umask 022; $(ROOT); $(call COPY,$(INSTALLED)); \
-	prefix='$(PREFIX)'; [ -n '$(DESTDIR)' ] || prefix=$$(cd "$$root" && pwd); \
+.PHONY: installed-header
+installed-header:
+	@set -e; umask 022; $(ROOT); $(call COPY,$(INSTALLED)); $(FINAL_PREFIX); \
 	mkdir -p "$$root/share/pkgconfig"; \
 	printf '%s\n' "prefix=$$prefix" 'Name: dlock' 'Version: $(VERSION)' \
 	    'Description: a lock shared by many machines, on Redis' 'Requires: hiredis' \
@@ -46,6 +53,8 @@ install:  ## install the header and the command in DESTDIR/PREFIX
 	printf '%s\n' 'Name: dlock-tls' 'Version: $(VERSION)' 'Description: dlock with TLS' \
 	    'Requires: dlock openssl' 'Cflags: -DDLOCK_TLS' >"$$root/share/pkgconfig/dlock-tls.pc"; \
 	echo "installed in $$root: dlock $(VERSION)"
+
+install: installed-header  ## install the header and the command in DESTDIR/PREFIX
 	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
 	if $(call GET,dlock,cli/*.c cli/*/*.[ch]) >"$$work/log" 2>&1; then \
 	    mkdir -p "$$root/bin"; install -m 755 "$$work/dlock" "$$root/bin/dlock"; \
@@ -55,6 +64,24 @@ install:  ## install the header and the command in DESTDIR/PREFIX
 	    $(WHY_NOT_BUILT); \
 	    echo "the command dlock was not installed: $$why"; \
 	fi
+
+# Like GET, it does not write to build/. The file is named after its SONAME and not its version, so
+# that an upgrade leaves no older file behind.
+install-library: installed-header  ## install the header and the shared library in DESTDIR/PREFIX
+	@set -e; umask 022; $(ROOT); $(FINAL_PREFIX); $(LIBRARY_FOLDER); \
+	work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	built=build/$(SONAME); with='from build/'; \
+	if [ ! -e $$built ] || [ "$$(find dlock.h -newer build/libdlock.so)" ]; then \
+	    built=$$work/$(SONAME); \
+	    { $(call BUILD_LIBRARY,"$$built"); } >"$$work/log" 2>&1 || \
+	        { $(WHY_NOT_BUILT); echo "the library was not installed: $$why" >&2; exit 1; }; \
+	fi; \
+	mkdir -p "$$folder/pkgconfig"; install -m 755 "$$built" "$$folder/$(SONAME)"; \
+	ln -sf $(SONAME) "$$folder/$(LINKER_NAME)"; \
+	printf '%s\n' "prefix=$$prefix" "libdir=$$libdir" 'Name: libdlock' 'Version: $(VERSION)' \
+	    'Description: dlock as a shared library' 'Cflags: -I"$${prefix}/include"' \
+	    'Libs: -L"$${libdir}" -ldlock -lpthread' >"$$folder/pkgconfig/libdlock.pc"; \
+	echo "installed the library: $$folder/$(SONAME), $$with"
 
 install-stress:  ## install dlock-stress and dlock-stress-any in DESTDIR/PREFIX
 	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
@@ -71,8 +98,11 @@ install-stress:  ## install dlock-stress and dlock-stress-any in DESTDIR/PREFIX
 	    sed -zE '$(RELINK)' "$$page" >"$$root/share/doc/dlock/$${page#docs/}"; done; \
 	echo "installed in $$root/bin: dlock-stress and dlock-stress-any"
 
-uninstall:  ## remove what install and install-stress copied to DESTDIR/PREFIX
-	@$(ROOT); \
+uninstall:  ## remove what the install targets copied to DESTDIR/PREFIX
+	@$(ROOT); $(LIBRARY_FOLDER); \
+	for file in $(SONAME) $(LINKER_NAME) pkgconfig/libdlock.pc; do \
+	    rm -f "$$folder/$$file" || exit 1; \
+	done; \
 	for pair in $(INSTALLED) $(INSTALLED_COMMAND) =bin/dlock =share/pkgconfig/dlock.pc \
 	    =share/pkgconfig/dlock-tls.pc $(INSTALLED_STRESS) =bin/dlock-stress =bin/dlock-stress-any \
 	    =lib/dlock/any-clock.so; do \
@@ -97,38 +127,42 @@ DEB = printf '%s\n' 'Package: $(1)' 'Version: $(VERSION)' "Architecture: $(2)" \
 DEB_HEADER := 'Section: libdevel' 'Depends: libhiredis-dev, libssl-dev' \
     'Replaces: dlock (<< $(VERSION))' 'Breaks: dlock (<< $(VERSION))' \
     'Description: a lock shared by many machines, on Redis (header for C and C++)'
-DEB_COMMAND := 'Section: utils' "Depends: $${libraries\#*=}" 'Recommends: ca-certificates' \
+DEB_COMMAND := 'Section: utils' "Depends: $${for_command\#*=}" 'Recommends: ca-certificates' \
     'Suggests: libdlock-dev' 'Description: a lock shared by many machines, on Redis (command)'
+RUNTIME := libdlock$(SONAME_NUMBER)
+DEB_RUNTIME := 'Section: libs' "Depends: $${for_library\#*=}" 'Recommends: ca-certificates' \
+    'Multi-Arch: same' 'Description: a lock shared by many machines, on Redis (shared library)'
+# These files are not in libdlock-dev, which is for all architectures and needs no libdlock.
+DEB_LINKING := 'Section: libdevel' \
+    'Depends: $(RUNTIME) (= $(VERSION)), libdlock-dev (= $(VERSION))' \
+    'Description: a lock shared by many machines, on Redis (for linking the shared library)'
+DEB_LIBDIR = lib/$(shell dpkg-architecture -qDEB_HOST_MULTIARCH 2>/dev/null)
 
-# dpkg-shlibdeps finds the packages of the command's libraries. It insists on a debian/control.
+# All files are installed into the package dlock, and then moved to the other packages.
+# dpkg-shlibdeps finds the packages of a file's libraries. It insists on a debian/control.
+# The file shlibs makes a program's package depend on a library that is as new as its header.
 $(call TARGET,deb,build/release/dlock dpkg-shlibdeps=dpkg-dev)
-deb: deps  ## build the Debian packages dlock (the command) and libdlock-dev in build/
+deb: deps library  ## build Debian packages of the command, the header and the library in build/
 	@rm -rf build/deb
-	@$(MAKE) --no-print-directory install DESTDIR=build/deb/dlock PREFIX=/usr >/dev/null
-	@set -e; umask 022; cd build/deb; \
-	mkdir -p debian dlock/DEBIAN libdlock-dev/DEBIAN libdlock-dev/usr/share/doc; \
+	@$(MAKE) --no-print-directory install install-library DESTDIR=build/deb/dlock PREFIX=/usr \
+	    LIBDIR=$(DEB_LIBDIR) >/dev/null
+	@set -e; umask 022; cd build/deb; lib=usr/$(DEB_LIBDIR); \
+	mkdir -p debian dlock/DEBIAN $(RUNTIME)/$$lib; \
+	for name in libdlock-dev $(RUNTIME) libdlock-shared-dev; do \
+	    mkdir -p $$name/DEBIAN $$name/usr/share/doc; \
+	    cp -R dlock/usr/share/doc/dlock $$name/usr/share/doc/$$name; \
+	done; \
 	mv dlock/usr/include libdlock-dev/usr; \
 	mv dlock/usr/share/cmake dlock/usr/share/pkgconfig libdlock-dev/usr/share; \
-	cp -R dlock/usr/share/doc/dlock libdlock-dev/usr/share/doc/libdlock-dev; \
+	mv dlock/$$lib/$(SONAME) $(RUNTIME)/$$lib; chmod 644 $(RUNTIME)/$$lib/$(SONAME); \
+	mv dlock/usr/lib libdlock-shared-dev/usr; \
+	echo 'libdlock $(SONAME_NUMBER) $(RUNTIME) (>= $(VERSION))' >$(RUNTIME)/DEBIAN/shlibs; \
+	echo 'activate-noawait ldconfig' >$(RUNTIME)/DEBIAN/triggers; \
 	: >debian/control; \
-	libraries=$$(dpkg-shlibdeps -O --ignore-missing-info dlock/usr/bin/dlock); \
+	for_command=$$(dpkg-shlibdeps -O --ignore-missing-info dlock/usr/bin/dlock); \
+	for_library=$$(dpkg-shlibdeps -O --ignore-missing-info $(RUNTIME)/$$lib/$(SONAME)); \
 	cd ../..; architecture=$$(dpkg --print-architecture); \
+	$(call DEB,$(RUNTIME),$$architecture,$(DEB_RUNTIME)); \
+	$(call DEB,libdlock-shared-dev,$$architecture,$(DEB_LINKING)); \
 	$(call DEB,libdlock-dev,all,$(DEB_HEADER)); \
 	$(call DEB,dlock,$$architecture,$(DEB_COMMAND))
-
-ifeq ($(MAC),)
-ONLY_PUBLIC := -Wl,--version-script=build/public.map
-else
-ONLY_PUBLIC := '-Wl,-exported_symbol,_dlock_*'
-endif
-# The library is built each time, because OpenSSL may have been installed since the last.
-$(call TARGET,library,$(NEEDS_cc))
-library: deps  ## build build/libdlock.so, for other languages
-	@mkdir -p build; echo '{ global: dlock_*; local: *; };' >build/public.map
-	$(Q)set -e; tls='-DDLOCK_TLS $(TLS_LIBS)'; with='with TLS'; \
-	missing=$$(sh tools/deps.sh missing $(USES_openssl)); \
-	[ -z "$$missing" ] || { tls=; with="without TLS, which needs $$missing"; }; \
-	$(CC) -std=gnu11 $(release_FLAGS) -shared -fPIC $(ONLY_PUBLIC) -DDLOCK_IMPLEMENTATION \
-	    $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -o build/libdlock.so -x c dlock.h \
-	    -x none $$tls $(HIREDIS_LIBS) -lpthread $(LDLIBS); \
-	echo "build/libdlock.so, $$with"

@@ -137,3 +137,24 @@ static void a_header_that_was_compiled_otherwise_is_noticed(void **state)
     assert_string_equal(error.text, "");
     dlock_close(factory);
 }
+
+static void an_older_header_of_the_same_soname_is_accepted(void **state)
+{
+    const size_t size = sizeof(dlock_lock) + DLOCK_KEY_MAX;
+    const int later = 121314;
+    dlock_error error;
+    (void)state;
+
+    assert_true(dlocki_header_check(700, later, size, &error));
+    assert_true(dlocki_header_check(later - 1, later, size, &error));
+
+    assert_false(dlocki_header_check(699, later, size, &error));
+    assert_non_null(strstr(error.text, "dlock.h 0.6.99,"));
+    assert_non_null(strstr(error.text, "version 12.13.14. Compile this file"));
+
+    assert_false(dlocki_header_check(later + 1, later, size, &error));
+    assert_non_null(strstr(error.text, "Upgrade"));
+
+    assert_false(dlocki_header_check(700, later, size + 1, &error));
+    assert_non_null(strstr(error.text, "DLOCK_KEY_MAX is 256."));
+}

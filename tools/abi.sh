@@ -1,0 +1,37 @@
+#!/bin/sh
+# Compares the shared library's symbols and types with their description in tools/abi.
+#
+#     abi.sh check      fails for any difference, so that an addition is recorded too
+#     abi.sh record     writes the description, unless the change needs another SONAME
+#
+# The description is that of 64-bit Linux.
+
+set -e
+cd "$(dirname "$0")/.."
+fail() { echo "$1" >&2 && exit 1; }
+case ${1:-} in check | record) ;; *) fail 'usage: abi.sh check|record' ;; esac
+
+library=build/abi/libdlock.so
+current=build/abi/current.xml
+MAKEFLAGS='' make -s $library CC=gcc CFLAGS=-O0 CPPFLAGS= LDFLAGS=
+
+# These options leave out what depends on the machine, or changes with the implementation.
+abidw --exported-interfaces-only --suppressions tools/abi/opaque.ini --drop-undefined-syms \
+    --no-architecture --no-corpus-path --no-comp-dir-path --no-elf-needed --no-show-locs \
+    --no-parameter-names --no-write-default-sizes --type-id-style hash --out-file $current $library
+soname=$(sed -n "1s/.* soname='\([^']*\)'.*/\1/p" $current)
+recorded=tools/abi/$soname.xml
+
+compare() { abidiff --no-default-suppression "$@" "$recorded" $current; }
+
+if [ -e "$recorded" ] && ! compare --no-added-syms; then
+    fail "This change breaks programs that use $soname. Undo it, or see src/api/abi.h."
+fi
+
+if [ "$1" = record ]; then
+    rm -f tools/abi/*.xml
+    cp $current "$recorded"
+    echo "$recorded"
+elif ! compare --harmless; then
+    fail "$recorded lacks this change. Run: make abi"
+fi
