@@ -41,10 +41,10 @@ RENEWAL
     After a blocking acquire, a thread renews the lease. After dlock_acquire_start(), that is left
     to dlock_process(), so a blocked event loop can lose its locks.
 
-    A holder with auto_renew learns of dlock_break() at once. So does a holder in an event loop, if
-    it waited for the lock. A holder learns of a deleted key at its next renewal. Without
-    auto_renew, on_lost needs dlock_process() or another call on the factory. With on_lost, release,
-    forget or abandon a handle before you free it.
+    If the server allows notifications, a holder with auto_renew learns of dlock_break() at once. So
+    does a holder in an event loop, if it waited for the lock. A holder learns of a deleted key at
+    its next renewal. Without auto_renew, on_lost needs dlock_process() or another call on the
+    factory. With on_lost, release, forget or abandon a handle before you free it.
 
     margin_ms protects a storage that cannot check fences from a write that is still on its way. The
     validity ends that much earlier, renewals come after (expiry_ms - margin_ms) / 3, and
@@ -100,8 +100,11 @@ THREADS
     A factory belongs to the process that opened it. After fork(), the child holds no locks, and its
     calls fail with ARGUMENT. The child should call dlock_close(), which sends nothing there, and
     open its own factory. The parent's dlock_close() ends the connections even if a child has them.
-    A child may close or reuse any descriptor: dlock closes only those that are still its own. It
-    never keeps descriptor 0, 1 or 2.
+    A child may close or reuse any descriptor: dlock closes only those that are still its own.
+
+    No connection gets descriptor 0, 1 or 2. If the program has closed one, a placeholder occupies
+    it while dlock creates a descriptor or looks up a name. A child that is forked meanwhile keeps
+    the placeholder until it closes it or calls exec().
 
     A callback may fork, and return in the child too. No further callback runs there, and the call
     that ran the callback fails. If one of dlock's threads ran it, the child exits with status 0.

@@ -71,7 +71,7 @@ CONCEPTS
     lease     the time until the key expires on the server; set by expiry_ms
     validity  the part of the lease that this process can rely on: counted from just before the
               request was sent, minus 1 % of the lease and 2 ms for clock drift, and minus margin_ms
-    fence     the fencing token: a number below 2^53 that grows with each acquire of a key
+    fence     the fencing token: a number below 2^53 that grows with each exclusive acquire of a key
     queue     the waiters for a key, stored on the server; each has one entry, its ticket
     inbox     a factory's second connection, for notifications; opened at the first wait or renewal
     hand-off  a release that grants the lock to the first waiter, and notifies that waiter

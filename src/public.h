@@ -223,7 +223,7 @@ typedef struct dlock_options {
     void (*on_lost)(dlock_lock *lock, void *user);   /* see RENEWAL and THREADS; NULL = none */
     void *user;                /* passed to on_lost                                            */
     const char *label;         /* describes the holder for dlock_inspect; up to 64 printable
-                                  bytes; costs a waiter one extra round trip; NULL = none      */
+                                  ASCII bytes; costs a waiter an extra round trip; NULL = none */
     int32_t holders;           /* how many may hold the lock at a time, or DLOCK_SHARED for any
                                   number; 0 or 1 = this client alone; see docs/holders.md      */
     int64_t margin_ms;         /* the validity ends this much earlier; see RENEWAL; 0 = none   */
