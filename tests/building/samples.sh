@@ -16,9 +16,11 @@ $3"
 here() { sed -E "s#([\"=])(redis|valkey|unix)[a-z+]*://[^\"]*#\\1unix://$socket#" "$@"; }
 
 # extract PAGE: each block that names its language becomes a file $work/PAGE-NUMBER.LANGUAGE. Each
-# language is numbered separately. In the page on event loops, headings replace the numbers.
+# language is numbered separately. In the page on event loops, headings replace the numbers. A page
+# in a folder of docs/ is named FOLDER-PAGE, because another page may have the same file name.
 extract() {
-    here "$1" | awk -v out="$work/$(basename "$1" .md)" '
+    stem=$(echo "${1#docs/}" | tr / -)
+    here "$1" | awk -v out="$work/${stem%.md}" '
         /^## / { heading = "-" tolower(substr($0, 4)); gsub(/ /, "-", heading) }
         /^```./ {
             language = /^```(c\+\+|cpp)$/ ? "cc" : substr($0, 4)

@@ -1,10 +1,11 @@
 #!/bin/sh
 # What the header, the pages (README.md, docs/), the Makefile and the licence say about each other
-# is true. The samples of the pages are compiled and run; test_guide.sh runs those of the guide.
+# is true. The samples of the pages are compiled and run; test_guide.sh runs those of guide.md
+# and renewal.md. test_pages.sh checks the links, and that each sample has a test.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/building/samples.sh
-pages="README.md CHANGELOG.md CONTRIBUTING.md $(echo docs/*.md docs/contributing/*.md)"
+. tests/building/pages.sh
 reference=docs/reference.md
 cat Makefile ./*/*.mk ./*/*/*.mk >"$work/makefiles"
 
@@ -62,23 +63,9 @@ same 'the header ends with the text of LICENSE' \
 
 start_server
 for page in $pages; do
-    [ "$page" = docs/guide.md ] || extract "$page"
+    [ "$page" = docs/guide.md ] || [ "$page" = docs/renewal.md ] || extract "$page"
 done
 sed -n '/^USE IT/,/^[A-VX-Z]/s/^        //p' "$work/preamble" | here >"$work/preamble-1.c"
-
-# This script runs every sample in C and C++, and those in other languages that are named here.
-# workflows.sh checks the YAML. test_command_maintenance.sh runs those of operations.md and
-# maintenance.md. The README's first block names make's targets.
-untested=
-for file in "$work"/*-*.*; do
-    case ${file##*/} in
-    *.c | *.cc | command-*.sh | holders-*.sh | fuzzing-*.sh | building-1.cmake | building-1.ini) ;;
-    building-1.meson | *.yaml | README-1.sh | operations-*.sh | maintenance-*.sh) ;;
-    building-1.python) ;; # test_python.sh
-    *) untested="$untested ${file##*/}" ;;
-    esac
-done
-same 'each sample has a test' "none$untested" none
 
 # includes WHAT FILE: it has all the headers that it needs itself. Where it also gets the
 # implementation, that brings many, and what is missing would not be missed.
@@ -153,6 +140,7 @@ runs() {
     ! grep -qE 'puts\(|\<printf\(|cout' "$2" || check "$1 prints" [ -s "$out" ]
     ! grep -q 'acquired, fence' "$2" || check "$1 acquires" says 'acquired, fence 1'
     case $1 in holders-*) check "$1 acquires" is "$(grep -c . "$out")" 1 ;; esac
+    [ "$1" != threads-1.c ] || check "$1 gets two fences" is "$(sort -u "$out" | wc -l)" 2
 }
 
 # A sample that includes dlock.h is a whole program, and is left as it is.
@@ -372,40 +360,19 @@ provide_command
 looked_at() { sed -n 's/^ *\(ok\|warning\|problem\)  *\(.\{12\}\).*/\2/p' "$@"; }
 same 'docs/command.md has what dlock doctor looks at' \
     "$(dlock -u "unix://$socket" doctor | looked_at)" "$(looked_at docs/command.md)"
-run 60 sh -ec "$(cat "$work"/command-*.sh)"
+run 60 sh -ec "$(cat "$work/command-1.sh")"
 check 'docs/command.md: the lines for a shell end well' is "$status" 0
 check 'docs/command.md: both commands ran' is "$(grep -c . "$out")" 2
+redis acl setuser app on '>current' +@all '~*' '&*' >/dev/null
+echo current >"$work/token"
+run 60 sh -ec "$(sed "s|rediss://app@redis.example|unix://app:expired@$socket|
+    s|/run/secrets|$work|; s|[.]/backup|echo saved|" "$work/command-2.sh")"
+same 'docs/command.md: the password comes from the file' "$status $(cat "$out")" '0 saved'
 run 60 sh -ec "$(cat "$work"/holders-*.sh)"
 check 'docs/holders.md: the command gets a seat' says 'training on GPU 0'
 
-# --- the pages about each other, and about the header ---
+# --- the pages about the header ---
 
-anchors() { # of a page, one a line, as they are made of its headings
-    awk '/^```/ { code = !code } !code && /^#+ / { sub(/^#+ /, ""); print tolower($0) }' "$1" |
-        sed 's/[^a-z0-9 _-]//g; s/ /-/g'
-}
-for page in $pages; do
-    broken=
-    # shellcheck disable=SC2016 # backticks of Markdown
-    for link in $(sed '/^```/,/^```/d' "$page" | grep -o '](\([^)]*\))' | tr -d '()' |
-        sed 's/^]//'); do
-        file=${link%%#*}
-        target=$(dirname "$page")/$file
-        [ -n "$file" ] || target=$page
-        case $link in
-        http*) continue ;;
-        *\#*) anchors "$target" | grep -qxF -- "${link#*#}" || broken="$broken $link" ;;
-        *) [ -e "$target" ] || broken="$broken $link" ;;
-        esac
-    done
-    same "the links of $page lead somewhere" "none$broken" none
-    case $page in
-    README.md) continue ;;
-    docs/contributing/*) index=CONTRIBUTING.md ;;
-    *) index=README.md ;;
-    esac
-    check "$index leads to $page" grep -qF "($page)" $index
-done
 same "README.md has the header's version" "$version" \
     "$(sed -n 's/^This is version \([0-9.]*[0-9]\).*/\1/p' README.md)"
 
@@ -413,7 +380,7 @@ stated=$(tr '\n' ' ' <README.md | sed -n 's/.*The header has about \([0-9]*\),\(
 error=$(($(wc -l <dlock.h) - ${stated:-0}))
 check "README.md has the header's size" [ "${error#-}" -lt 500 ]
 
-# The structs that users fill in have a table in the reference, with the same members.
+# The structs that users fill in or read have a table in the reference, with the same members.
 sed '/^#endif .* DLOCK_H /q' dlock.h >"$work/public.h"
 members() { # of a struct: what stands before ; or [ or is a pointer to a function
     sed -n "/struct dlock_$1 {/,/^}/s/^    \([a-z].*\)/\1/p" "$work/public.h" |
@@ -423,7 +390,7 @@ documented() { # what the first column of the struct's table has in backticks
     sed -n "/^| field of .dlock_$1. /,/^\$/s/^| \(\`[^|]*\) |.*/\1/p" $reference |
         grep -o '[a-z_]*' | sort
 }
-for struct in config options; do
+for struct in config options error info listing client stats event; do
     same "the reference has the members of dlock_$struct" "$(members $struct)" \
         "$(documented $struct)"
 done

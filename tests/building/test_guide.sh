@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs the samples of docs/guide.md, against a real Redis and a real SQLite. alternatives.sh runs
-# the last two, 4.sql and 8.sh.
+# Runs the samples of docs/guide.md and docs/renewal.md, against a real Redis and a real SQLite.
+# alternatives.sh runs the guide's last two, 4.sql and 8.sh.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/building/samples.sh
@@ -137,6 +137,104 @@ rm "$work/importer.busy"
 check 'long work: it ends when the lock is lost' ends_well "$pid"
 check 'long work: it skips the remaining steps' [ "$(wc -l <"$work/steps")" -lt 100 ]
 check 'long work: it reports the loss' [ -s "$work/importer.said" ]
+
+# --- losing a lock
+
+extract docs/renewal.md
+same 'docs/renewal.md has the samples that this script runs' \
+    "$(cd "$work" && echo renewal-*)" 'renewal-1.c renewal-2.c'
+
+# A storage that rejects old fences. During the row that the argument names, the lock is broken, and
+# another holder imports up to row 2.
+cat >"$work/import.c" <<'END'
+#include "dlock.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+static dlock_factory *factory;
+static uint64_t oldest_valid_fence;
+static int progress, breaking_row;
+
+static int read_progress(uint64_t fence)
+{
+    puts(fence >= oldest_valid_fence ? "read" : "rejected");
+    return progress;
+}
+
+static void break_lock(void)
+{
+    dlock_break(factory, "lock:import", 0, NULL);
+    for (dlock_stats stats = DLOCK_INIT; stats.lost == 0; usleep(10000)) {
+        dlock_stats_get(factory, &stats);
+    }
+}
+
+static void import_row(int row, uint64_t fence)
+{
+    if (row == breaking_row) {
+        break_lock();
+        breaking_row = -1;
+        oldest_valid_fence = fence + 1;
+        progress = 3;
+    }
+
+    if (fence < oldest_valid_fence) {
+        puts("rejected");
+        return;
+    }
+    printf("%d\n", row);
+    progress = row + 1;
+}
+
+#include "renewal-1.c"
+
+int main(int argc, char **argv)
+{
+    breaking_row = atoi(argv[1]);
+    factory = dlock_open(getenv("DLOCK_URL"), NULL, NULL);
+    bool is_done = import(factory, 4);
+    dlock_close(factory);
+    return is_done ? 0 : 1;
+}
+END
+compiles 'a loss: the import' "$work/import.c" "$work/dlock.o"
+run 60 "$work/import.c.program" 1
+same 'a loss: the import stops, reads again, and continues with a new fence' \
+    "$status $(xargs <"$out")" '0 read 0 rejected read 3'
+run 60 "$work/import.c.program" 3
+same 'a loss: the import also notices it in the last step' \
+    "$status $(xargs <"$out")" '0 read 0 1 2 rejected read 3'
+
+cat >"$work/feed.c" <<'END'
+#include "dlock.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "renewal-2.c"
+
+int main(void)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0 || dprintf(ends[1], "news\n") < 0) {
+        return 1;
+    }
+    setbuf(stdout, NULL);
+
+    dlock_factory *factory = dlock_open(getenv("DLOCK_URL"), NULL, NULL);
+    consume(factory, ends[0]);
+    dlock_close(factory);
+    return 0;
+}
+END
+compiles 'on_lost: the consumer' "$work/feed.c" "$work/dlock.o"
+spawn consumer ./feed.c.program
+check 'on_lost: the consumer prints its feed' until_true 60 grep -qsx news "$work/consumer.said"
+run 60 dlock break lock:feed
+check 'on_lost: a break ends its recv()' ends_well "$pid"
+check 'on_lost: it reports the loss' grep -q 'The lock' "$work/consumer.said"
 
 # --- a cron job
 

@@ -3,15 +3,17 @@
 # comes from conda-forge.
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
+. tests/building/pages.sh
 
 actionlint=$(sh tools/conda.sh actionlint 1.7.12) || exit 1
 check 'shellcheck is there; without it actionlint skips the commands' command -v shellcheck
 
+# shellcheck disable=SC2086 # words
 awk -v work="$work" '
     /^```/ { file = "" }
     file { print >file }
     /^```ya?ml$/ { page = FILENAME; sub(/.*\//, "", page); file = work "/" page "-" FNR ".yml" }
-    ' README.md docs/*.md
+    ' $pages
 workflows=$(grep -l '^jobs:' "$work"/*.yml)
 check 'the docs have workflows' [ -n "$workflows" ]
 

@@ -1,0 +1,144 @@
+#!/bin/sh
+# Checks the text of all pages: their links, the list of their samples, and the command's tables.
+# It builds nothing, so it is quick to run after each change to a page.
+# shellcheck disable=SC2016 # backticks of Markdown
+
+cd "$(dirname "$0")/../.." || exit 1
+. tests/support/checks.sh
+. tests/building/pages.sh
+
+# none WHAT FINDINGS
+none() { verdict "${#2}" "$1" "$2"; }
+
+# same_set WHAT ONE OTHER: two texts are not empty, and have the same lines in any order.
+same_set() {
+    echo "${2:-the first list is empty}" | sort -u >"$work/one"
+    none "$1" "$(echo "$3" | sort -u | diff "$work/one" -)"
+}
+
+# --- links
+
+prose() { sed '/^```/,/^```/d' "$1"; }
+links() { prose "$1" | grep -o ']([^)]*)' | sed 's/^](//; s/)$//'; }
+anchors() {
+    prose "$1" | sed -n 's/^##* //p' | tr '[:upper:]' '[:lower:]' | sed 's/[^a-z0-9 _-]//g; s/ /-/g'
+}
+
+resolves() { # PAGE LINK
+    case $2 in
+    http://* | https://*) true ;; # tests use no network
+    \#*) anchors "$1" | grep -qxF -- "${2#\#}" ;;
+    *\#*) anchors "$(dirname "$1")/${2%%#*}" | grep -qxF -- "${2#*#}" ;;
+    *) [ -e "$(dirname "$1")/$2" ] ;;
+    esac
+}
+
+broken_links() {
+    links "$1" | sort -u | while read -r link; do
+        resolves "$1" "$link" || echo "($link)"
+    done
+}
+
+for page in $pages; do
+    none "the links of $page resolve" "$(broken_links "$page")"
+    [ "$page" = README.md ] ||
+        check "README.md has a row for $page" grep -q "^| \[[^]]*\]($page) |" README.md
+
+    case $page in
+    docs/contributing/*)
+        check "CONTRIBUTING.md leads to $page" grep -qF "($page)" CONTRIBUTING.md
+        ;;
+    README.md | docs/*)
+        none "$page sends no user into src/" "$(links "$page" | grep -E '^(\.\./)?src\>')"
+        ;;
+    esac
+done
+
+# --- samples
+
+# Prints PAGE LANGUAGE COUNT. An indented fence counts as no language, because no test extracts it.
+count_samples() {
+    # shellcheck disable=SC2086 # words
+    awk '
+        FNR == 1 { is_inside = 0 }
+        /^ *```/ {
+            is_inside = !is_inside
+            language = /^```./ ? substr($0, 4) : "none"
+            if (is_inside && language !~ /^(c|c\+\+)$/) count[FILENAME " " language]++
+        }
+        END { for (kind in count) print kind, count[kind] }' $pages
+}
+
+list=tests/building/samples.txt
+grep '^[^#]' $list | tr -s ' ' >"$work/listed"
+same_set "$list lists each sample" "$(count_samples)" "$(cut -d ' ' -f 1-3 "$work/listed")"
+
+while read -r page language _ scripts; do
+    [ "$scripts" != - ] || continue
+    for script in ${scripts:-no-script}; do
+        check "$script reads the $language of $page" grep -qF -e "$page" -e '$pages' "tests/$script"
+    done
+done <"$work/listed"
+
+# --- the command's tables and its man page
+
+# Both print one line for each entry: its names, a tab, and its text.
+man_entries() { # SECTION
+    sed -n "/^\\.SH $1\$/,/^\\.SH/p" cli/share/dlock.1 | sed 's/\\f[BIRP]//g; s/\\-/-/g' | awk '
+        /^\.TP/ { getline; sub(/^\.[A-Z]+ /, ""); printf "\n%s\t", $0; next }
+        { printf "%s ", $0 }
+        END { print "" }' | sed 1d
+}
+page_entries() { # HEADING of the first column
+    sed -n "/^| $1 |/,/^\$/p" docs/command.md | sed -n 's/^| \(`.*`\) | \(.*\) |$/\1\t\2/p'
+}
+
+tab=$(printf '\t')
+without_markup() {
+    while IFS=$tab read -r names text; do
+        echo "$(printf '%s' "$names" | tr -d '`",;\\ ')$tab$text"
+    done
+}
+
+# Prints each number of the page's table that the man page's entry of the same name lacks.
+other_numbers() {
+    awk -F '\t' '
+        { gsub(/[^0-9]+/, " ", $2) }
+        NR == FNR { known[$1] = " " $2 " "; next }
+        {
+            for (i = split($2, numbers, " "); i > 0; i--) {
+                if (!index(known[$1], " " numbers[i] " ")) print $1 ": " numbers[i]
+            }
+        }' "$work/man" "$work/page"
+}
+
+compare() { # SECTION HEADING
+    man_entries "$1" | without_markup >"$work/man"
+    page_entries "$2" | without_markup >"$work/page"
+
+    same_set "docs/command.md has the entries of the man page's $1" \
+        "$(cut -f 1 "$work/man")" "$(cut -f 1 "$work/page")"
+    none "docs/command.md has the numbers of the man page's $1" "$(other_numbers)"
+}
+compare OPTIONS option
+compare ENVIRONMENT '`dlock` reads'
+compare DESCRIPTION 'your command gets'
+compare 'EXIT STATUS' status
+
+# --- the man page and the code
+
+same_set 'the man page has the exit statuses of the code' \
+    "$(sed -n 's/^ *STATUS_[A-Z_]* = \([1-9][0-9]*\).*/\1/p' cli/base/command.h)" \
+    "$(man_entries 'EXIT STATUS' | cut -f 1 | grep -oE '[0-9]+')"
+same_set 'the man page has the variables of the code' \
+    "$(grep -rhoE --include='*.c' '"(DLOCK|REDIS)_[A-Z_]+"' cli | tr -d '"')" \
+    "$({ man_entries DESCRIPTION && man_entries ENVIRONMENT; } | cut -f 1 | grep -oE '[A-Z_]+')"
+
+# An option's later names are aliases. --no-fork is known only so that dlock can refuse it.
+same_set 'the man page has the options of the code' \
+    "$(awk -F '[ ",}]+' '/_argument, NULL, / && !seen[$6]++ { print "--" $3 }' \
+        cli/options/arguments.c | grep -vx -- --no-fork)" \
+    "$(man_entries OPTIONS | cut -f 1 | grep -oE -- '--[a-z-]+')"
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
