@@ -25,7 +25,7 @@ if openssl.found()
     meson.override_dependency('dlock-tls', dlock_tls_dep)
 endif
 
-# tools/make/library.mk explains the linker's flag. A project that contains dlock installs the
+# tools/make/library.mk explains the linker's flags. A project that contains dlock installs the
 # library too, because its programs load it.
 if get_option('library')
     assert(host_machine.system() != 'windows', 'dlock has no shared library for Windows.')
@@ -34,9 +34,10 @@ if get_option('library')
     source = configure_file(output: 'libdlock.c', capture: true,
         command: ['echo', '#include "dlock.h"'])
 
+    elf_flags = '-Wl,-Bsymbolic-functions,--exclude-libs,ALL'
     libdlock = shared_library('dlock', source, soversion: soname_number, install: true,
         c_args: '-DDLOCK_IMPLEMENTATION', gnu_symbol_visibility: 'default',
-        link_args: host_machine.system() == 'darwin' ? [] : ['-Wl,-Bsymbolic-functions'],
+        link_args: host_machine.system() == 'darwin' ? [] : [elf_flags],
         dependencies: openssl.found() ? dlock_tls_dep : dlock_dep)
     libdlock_dep = declare_dependency(link_with: libdlock, dependencies: system,
         include_directories: include_directories('.', is_system: true))

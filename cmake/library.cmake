@@ -1,4 +1,4 @@
-# Builds the shared library as dlock::libdlock. tools/make/library.mk explains the linker's flag.
+# Builds the shared library as dlock::libdlock. tools/make/library.mk explains the linker's flags.
 
 if(WIN32)
     message(FATAL_ERROR "dlock has no shared library for Windows. Link dlock::dlock instead.")
@@ -16,7 +16,7 @@ set_target_properties(libdlock PROPERTIES
 target_compile_definitions(libdlock PRIVATE DLOCK_IMPLEMENTATION)
 target_include_directories(libdlock PUBLIC "${dlock_include_dir}")
 if(NOT APPLE)
-    target_link_options(libdlock PRIVATE LINKER:-Bsymbolic-functions)
+    target_link_options(libdlock PRIVATE LINKER:-Bsymbolic-functions,--exclude-libs,ALL)
 endif()
 
 find_package(Threads REQUIRED)

@@ -149,7 +149,7 @@ enum dlock_cause_kind {
 /* Returns a description of a code. Accepts any number. Thread-safe, and needs no factory. */
 DLOCK_DEF const char *dlock_code_text(int code);
 
-/* Returns the implementation's DLOCK_VERSION, which differs from the macro in a stale build. */
+/* Returns the implementation's DLOCK_VERSION, which in libdlock can be newer than the macro. */
 DLOCK_DEF int dlock_version(void);
 
 /* For other languages: returns the size of a public struct, such as "dlock_lock", or else 0. */

@@ -16,7 +16,8 @@ current=build/abi/current.xml
 MAKEFLAGS='' make -s $library CC=gcc CFLAGS=-O0 CPPFLAGS= LDFLAGS=
 
 # These options leave out what depends on the machine, or changes with the implementation.
-abidw --exported-interfaces-only --suppressions tools/abi/opaque.ini --drop-undefined-syms \
+abidw --header-file src/public.h --header-file tools/abi/constants.c --drop-private-types \
+    --exported-interfaces-only --drop-undefined-syms \
     --no-architecture --no-corpus-path --no-comp-dir-path --no-elf-needed --no-show-locs \
     --no-parameter-names --no-write-default-sizes --type-id-style hash --out-file $current $library
 soname=$(sed -n "1s/.* soname='\([^']*\)'.*/\1/p" $current)
@@ -28,10 +29,13 @@ if [ -e "$recorded" ] && ! compare --no-added-syms; then
     fail "This change breaks programs that use $soname. Undo it, or see src/api/abi.h."
 fi
 
-if [ "$1" = record ]; then
+# A function that has only moved changes the text of a description, but not the comparison.
+if [ -e "$recorded" ] && compare --harmless; then
+    echo "$recorded is up to date"
+elif [ "$1" = record ]; then
     rm -f tools/abi/*.xml
     cp $current "$recorded"
-    echo "$recorded"
-elif ! compare --harmless; then
+    echo "wrote $recorded"
+else
     fail "$recorded lacks this change. Run: make abi"
 fi

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The shared library has the interface that tools/abi describes. Changed copies of the header show
+# The shared library has the interface that tools/abi describes. Changed copies of the sources show
 # that the comparison detects an incompatible change, and that an upgrade keeps programs working.
 
 cd "$(dirname "$0")/../.." || exit 1
@@ -11,16 +11,16 @@ tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/copy"
 cd "$work/copy" || exit 1
 
 abi() { run 300 sh tools/abi.sh "$1"; }
-change() { sed "$1" "$sources/dlock.h" >dlock.h; }
+change() { cp -R "$sources/src" . && sed -i "$1" src/*.h src/*/*.h; }
 fails_with() { is "$status" 1 && says "$1" && says "$2"; }
 
 # keep NAME: stores the library, and a program that is compiled with its header, in that folder.
 keep() {
     mkdir "$1"
     cp build/abi/libdlock.so "$1/libdlock.so.0"
-    ${CC:-cc} -I. -o "$1/program" opens.c "$1/libdlock.so.0"
+    ${CC:-cc} -iquote src -o "$1/program" "$work/opens.c" "$1/libdlock.so.0"
 }
-cat >opens.c <<'END'
+cat >"$work/opens.c" <<'END'
 #include "dlock.h"
 #include <stdio.h>
 int main(void)
@@ -44,7 +44,7 @@ cp build/abi/current.xml today
 change 's/^\(#define DLOCK_VERSION_MAJOR\) .*/\1 99/
     s/^\(typedef \)\?struct \(dlock_factory\|dlocki_record\|dlocki_gate\) {/& long double added;/
     s/dlocki_header_check/dlocki_renamed/'
-check 'three private structs have grown' is "$(grep -c 'long double added' dlock.h)" 3
+check 'three private structs have grown' is "$(grep -r 'long double added' src | wc -l)" 3
 abi check
 check 'a later version with other internals passes' is "$status" 0
 check 'its description is the same' cmp today/current.xml build/abi/current.xml

@@ -148,6 +148,7 @@ blocks=0
 for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
     block=${file##*/}
     case $block in fuzzing-*) continue ;; esac # a fuzz target: see below
+    case $block in shared-library-*) continue ;; esac # test_library.sh links it with libdlock
     blocks=$((blocks + 1))
     if grep -q '^#include "dlock.h"' "$file"; then
         compiles "$block, as it is," "$file"

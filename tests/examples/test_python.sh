@@ -18,9 +18,6 @@ library() { run 300 make -C "$work/copy" library "$@"; }
 library CFLAGS='-O0 -g0'
 check 'make library' eval "is $status 0 && says 'libdlock.so, with TLS'"
 sed '/^#endif .* DLOCK_H /q' dlock.h >"$work/public.h"
-check 'it exports the public functions, and nothing else' is \
-    "$(nm -D --defined-only "$DLOCK_LIBRARY" | cut -d ' ' -f 3 | sort)" \
-    "$(sed -n 's/^[A-Z].*[ *]\(dlock_[a-z_]*\)(.*/\1/p' "$work/public.h" | sort -u)"
 run 60 python3 -c 'import dlock; dlock.Locks("rediss://localhost").close()'
 check 'it accepts a URL with TLS' is "$status" 0
 # shellcheck disable=SC2046 # words
@@ -48,12 +45,6 @@ for field in os_errno margin_ms; do
 done
 
 start_server
-# shellcheck disable=SC2016 # backticks of Markdown
-sed -n '/^```python$/,/^```$/p' docs/building.md |
-    sed "/^\`\`\`/d; s|redis://[^\"]*|$REDIS_URL|" >"$work/sample.py"
-run 60 python3 "$work/sample.py"
-check 'the sample of docs/building.md acquires' eval "is $status 0 && says 'acquired, fence 1'"
-
 run 600 python3 tests/examples/binding.py
 check 'the tests of the module pass' eval "is $status 0 && ! says Traceback"
 

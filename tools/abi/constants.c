@@ -1,5 +1,6 @@
 /* Programs contain the values of dlock's enums and macros, but libabigail sees only the types that
- * an exported function uses. So abi.sh adds this function to the library that it describes. */
+ * an exported symbol uses. So abi.sh adds these variables to the library that it describes. */
+#undef DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
 /* The macros that the library interprets, and the limit on which a program may size an array. */
@@ -12,16 +13,8 @@ enum macros {
     LISTED_MAX = DLOCK_LISTED_MAX
 };
 
-struct constants {
-    enum dlock_code code;
-    enum dlock_cause_kind cause;
-    enum dlock_mode mode;
-    enum dlock_event_kind event;
-    enum macros macro;
-};
-
-void abi_constants(const struct constants *constants);
-void abi_constants(const struct constants *constants)
-{
-    (void)constants;
-}
+const enum dlock_code abi_code;
+const enum dlock_cause_kind abi_cause;
+const enum dlock_mode abi_mode;
+const enum dlock_event_kind abi_event;
+const enum macros abi_macro;

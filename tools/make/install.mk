@@ -76,7 +76,7 @@ install-library: installed-header  ## install the header and the shared library 
 	built=build/$(SONAME); with='from build/'; \
 	if [ ! -e $$built ] || [ "$$(find dlock.h -newer build/libdlock.so)" ]; then \
 	    built=$$work/$(SONAME); \
-	    { $(call BUILD_LIBRARY,"$$built"); } >"$$work/log" 2>&1 || \
+	    { $(call BUILD_LIBRARY,"$$built",dlock.h); } >"$$work/log" 2>&1 || \
 	        { $(WHY_NOT_BUILT); echo "the library was not installed: $$why" >&2; exit 1; }; \
 	fi; \
 	mkdir -p "$$folder/pkgconfig"; install -m 755 "$$built" "$$folder/$(SONAME)"; \
