@@ -199,6 +199,7 @@ for kind in accepted:0 refused:1; do
 done
 
 sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md >"$work/strings"
+sed -n 's/^    \(redis+\)/\1/p' $reference >>"$work/strings"
 while read -r string; do
     check "$string is accepted" "$work/opens" "$string"
 done <"$work/strings"
