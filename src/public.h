@@ -31,7 +31,7 @@
 /* ------------------------------------------------------------------ public: linkage and limits */
 
 #define DLOCK_VERSION_MAJOR 0
-#define DLOCK_VERSION_MINOR 6
+#define DLOCK_VERSION_MINOR 7
 #define DLOCK_VERSION_PATCH 0
 #define DLOCK_VERSION \
     (DLOCK_VERSION_MAJOR * 10000 + DLOCK_VERSION_MINOR * 100 + DLOCK_VERSION_PATCH)
@@ -149,7 +149,7 @@ enum dlock_cause_kind {
 /* Returns a description of a code. Accepts any number. Thread-safe, and needs no factory. */
 DLOCK_DEF const char *dlock_code_text(int code);
 
-/* Returns the implementation's DLOCK_VERSION, which differs from the macro in a stale build. */
+/* Returns the implementation's DLOCK_VERSION, which in libdlock can be newer than the macro. */
 DLOCK_DEF int dlock_version(void);
 
 /* For other languages: returns the size of a public struct, such as "dlock_lock", or else 0. */
@@ -223,7 +223,7 @@ typedef struct dlock_options {
     void (*on_lost)(dlock_lock *lock, void *user);   /* see RENEWAL and THREADS; NULL = none */
     void *user;                /* passed to on_lost                                            */
     const char *label;         /* describes the holder for dlock_inspect; up to 64 printable
-                                  bytes; costs a waiter one extra round trip; NULL = none      */
+                                  ASCII bytes; costs a waiter an extra round trip; NULL = none */
     int32_t holders;           /* how many may hold the lock at a time, or DLOCK_SHARED for any
                                   number; 0 or 1 = this client alone; see docs/holders.md      */
     int64_t margin_ms;         /* the validity ends this much earlier; see RENEWAL; 0 = none   */
