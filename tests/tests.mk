@@ -79,7 +79,7 @@ NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(N
     ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base $(NEEDS_abi) luajit=luajit \
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
     lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
-    glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
+    glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev yaml.py=python3-yaml
 
 # make test. Two slow engine suites are left to test-rest.
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
@@ -90,7 +90,7 @@ CORE := $(CORE_SCRIPTS) 'tests/stress/test_sim_short.sh build/debug/sim 60' $(ca
     $(CORE_TESTS:%=build/debug/%) $(call REPLAY,debug,--mutations 20)
 # make test-rest, in three parts: scripts that mostly compile or simulate; the suites of the library
 # and the command, which `make check` runs only under ASan; and the others.
-SAMPLES := tests/building/test_docs.sh tests/building/test_guide.sh
+SAMPLES := $(addprefix tests/building/test_,docs.sh guide.sh containers.sh)
 REST_COMPUTING := $(filter-out $(CORE_SCRIPTS) $(SAMPLES),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_sim.sh build/release/sim' $(SEEDED:%=build/release/%) $(call REPLAY,debug)
 REST_SANITIZED := $(call CLI,debug,$(SELF_BUILT)) \

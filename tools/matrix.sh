@@ -174,7 +174,6 @@ run() {
             report "$(sh tools/run.sh -s "$part" "$logs" \
                 "tests/cli/services.sh build/debug/dlock $part")"
             ;;
-        actionlint) report "$(sh tools/run.sh -s "$part" "$logs" tests/building/workflows.sh)" ;;
         alternatives) report "$(sh tools/run.sh -s "$part" "$logs" "tests/building/$part.sh")" ;;
         lua54) port 'Lua 5.4' lua54.sh "$PORTABLE" ;;
         macos) port 'macOS, compiled only' zig.sh macos ;;

@@ -7,8 +7,11 @@ set -e
 cd "$(dirname "$0")/.."
 wanted=tests/live/neighbours
 packages=build/neighbours
-cmp -s "$wanted/package-lock.json" "$packages/installed" && exit
 mkdir -p "$packages"
+# Suites that run side by side may ask for the packages.
+exec 9>"$packages/lock"
+flock 9
+cmp -s "$wanted/package-lock.json" "$packages/installed" && exit
 cp "$wanted"/package*.json "$packages"
 npm ci --prefix "$packages" --ignore-scripts --no-audit --no-fund
 cp "$wanted/package-lock.json" "$packages/installed"

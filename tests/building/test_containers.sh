@@ -12,10 +12,11 @@ export work DLOCK_URL="unix://$socket"
 
 mkdir "$image"
 ln -s "$PWD" "$work/dlock"
-sed -n 's, /usr/local/bin/$, image,; s,/out,'"$work"'/out,; s/^RUN make/make/p
+sed -n 's, /usr/local/bin/$, image,; s,/out,'"$work"'/root,; s/^RUN make/make/p
     s/^COPY --from=build/cp/p' docs/containers.md >"$work/steps"
 run 300 env -C "$work" MAKEFLAGS= CFLAGS='-O0 -g0' sh -e steps
 check 'the Dockerfile builds and copies the command' [ -x "$image/dlock" ]
+[ "$failed" -eq 0 ] || exit 1
 
 # The job runs until its pod's file "exit" has a status. It only notes a TERM.
 cat >"$image/worker" <<'END'
@@ -82,7 +83,7 @@ for sample in Dockerfile CronJob Deployment; do
     signal "$sample" TERM
     check "$sample: TERM reaches the job" gets_term "$sample"
     check "$sample: the lock is held during the shutdown" is "$(redis exists "$key")" 1
-    check "$sample: the container ends with the job" job_ends "$sample" 0
+    check "$sample: the container ends with the job" job_ends "$sample" 143
     check "$sample: the lock is released" is "$(redis exists "$key")" 0
 done
 

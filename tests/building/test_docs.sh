@@ -24,8 +24,8 @@ same 'the list of contents names the sections of the common rules, in their orde
 version=$(macro DLOCK_VERSION_MAJOR).$(macro DLOCK_VERSION_MINOR).$(macro DLOCK_VERSION_PATCH)
 same 'line 1 has the version of the macros' "$version" \
     "$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)"
-same 'the notes on upgrading lead to it' "$version" \
-    "$(sed -n 's/^\*\*From [0-9.]* to \([0-9.]*\)\*\*.*/\1/p' CHANGELOG.md | head -n 1)"
+same 'the changelog begins with it' "$version" \
+    "$(sed -n 's/^## //p' CHANGELOG.md | head -n 1)"
 
 defaults=$(sed -n 's/^#define DLOCK_DEFAULT_\([A-Z_]*\) .*/\1/p' dlock.h)
 for default in $defaults; do
@@ -198,7 +198,9 @@ for kind in accepted:0 refused:1; do
     done <"$work/strings"
 done
 
-sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md >"$work/strings"
+sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md docs/containers.md >"$work/strings"
+# shellcheck disable=SC2016 # backticks of Markdown
+sed -n 's/.* | `\(redis.*\)` |$/\1/p' docs/containers.md >>"$work/strings"
 sed -n 's/^    \(redis+\)/\1/p' $reference >>"$work/strings"
 while read -r string; do
     check "$string is accepted" "$work/opens" "$string"
@@ -351,7 +353,7 @@ for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     # Flags of other programs.
     case $word in
     --cflags | --libs | --depth | --daemonize | --eval | --health-* | --gc-sections) continue ;;
-    --preserve-env) continue ;;
+    --preserve-env | --from) continue ;;
     esac
     check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
         tests/programs tests/servers tests/support src/url/cli.h

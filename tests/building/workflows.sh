@@ -1,6 +1,6 @@
 #!/bin/sh
-# Checks each sample workflow in the docs with actionlint. `make matrix` runs it, because actionlint
-# comes from conda-forge.
+# Checks the project's workflow, and each sample workflow in the docs, with actionlint. `make lint`
+# runs it.
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
 . tests/building/pages.sh
@@ -22,6 +22,7 @@ while read -r workflow; do
     check "${workflow##*/}: passes actionlint" is "$status" 0
 done <<END
 $workflows
+$(ls .github/workflows/*.yml)
 END
 
 echo "$passed passed, $failed failed"

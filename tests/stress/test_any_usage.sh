@@ -148,4 +148,26 @@ story "$(grep -A 1 '^    server 1 is killed' $page)"
 judge "$control none" --quorum 5 "$roomy" --scenario "$work/story"
 check "the page's story for a quorum passes" counts 0 '1 passed'
 
+story "$(grep -A 3 '^    # A lock survives' $page)"
+judge "$control none" --scenario "$work/story"
+check "the page's story for one server passes" counts 0 '1 passed'
+
+# shellcheck disable=SC2016 # backticks of Markdown
+check 'the page describes each scenario as --list does' is \
+    "$(sed -n '/^| scenario |/,/^$/s/^| `\(.*\)` | \(.*\) |$/\1 \2/p' $page)" \
+    "$("$any" --list | grep '^[a-z]' | tr -s ' ')"
+
+# sample LANGUAGE FILE INTERPRETER
+sample() {
+    check "the page shows $2 as it is" is "$(cat "$workers/$2")" \
+        "$(sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" $page | sed '1d; $d')"
+    judge "$3 $workers/$2" --scenario calm
+    check "$2 passes" counts 0 '1 passed'
+}
+run 120 sh tools/npm.sh
+check 'npm installs the packages' is "$status" 0
+sample sh flock.sh sh
+sample python redis_py.py /usr/bin/python3
+sample js semaphore.js 'env NODE_PATH=build/neighbours/node_modules node'
+
 conclude
