@@ -3,7 +3,7 @@
 # the words that tools/make/programs.mk explains.
 #
 # You may set CC CXX CPPFLAGS CFLAGS CXXFLAGS LDFLAGS LDLIBS PREFIX LIBDIR DESTDIR. Your flags come
-# after those of this file, and override them. V=1 shows the commands; WERROR=1 makes warnings fatal.
+# after those of this file, and override them. V=1 shows commands. WERROR=1 makes warnings fatal.
 # Every target but install and install-* first installs the packages that it needs. With
 # NO_INSTALL=1 it lists the missing ones instead, and stops.
 #
