@@ -17,7 +17,7 @@
 MAKEFLAGS += --no-builtin-rules
 
 # A file may use the variables of the files before it.
-MAKEFILE_PARTS := tools/make/programs.mk tools/make/library.mk \
+MAKEFILE_PARTS := tools/make/programs.mk tools/make/library.mk tools/make/python.mk \
     cli/cli.mk examples/examples.mk stress/stress.mk \
     fuzz/fuzz.mk bench/bench.mk tests/servers/servers.mk tests/cxx/cxx.mk tests/tests.mk \
     tests/programs/programs.mk tests/ports/ports.mk tests/windows/windows.mk tools/make/lint.mk \
@@ -28,11 +28,11 @@ GROUPS := Start Stress_and_fuzz Test Measure Change_dlock Package
 Start := demo test install stress fuzz
 Stress_and_fuzz := stress-any stress-network stress-peers stress-power install-stress sim \
     fuzz-replay fuzz-coverage fuzz-power
-Test := check test-all test-rest test-cxx test-programs test-windows asan tsan matrix mutants \
-    coverage
+Test := check test-all test-rest test-cxx test-programs test-python test-windows asan tsan \
+    matrix mutants coverage
 Measure := bench bench-quick bench-peers
 Change_dlock := header abi lint format deps clean help
-Package := library install-library dist deb uninstall
+Package := library install-library python dist deb uninstall
 COMMANDS := $(foreach group,$(GROUPS),$($(group)))
 .PHONY: $(COMMANDS)
 
@@ -55,7 +55,7 @@ PREFIX ?= /usr/local
 Q := $(if $(V),,@)
 
 VERSION := $(shell sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
-FOLDERS := $(wildcard src cli tests fuzz stress examples bench tools cmake docs .ci)
+FOLDERS := $(wildcard src cli python tests fuzz stress examples bench tools cmake docs .ci)
 # examples/dlock has a link to each C file of cli/, for builds that name the command's former place.
 SOURCES := $(sort $(shell find $(FOLDERS) -type f \( -name '*.[ch]' -o -name '*.cc' \)))
 SCRIPTS := $(sort $(shell find $(FOLDERS) -name '*.sh') .ci/run)

@@ -29,6 +29,8 @@ bench-quick:  ## check the cost of a lock against bench/limits.txt
 	@$(BENCH_QUICK)
 
 $(call TARGET,bench-peers,$(patsubst %.cc,build/release/%,$(wildcard bench/peers/*.cc)))
-bench-peers:  ## compare dlock with other lock libraries
+$(call TARGET,bench-peers,$(NEEDS_python))
+bench-peers: build/python/dlock/py.typed  ## compare dlock with other lock libraries
 	@sh tools/npm.sh
-	@NODE_PATH='$(CURDIR)/build/neighbours/node_modules' build/release/bench/peers/peers $(BENCH_FLAGS)
+	@NODE_PATH='$(CURDIR)/build/neighbours/node_modules' PYTHONPATH='$(CURDIR)/build/python' \
+	    build/release/bench/peers/peers $(BENCH_FLAGS)

@@ -1,4 +1,4 @@
-"""dlock for Python, through ctypes.
+"""An example of a binding, through ctypes. For Python programs, see the package in python/.
 
     with dlock.Locks("redis://127.0.0.1:6379") as locks:
         with locks.acquire("lock:orders:42", wait=5) as lock:
@@ -12,9 +12,11 @@ import _thread
 import atexit
 import contextlib
 import ctypes
+import functools
 import math
 import os
 import queue
+import sys
 import threading
 import warnings
 import weakref
@@ -138,6 +140,21 @@ def _interruptibly(call: Callable[[], None]) -> None:
         raise error
 
 
+def _cooperatively(acquire: Callable[[], object], token: ctypes.Array[c_int64]) -> object:
+    """Under gevent, a wait in C would stop all greenlets. So one of gevent's threads waits."""
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is None or not monkey.is_module_patched("threading"):
+        return acquire()
+
+    result = sys.modules["gevent"].get_hub().threadpool.spawn(acquire)
+    try:
+        return result.get()
+    except BaseException:
+        _c.dlock_token_cancel(token)
+        result.wait()
+        raise
+
+
 def _drop(handle: ctypes.Array[c_int64]) -> None:
     was_held = _c.dlock_is_acquired(handle)
     _c.dlock_abandon(handle)
@@ -186,7 +203,8 @@ class Lock:
     def _acquire(self, key: bytes, options: _Options) -> None:
         options.cancel_token = ctypes.addressof(self._token)
         with self._one_call, self._locks._use() as factory:
-            if not _c.dlock_acquire(factory, self._handle, key, options):
+            acquire = functools.partial(_c.dlock_acquire, factory, self._handle, key, options)
+            if not (_cooperatively(acquire, self._token) if options.wait_ms else acquire()):
                 raise self._why()
             self.fence = _c.dlock_fence(self._handle)
 

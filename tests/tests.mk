@@ -76,7 +76,7 @@ UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 NEEDS_cli := promtool=prometheus tmux=tmux python3=python3 zsh=zsh fish=fish \
     systemd-analyze=systemd $(NEEDS_certificates)
 NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(NEEDS_linters) \
-    ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base $(NEEDS_abi) luajit=luajit \
+    ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base $(NEEDS_python_tests) $(NEEDS_abi) luajit=luajit \
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
     lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
     glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
@@ -95,7 +95,8 @@ REST_COMPUTING := $(filter-out $(CORE_SCRIPTS) $(SAMPLES),$(wildcard tests/build
     'tests/stress/test_sim.sh build/release/sim' $(SEEDED:%=build/release/%) $(call REPLAY,debug)
 REST_SANITIZED := $(call CLI,debug,$(SELF_BUILT)) \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(call TESTS_IN,live engine unit)))
-REST_WAITING := $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
+REST_WAITING := $(PYTHON_SUITES) \
+    $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
     'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
     'tests/examples/test_python.sh build/debug/any build/debug/any-dlock build/debug/dlock' \

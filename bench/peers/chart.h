@@ -95,14 +95,14 @@ inline void set_styles_and_legend(FILE *gnuplot, const comparison &at)
           "wait that had not ended when the measurement did.' at screen 0.5,0.025 center\n",
           gnuplot);
     int line = 2;
-    for (const char *colour : {"#e69f00", "#0072b2", "#009e73", "#cc79a7", "#d55e00"}) {
+    for (const char *colour : {"#e69f00", "#0072b2", "#009e73", "#cc79a7", "#d55e00", "#56b4e9"}) {
         fprintf(gnuplot, "set style line %d linewidth 1.5 linecolor '%s' pointtype %d\n", line,
                 colour, line + 2);
         line++;
     }
     for (size_t i = 0; i < at.contestants.size(); i++) {
         fprintf(gnuplot, "set label \"%s\" at screen %g,0.075 point linestyle %zu offset 1,-0.2\n",
-                at.contestants[i].name.c_str(), 0.08 + 0.155 * static_cast<double>(i), i + 1);
+                at.contestants[i].name.c_str(), 0.04 + 0.138 * static_cast<double>(i), i + 1);
     }
 }
 

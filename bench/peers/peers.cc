@@ -426,9 +426,10 @@ public:
     std::vector<library> libraries()
     {
         return {
-            {"dlock", &own_, ""},          {"redis-semaphore", &node_, "set"},
-            {"redlock", &node_, ""},       {"redlock-universal", &node_, "set"},
-            {"redis-py", &python_, "set"}, {"redis-plus-plus", &redis_plus_plus_, "set"},
+            {"dlock", &own_, ""},           {"redis-semaphore", &node_, "set"},
+            {"redlock", &node_, ""},        {"redlock-universal", &node_, "set"},
+            {"redis-py", &python_, "set"},  {"redis-plus-plus", &redis_plus_plus_, "set"},
+            {"dlock-python", &python_, ""},
         };
     }
 

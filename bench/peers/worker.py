@@ -1,10 +1,11 @@
-"""Takes a lock with redis-py, again and again. peers.cc says how it is told to.
+"""Takes a lock with redis-py or dlock's package, again and again. peers.cc says how it is told to.
 
     worker.py PORT
 """
 import sys
 import time
 
+import dlock
 import redis
 import redis.lock
 
@@ -28,12 +29,15 @@ def take_turns(lock, hold, until):
 
 
 client = redis.Redis("127.0.0.1", int(sys.argv[1]))
-version = f"{redis.__version__}, Python {sys.version.split()[0]}"
+locks = dlock.Locks(f"redis://127.0.0.1:{sys.argv[1]}")
 for line in sys.stdin:
     library, hold_ms, until = line.split()
     try:
-        lock = redis.lock.Lock(client, library, timeout=LEASE)
+        if library == "dlock-python":
+            lock, version = locks.lock(library, lease=LEASE), dlock.__version__
+        else:
+            lock, version = redis.lock.Lock(client, library, timeout=LEASE), redis.__version__
         turns = take_turns(lock, int(hold_ms) / 1000, int(until))
-        print(f"{turns}done {version}", flush=True)
-    except redis.RedisError as error:
+        print(f"{turns}done {version}, Python {sys.version.split()[0]}", flush=True)
+    except (redis.RedisError, dlock.Error) as error:
         print(f"failed {error}", flush=True)

@@ -48,6 +48,14 @@ start_server
 run 600 python3 tests/examples/binding.py
 check 'the tests of the module pass' eval "is $status 0 && ! says Traceback"
 
+run 120 /usr/bin/python3 -c '
+from gevent import monkey; monkey.patch_all()
+import dlock, gevent, os
+locks = dlock.Locks(os.environ["REDIS_URL"])
+gevent.spawn_later(0.2, locks.acquire("green").release)
+locks.acquire("green", wait=60).release()'
+check 'under gevent, a wait lets the holder run' is "$status" 0
+
 judge "python3 $workers/dlock_py.py" --scenario calm,stop-holder,cut-reply
 check 'its worker passes some scenarios of make stress-any' ends 0 'no violation in 3 runs'
 

@@ -37,6 +37,7 @@ WITHOUT_BODIES := $(filter-out $(OWN_SUITES),$(OWN)) $(OWNXX) \
     $(filter $(addprefix %/,$(LINKED:=.o)),$(OWN_SUITES))
 $(WITHOUT_BODIES): OUR_FLAGS += -iquote $(DECLARED)
 $(WITHOUT_BODIES): $(DECLARED)/dlock.h
+build/lint/python/%.o: OUR_FLAGS += $(PYTHON_CFLAGS) $(GCC_WARNINGS)
 
 $(LINT) $(OWN) $(OWNXX): tools/make/lint.mk | deps $(sort $(dir $(OWN) $(OWNXX)))
 build/lint/%:
@@ -85,6 +86,7 @@ ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     $(if $(filter src/%,$*),,-iquote $(DECLARED) -iquote $(BODILESS)) \
     -I. -iquote src -DDLOCKI_WARNINGS $(HIREDIS_CFLAGS) $(LUA_CFLAGS) \
     $(if $(filter src/tls/% src/base/files.h,$*),-DDLOCK_TLS) \
+    $(if $(filter python/%,$*),$(PYTHON_CFLAGS)) \
     $(if $(filter tests/%.h,$*),-D_GNU_SOURCE=) \
     $(if $(filter src/windows/% tests/windows/%.c tests/windows/strict.h,$*),$(FOR_WINDOWS)) \
     -Werror=implicit-function-declaration -Wno-pragma-once-outside-header
@@ -126,14 +128,16 @@ is-formatted: | deps
 	@sh tools/format.sh check $(SOURCES)
 
 # "lint/" stands for each lint/FILE.
-$(call TARGET,lint/,$(NEEDS_cc) $(NEEDS_linters))
+$(call TARGET,lint/,$(NEEDS_cc) $(NEEDS_linters) $(NEEDS_python_headers))
 $(call TARGET,lint,$(NEEDS_cc) $(NEEDS_linters) $(NEEDS_compilers) support model openssl libuv \
-    libevent benchmark clang-format=clang-format luacheck=lua-check flake8=flake8 mypy=mypy)
+    libevent benchmark clang-format=clang-format luacheck=lua-check flake8=flake8 mypy=mypy \
+    $(NEEDS_python_headers))
 lint: header-is-fresh $(TOGETHER) $(PATTERNS) is-formatted $(LINT_FILES)
 lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run the linters
 	@luacheck --quiet --formatter plain src/scripts || bad=1; \
 	flake8 --max-line-length 100 $(shell find $(FOLDERS) -name '*.py') || bad=1; \
 	mypy --strict --cache-dir=/dev/null examples/dlock.py || bad=1; \
+	mypy --strict --cache-dir=/dev/null python/dlock || bad=1; \
 	sh tools/mutants.sh --check || bad=1; \
 	! LC_ALL=C.UTF-8 grep -nE '.{101}' $(SOURCES) $(SCRIPTS) Makefile $(MAKEFILE_PARTS) || bad=1; \
 	for file in $(SCRIPTS); do $$(sed -n "1s/^#!//p" $$file) -n $$file || bad=1; done; \

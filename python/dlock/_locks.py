@@ -1,0 +1,148 @@
+"""The locks at one URL, across forks and until the exit."""
+from __future__ import annotations
+
+import atexit
+import functools
+import math
+import os
+import threading
+import weakref
+from collections.abc import Callable
+
+from ._arguments import encode_key, make_request, wrong_type
+from ._errors import Closed, Error
+from ._lock import Lock, PendingLock
+from ._mutex import Mutex
+from ._native import Factory, Handle, read_password
+from ._waiting import wait_for, wait_for_async
+
+
+def _absolute(path: str | bytes | os.PathLike[str]) -> bytes:
+    """A daemon changes its directory. Links stay, because a secret may be replaced through one."""
+    if not isinstance(path, (str, bytes, os.PathLike)):
+        raise wrong_type("password_file", "a path or None", path)
+    name = os.fsencode(path)
+    return name if os.path.isabs(name) else os.path.join(os.getcwdb(), name)
+
+
+class Locks:
+    """The locks at a URL. It connects on first use, and reads `password_file` for each connection.
+
+    Threads and event loops may share this object. A child process gets its own connections, and
+    none of the parent's locks."""
+
+    def __init__(
+        self, url: str, *, password_file: str | bytes | os.PathLike[str] | None = None
+    ) -> None:
+        if not isinstance(url, str):
+            raise wrong_type("url", "str", url)
+        if "\0" in url:
+            raise ValueError("The URL contains a NUL.")
+
+        path = None if password_file is None else _absolute(password_file)
+        login = () if path is None else (path, read_password(path))
+
+        # Error reporters print attributes. They do not print what a function has captured.
+        self._open = lambda: Factory(os.fsencode(url), *login)
+        self._reduce = lambda: (functools.partial(Locks, password_file=path), (url,))
+
+        self._closed = False
+        self._factories = {os.getpid(): self._open()}
+        _all_locks.add(weakref.ref(self, _all_locks.discard))
+
+    def acquire(
+        self, key: str | bytes, *, wait: float = 0, lease: float = 30, holders: int = 1,
+        label: str | None = None,
+    ) -> Lock:
+        """Waits for up to `wait` seconds, which may be math.inf. If this process dies, the lock
+        expires within `lease` seconds. `holders` is a number of seats, or SHARED for a reader.
+        Operators see the `label`. Raises Busy, Unreachable or Closed."""
+        return Lock(self, make_request(key, wait, lease, holders, label))._acquire()
+
+    def acquire_async(
+        self, key: str | bytes, *, wait: float = 0, lease: float = 30, holders: int = 1,
+        label: str | None = None,
+    ) -> PendingLock:
+        """As acquire(), for `async with` or `await`."""
+        return PendingLock(Lock(self, make_request(key, wait, lease, holders, label)))
+
+    def lock(
+        self, key: str | bytes, *, wait: float = math.inf, lease: float = 30, holders: int = 1,
+        label: str | None = None,
+    ) -> Mutex:
+        """Returns a reusable object that acquires with these arguments. Sends nothing."""
+        return Mutex(self, make_request(key, wait, lease, holders, label))
+
+    def locked(self, key: str | bytes) -> bool:
+        """Asks the server whether any client holds the lock."""
+        handle = self._inspect(key)
+        wait_for(handle)
+        return handle.result()[0]
+
+    async def locked_async(self, key: str | bytes) -> bool:
+        """As locked(), for asyncio."""
+        handle = self._inspect(key)
+        await wait_for_async(handle)
+        return handle.result()[0]
+
+    def close(self) -> None:
+        """Ends all waits, and releases all locks. Also runs when the program exits."""
+        self._closed = True
+        for factory in self._factories.copy().values():
+            factory.close()
+
+    def __enter__(self) -> Locks:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"<dlock.Locks {'closed' if self._closed else 'open'} at {id(self):#x}>"
+
+    def __reduce__(self) -> tuple[Callable[[str], Locks], tuple[str]]:
+        return self._reduce()
+
+    def _inspect(self, key: str | bytes) -> Handle:
+        handle = Handle(self._factory())
+        handle.inspect(encode_key(key))
+        return handle
+
+    def _factory(self) -> Factory:
+        """Goes by the process id, because a fork in C runs no hook. It uses no mutex, which a fork
+        could leave locked: if two threads open a factory, setdefault() keeps one."""
+        pid = os.getpid()
+        if pid not in self._factories and not self._closed:
+            self._close_inherited()
+            self._factories.setdefault(pid, self._open())
+
+        if self._closed:
+            raise Closed("The locks are closed.")
+        return self._factories[pid]
+
+    def _close_inherited(self) -> None:
+        for pid, factory in self._factories.copy().items():
+            if pid != os.getpid():
+                factory.close()
+                self._factories.pop(pid, None)
+
+
+_all_locks: set[weakref.ref[Locks]] = set()
+
+
+def _for_all_locks(action: Callable[[Locks], None]) -> None:
+    for reference in _all_locks.copy():
+        locks = reference()
+        if locks is not None:
+            action(locks)
+
+
+@atexit.register
+def _close_at_exit() -> None:
+    report = threading.excepthook  # only daemon threads are left, and they should end quietly
+    threading.excepthook = lambda end: None if isinstance(end.exc_value, Error) else report(end)
+    _for_all_locks(Locks.close)
+
+
+# While a child has the parent's connections, the server cannot notice that the parent has died.
+os.register_at_fork(after_in_child=lambda: _for_all_locks(Locks._close_inherited))

@@ -1,0 +1,47 @@
+from typing import TypeVar
+
+_Self = TypeVar("_Self")
+
+VERSION: int
+SHARED: int
+KEY_MAX: int
+HOLDERS_MAX: int
+LABEL_MAX: int
+
+def read_password(path: bytes, /) -> bytes: ...
+
+class Factory:
+    def __init__(self, url: bytes, path: bytes = ..., password: bytes = ..., /) -> None: ...
+    def close(self) -> None: ...
+
+class Pipe:
+    def fileno(self) -> int: ...
+    def read(self) -> bytes | None:
+        """The id() of handles that may be done, as pointers. None: any handle may be done."""
+
+class Handle:
+    """For one inspect, or for one acquire and its release. These methods only start the call."""
+    def __init__(self, factory: Factory, /) -> None: ...
+    def acquire(
+        self, key: bytes, wait_ms: int, lease_ms: int, holders: int, label: str | None, /
+    ) -> None: ...
+    def inspect(self, key: bytes, /) -> None: ...
+    def release(self) -> bool:
+        """False: the lock has been released or abandoned before."""
+    def abandon(self) -> None:
+        """Ends the call, and releases the lock in the background."""
+    def wait(self) -> bool:
+        """Blocks briefly without the GIL, and returns is_done()."""
+    def notify_through(self, pipe: Pipe, /) -> None: ...
+    def result(self) -> tuple[bool, int, int]:
+        """Returns the answer, fence and seat of a call that is done, or raises its error."""
+    def is_done(self) -> bool: ...
+    def is_held(self) -> bool: ...
+    def is_inherited(self) -> bool: ...
+
+class Block:
+    def __enter__(self: _Self) -> _Self: ...
+    def _acquire_and_enter(self) -> object:
+        """Calls self._acquire(self._new_holder()), and self._abandon() if _acquire() raises."""
+    def __exit__(self, kind: object, end: BaseException | None, traceback: object, /) -> None:
+        """Calls self._exit(end), and self._abandon() if that raises."""

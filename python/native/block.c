@@ -1,0 +1,73 @@
+/* The base class for `with`. Python can raise KeyboardInterrupt before the first statement of a
+ * function, or after its last. So methods that are written in Python cannot promise a release. */
+#include "native.h"
+
+static PyObject *block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+    Py_INCREF(self);
+    return self;
+}
+
+static void abandon_and_keep_exception(PyObject *self)
+{
+    PyObject *type;
+    PyObject *value;
+    PyObject *traceback;
+    PyErr_Fetch(&type, &value, &traceback);
+
+    PyObject *result = PyObject_CallMethod(self, "_abandon", NULL);
+    if (result == NULL) {
+        PyErr_WriteUnraisable(self);
+    }
+    Py_XDECREF(result);
+
+    PyErr_Restore(type, value, traceback);
+}
+
+/* If the first step fails, the caller may hold the lock in an outer block, which must keep it. */
+static PyObject *block_acquire_and_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+    PyObject *holder = PyObject_CallMethod(self, "_new_holder", NULL);
+    if (holder == NULL) {
+        return NULL;
+    }
+
+    PyObject *result = PyObject_CallMethod(self, "_acquire", "(O)", holder);
+    if (result == NULL) {
+        abandon_and_keep_exception(self);
+    }
+    Py_DECREF(holder);
+    return result;
+}
+
+static PyObject *block_exit(PyObject *self, PyObject *arguments)
+{
+    PyObject *type;
+    PyObject *value;
+    PyObject *traceback;
+    if (!PyArg_ParseTuple(arguments, "OOO:__exit__", &type, &value, &traceback)) {
+        return NULL;
+    }
+
+    PyObject *result = PyObject_CallMethod(self, "_exit", "(O)", value);
+    if (result == NULL) {
+        abandon_and_keep_exception(self);
+    }
+    return result;
+}
+
+static PyMethodDef methods[] = {
+    {"__enter__", block_enter, METH_NOARGS, NULL},
+    {"_acquire_and_enter", block_acquire_and_enter, METH_NOARGS, NULL},
+    {"__exit__", block_exit, METH_VARARGS, NULL},
+    {NULL, NULL, 0, NULL},
+};
+
+static PyType_Slot slots[] = {{Py_tp_methods, methods}, {0, NULL}};
+
+PyType_Spec block_spec = {
+    .name = "dlock._native.Block",
+    .basicsize = sizeof(PyObject),
+    .flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_BASETYPE,
+    .slots = slots,
+};

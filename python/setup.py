@@ -1,0 +1,70 @@
+"""Builds the extension. dlock.h and cli/base are links, which a source archive has as copies."""
+import os
+import re
+import shlex
+import subprocess
+import sys
+import sysconfig
+from glob import glob
+from pathlib import Path
+
+from setuptools import Extension, setup
+
+# The implementation of dlock.h, and the command's code for password files.
+SHARED_WITH_COMMAND = ["library", "clock", "password_text", "reread", "text_file"]
+
+# Each header's package in Debian, Fedora and Homebrew.
+PACKAGES = {
+    "stdio.h": ("build-essential", "gcc", "gcc"),
+    "hiredis/hiredis.h": ("libhiredis-dev", "hiredis-devel", "hiredis pkg-config"),
+    "openssl/ssl.h": ("libssl-dev", "openssl-devel", "openssl pkg-config"),
+    "Python.h": ("python3-dev", "python3-devel", "python"),
+}
+
+
+def pkg_config(option: str, fallback: str) -> list[str]:
+    command = ["pkg-config", option, "hiredis", "openssl"]
+    try:
+        return shlex.split(subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL))
+    except (OSError, subprocess.CalledProcessError):
+        return fallback.split()
+
+
+def require_headers(flags: list[str]) -> None:
+    """The compiler's own error would come after dozens of lines, and would name no package."""
+    command = shlex.split(os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc")
+    for variable in "CPPFLAGS", "CFLAGS":
+        command += shlex.split(os.environ.get(variable) or sysconfig.get_config_var(variable) or "")
+    command += [*flags, "-I", sysconfig.get_path("include"), "-E", "-"]
+
+    for header, (debian, fedora, homebrew) in PACKAGES.items():
+        try:
+            source = f"#include <{header}>\n"
+            subprocess.run(command, input=source.encode(), capture_output=True, check=True)
+        except (OSError, subprocess.CalledProcessError):
+            sys.exit(f"Install {debian} (Fedora: {fedora}; Homebrew: {homebrew}): "
+                     f"dlock needs a C compiler that finds {header}.")
+
+
+if os.name != "posix":
+    sys.exit("dlock's Python package needs a POSIX system, such as Linux.")
+
+compiler_flags = pkg_config("--cflags", "")
+if "sdist" not in sys.argv:
+    require_headers(compiler_flags)
+
+setup(
+    version=re.findall(r" - v([0-9.]+) - ", Path("dlock.h").read_text("utf-8"))[0],
+    packages=["dlock"],
+    package_data={"dlock": ["py.typed", "*.pyi"]},
+    options={"bdist_wheel": {"py_limited_api": "cp39"}},
+    ext_modules=[Extension(
+        "dlock._native",
+        sorted(glob("native/*.c")) + [f"cli/base/{name}.c" for name in SHARED_WITH_COMMAND],
+        depends=["dlock.h", *glob("native/*.h"), *glob("cli/base/*.h")],
+        include_dirs=["."],
+        py_limited_api=True,
+        extra_compile_args=[*compiler_flags, "-pthread", "-fvisibility=hidden"],
+        extra_link_args=[*pkg_config("--libs", "-lhiredis -lssl -lcrypto"), "-pthread"],
+    )],
+)

@@ -1,0 +1,130 @@
+"""Tasks and event loops."""
+import asyncio
+import fcntl
+import math
+import os
+
+import dlock
+import pytest
+from support import PATIENCE, until
+
+
+@pytest.fixture
+def loop():
+    loop = asyncio.new_event_loop()
+    loop.set_exception_handler(lambda *_: None)
+    yield loop
+    loop.close()
+
+
+def start(loop, awaitable):
+    task = asyncio.ensure_future(awaitable, loop=loop)
+    loop.run_until_complete(asyncio.sleep(0))
+    return task
+
+
+def finish(loop, awaitable):
+    return loop.run_until_complete(asyncio.wait_for(awaitable, PATIENCE))
+
+
+def test_5000_tasks_wait_with_1024_descriptors(server):
+    assert server.run("""
+        import asyncio, resource
+        resource.setrlimit(resource.RLIMIT_NOFILE, (1024, 1024))
+        mutex, fences = locks.lock("key", lease=300), []
+
+        async def work():
+            async with mutex as lock:
+                await asyncio.sleep(0)
+                fences.append(lock.fence)
+
+        async def main():
+            async with mutex:
+                tasks = asyncio.gather(*(work() for _ in range(5000)))
+                await asyncio.to_thread(until, lambda: server.waiters() == 5000)
+            await tasks
+
+        asyncio.run(main())
+        assert len(fences) == 5000 and fences == sorted(set(fences))
+    """) == ""
+
+
+def test_a_full_pipe_loses_no_result(locks, loop):
+    waiters = dlock._waiting._Tasks.of(loop)
+    room = fcntl.fcntl(waiters._pipe.fileno(), fcntl.F_SETPIPE_SZ, 1) // 8
+    tasks = [loop.create_task(locks.locked_async("key")) for _ in range(room + 50)]
+    loop.call_soon(until, lambda: all(call.is_done() for call, _ in waiters._calls.values()))
+    assert not any(finish(loop, asyncio.gather(*tasks)))
+
+
+@pytest.mark.parametrize("is_granted", [False, True])
+def test_a_cancelled_wait_leaves_nothing(locks, server, loop, is_granted):
+    with locks.acquire("key") as holder:
+        pending = locks.acquire_async("key", wait=math.inf)
+        task = start(loop, pending)
+        until(lambda: server.waiters() == 1)
+        if is_granted:
+            holder.release()
+            until(pending._lock._handle.is_done)
+
+        task.cancel()
+        pytest.raises(asyncio.CancelledError, finish, loop, task)
+        until(lambda: server.waiters() == 0)
+    until(server.is_free)
+
+
+def test_a_cancelled_release_goes_on(locks, server, loop):
+    async def work():
+        async with locks.acquire_async("key", lease=1000):
+            server("client", "pause", "300")
+            asyncio.current_task().cancel()
+
+    pytest.raises(asyncio.CancelledError, finish, loop, work())
+    until(server.is_free)
+
+
+def test_a_closed_loop_leaves_the_queue(locks, server, loop):
+    with locks.acquire("key"):
+        task = start(loop, locks.acquire_async("key", wait=math.inf))
+        until(lambda: server.waiters() == 1)
+        loop.close()
+        until(lambda: server.waiters() == 0)
+        assert not task.done()
+
+
+def test_a_lock_that_is_lost_before_the_task_runs_is_not_returned(locks, server, loop):
+    with locks.acquire("key"):
+        pending = locks.acquire_async("key", wait=math.inf, lease=3)
+        task = start(loop, pending)
+    until(pending._lock._handle.is_done)
+
+    server("del", "key")
+    until(lambda: not pending._lock.held)
+    pytest.raises(dlock.Lost, finish, loop, task)
+
+
+def test_a_closed_coroutine_releases(locks, server):
+    async def work():
+        async with locks.acquire("key"):
+            await asyncio.sleep(0)
+
+    coroutine = work()
+    coroutine.send(None)
+    coroutine.close()
+    assert server.is_free()
+
+
+def test_a_loss_is_reported(locks, server, loop):
+    async def work():
+        async with locks.lock("key"):
+            server("del", "key")
+
+    pytest.raises(dlock.Lost, finish, loop, work())
+
+
+def test_a_loop_leaves_no_descriptors(locks):
+    locks.locked("key")
+    before = set(os.listdir("/dev/fd"))
+    for _ in range(5):
+        asyncio.run(locks.locked_async("key"))
+    assert set(os.listdir("/dev/fd")) <= before

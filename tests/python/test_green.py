@@ -1,0 +1,43 @@
+"""gevent and eventlet, each in a process of its own."""
+import pytest
+
+
+@pytest.mark.parametrize("first", [
+    "import gevent as green",
+    "import gevent as green, gevent.monkey; gevent.monkey.patch_all()",
+    "import eventlet as green",
+    "import eventlet as green; green.monkey_patch()",
+])
+def test_greenlets_take_turns_and_time_out(server, first):
+    server.run(first=first, code="""
+        import resource
+        resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+        mutex, fences = locks.lock("key", wait=PATIENCE), []
+
+        def join(greenlet):
+            (getattr(greenlet, "get", None) or greenlet.wait)()
+
+        def give_up():
+            with green.Timeout(0.1, False), mutex:
+                raise AssertionError
+
+        def work():
+            with mutex as lock:
+                green.sleep(0.001)
+                fences.append(lock.fence)
+
+        with mutex:
+            join(green.spawn(give_up))
+            until(lambda: server.waiters() == 0)
+
+        for greenlet in [green.spawn(work) for _ in range(100)]:
+            join(greenlet)
+        assert len(fences) == 100 and fences == sorted(set(fences))
+
+        is_patched = time.sleep is green.sleep
+        if is_patched:  # then the main greenlet yields too
+            green.spawn(locks.acquire("key").release)
+            work()
+        if green.__name__ == "gevent":
+            assert green.wait(timeout=PATIENCE), "a watcher is left"
+    """)

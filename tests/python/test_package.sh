@@ -1,0 +1,52 @@
+#!/bin/sh
+# Installs the Python package in each way, and runs its tests. They include docs/python.md.
+#
+#     sh tests/python/test_package.sh build/debug/any
+# shellcheck source=tests/stress/any.sh
+. "$(dirname "$0")/../stress/any.sh"
+. tests/python/package.sh
+export CFLAGS='-O0 -g0'
+version=$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
+
+imports() { # FOLDER
+    is "$(PYTHONPATH=$1 $python -c 'import dlock; print(dlock.__version__)')" "$version"
+}
+
+# --- installing
+
+mkdir "$work/repository"
+cp -RP .gitignore LICENSE dlock.h cli python "$work/repository"
+(cd "$work/repository" && git init -q && git add . &&
+    git -c user.name=test -c user.email= -c commit.gpgsign=false commit -qm test)
+pip install --target "$work/from-git" "git+file://$work/repository#subdirectory=python"
+check 'pip installs from a git URL' imports "$work/from-git"
+
+run 100 env -C "$work/repository/python" $python -c \
+    'import setuptools.build_meta as backend, sys; backend.build_sdist(sys.argv[1])' "$work"
+rm -rf "$work/repository"
+archive=$work/dlock-$version.tar.gz
+pip wheel --wheel-dir "$work" "$archive"
+check 'pip builds a wheel from the source archive alone' is "$status" 0
+pip install --target "$PYTHONPATH" "$work/dlock-$version"-cp39-abi3-*.whl
+check 'pip installs the wheel' imports "$PYTHONPATH"
+check 'the extension exports one symbol' \
+    is "$(nm -D --defined-only "$PYTHONPATH"/dlock/*.so | cut -d ' ' -f 3)" PyInit__native
+
+mkdir "$work/hiredis"
+echo '#include <missing.h>' >"$work/hiredis/hiredis.h"
+CFLAGS="-I$work"
+pip install --target "$work/none" "$archive"
+check 'without hiredis, the first line of the build names the package' is \
+    "$(sed -n '/lines of output/{ n; s/^ *//; s/ (.*//p; }' "$out")" 'Install libhiredis-dev'
+
+# --- using
+
+run 200 env -C "$work" mypy --strict --cache-dir=/dev/null "$PWD/tests/python/typed.py"
+check 'mypy checks a program against the installed package' is "$status" 0
+
+run_pytest $python -m pytest
+
+judge "$python $workers/dlock_py.py" --scenario calm,stop-holder,cut-reply
+check 'its worker passes some scenarios of make stress-any' ends 0 'no violation in 3 runs'
+
+conclude

@@ -1,0 +1,143 @@
+"""Signals, forks, descriptors and exits."""
+import itertools
+import socket
+import subprocess
+import sys
+
+import dlock
+import pytest
+from support import PATIENCE, until
+
+
+def test_ctrl_c_ends_a_wait(server):
+    server.run("""
+        import signal
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+
+        def press():
+            until(lambda: server.waiters() == 1)
+            os.kill(os.getpid(), signal.SIGINT)
+
+        with locks.acquire("key"):
+            try:
+                threading.Thread(target=press).start()
+                locks.acquire("key", wait=math.inf)
+            except KeyboardInterrupt:
+                until(lambda: server.waiters() == 0)
+    """)
+
+
+@pytest.mark.parametrize("is_reusable", [False, True])
+def test_ctrl_c_at_each_bytecode_leaves_no_lock(locks, is_reusable):
+    def trace(frame, event, _):
+        frame.f_trace_opcodes = frame.f_code.co_filename.startswith(dlock.__path__[0])
+        if event == "opcode" and next(counter) == moment:
+            raise KeyboardInterrupt
+        return trace
+
+    mutex = locks.lock("key", wait=PATIENCE)
+    for moment in itertools.count():
+        block = mutex if is_reusable else locks.acquire("key", wait=PATIENCE)
+        counter = itertools.count()
+        sys.settrace(trace)
+        try:
+            with block:
+                break
+        except KeyboardInterrupt:
+            locks.acquire("key", wait=PATIENCE).release()  # while the traceback keeps all frames
+        finally:
+            sys.settrace(None)
+    assert moment > 20
+
+
+def test_signals_and_low_descriptors_belong_to_the_program(server):
+    server.run("""
+        import asyncio, signal
+        loop = asyncio.new_event_loop()
+        os.close(0)
+        loop.run_until_complete(locks.locked_async("key"))
+        assert os.open(os.devnull, os.O_RDONLY) == 0
+
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+        os.kill(os.getpid(), signal.SIGTERM)
+        locks.locked("key")
+        assert signal.sigpending() == {signal.SIGTERM}
+    """)
+
+
+def test_an_exit_releases_and_ends_waits_quietly(server):
+    assert server.run("""
+        import atexit
+        lock = locks.acquire("key")
+        threading.Thread(target=locks.lock("key").acquire, daemon=True).start()
+        atexit.register(lambda: locks.acquire("other").release())
+        until(lambda: server.waiters() == 1)
+    """) == ""
+    assert server.is_free()
+
+
+@pytest.mark.parametrize("fork", ["os.fork", "ctypes.PyDLL(None).fork"])
+def test_a_child_has_its_own_locks(server, fork):
+    server.run(f"""
+        import ctypes
+        mutex = locks.lock("key", wait=0)
+        with mutex as lock:
+            locks.locked("key")
+            if {fork}() == 0:
+                assert not lock.held and not mutex.acquire()
+                locks.acquire("other").release()
+                sys.exit(0)
+            assert os.wait()[1] == 0
+    """)
+
+
+def test_forks_while_other_threads_are_in_calls(server):
+    server.run("""
+        mutex = locks.lock("key")
+
+        def work():
+            while True:
+                with mutex:
+                    pass
+
+        def sockets():
+            return [entry for entry in os.scandir("/dev/fd") if "socket" in os.readlink(entry)]
+
+        before = len(sockets())
+        for _ in range(3):
+            threading.Thread(target=work, daemon=True).start()
+        for _ in range(10):
+            with mutex:
+                pass
+            if os.fork() == 0:
+                assert len(sockets()) == before
+                with mutex:
+                    pass
+                sys.exit(0)
+            assert os.wait()[1] == 0
+    """)
+
+
+def test_uwsgi(server, tmp_path):
+    (tmp_path / "app.py").write_text(f"""if True:
+        import dlock
+        mutex = dlock.Locks({server.url!r}).lock("key")
+        mutex.locked()
+
+        @mutex
+        def application(environment, start):
+            start("200 OK", [])
+            return [b"locked: %d" % mutex.locked()]
+    """)
+    address = f"{server.folder}/web"
+    command = ["uwsgi_python3", "--master", "--die-on-term", "--need-app", "--processes", "2",
+               "--http-socket", address, "--wsgi-file", "app.py"]
+
+    with subprocess.Popen(command, cwd=tmp_path) as uwsgi, socket.socket(socket.AF_UNIX) as client:
+        try:
+            until(lambda: client.connect_ex(address) == 0)
+            client.settimeout(PATIENCE)
+            client.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            assert b"".join(iter(lambda: client.recv(100), b"")).endswith(b"locked: 1")
+        finally:
+            uwsgi.terminate()

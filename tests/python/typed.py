@@ -1,0 +1,15 @@
+"""For mypy --strict, which also fails if a line that ignores an error has none."""
+import dlock
+
+
+async def fences(locks: dlock.Locks) -> list[int]:
+    @locks.lock("key")
+    def double(number: int) -> int:
+        return 2 * number
+
+    double("1")  # type: ignore[arg-type]
+    locks.acquire(1)  # type: ignore[arg-type]
+
+    with locks.acquire("a") as a, locks.lock("b") as b:
+        async with locks.acquire_async("c") as c, locks.lock("d") as d:
+            return [a.fence, b.fence, c.fence, d.fence, (await locks.acquire_async("e")).fence]
