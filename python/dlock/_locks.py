@@ -43,8 +43,9 @@ class Locks:
         login = () if path is None else (path, read_password(path))
 
         # Error reporters print attributes. They do not print what a function has captured.
-        self._open = lambda: Factory(os.fsencode(url), *login)
-        self._reduce = lambda: (functools.partial(Locks, password_file=path), (url,))
+        self._open: Callable[[], Factory] = lambda: Factory(os.fsencode(url), *login)
+        self._url: Callable[[], str] = lambda: url
+        self._password_file = path
 
         self._closed = False
         self._factories = {os.getpid(): self._open()}
@@ -101,7 +102,7 @@ class Locks:
         return f"<dlock.Locks {'closed' if self._closed else 'open'} at {id(self):#x}>"
 
     def __reduce__(self) -> tuple[Callable[[str], Locks], tuple[str]]:
-        return self._reduce()
+        return functools.partial(Locks, password_file=self._password_file), (self._url(),)
 
     def _inspect(self, key: str | bytes) -> Handle:
         handle = Handle(self._factory())

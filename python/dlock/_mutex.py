@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import functools
 import inspect
+import os
 import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar, cast
@@ -17,21 +18,24 @@ if TYPE_CHECKING:
     from ._locks import Locks
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
+_Holder = tuple[int, object]  # with the process id, because a child holds no lock of its parent
 
 
-def _caller() -> object:
+def _running() -> object:
     """The running task, greenlet or thread."""
-    current_task = loaded("asyncio", "current_task")
-    try:
-        if current_task and current_task():
-            return current_task()
-    except RuntimeError:  # no loop is running
-        pass
+    running_loop = loaded("asyncio", "_get_running_loop")
+    task = running_loop and running_loop() and loaded("asyncio", "current_task")()
+    if task:
+        return task
 
     current_greenlet = loaded("greenlet", "getcurrent")
     if current_greenlet and current_greenlet().parent is not None:
         return current_greenlet()
     return threading.current_thread()
+
+
+def _caller() -> _Holder:
+    return os.getpid(), _running()
 
 
 class Mutex(Block):
@@ -41,7 +45,7 @@ class Mutex(Block):
     def __init__(self, locks: Locks, request: Request) -> None:
         self._locks = locks
         self._request = request
-        self._holds: dict[object, Lock] = {}
+        self._holds: dict[_Holder, Lock] = {}
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         """Returns False if the lock stays busy. A timeout of -1 selects this object's `wait`."""
@@ -54,7 +58,7 @@ class Mutex(Block):
             request = request._replace(wait_ms=milliseconds("timeout", timeout))
 
         if not blocking:
-            if self._is_held_by(_caller()):
+            if _caller() in self._holds:
                 return False
             request = request._replace(wait_ms=0)
 
@@ -118,17 +122,13 @@ class Mutex(Block):
     def __reduce__(self) -> tuple[type[Mutex], tuple[Locks, Request]]:
         return Mutex, (self._locks, self._request)
 
-    def _is_held_by(self, caller: object) -> bool:
-        lock = self._holds.get(caller)
-        return lock is not None and not lock._handle.is_inherited()
-
-    def _new_holder(self) -> object:
+    def _new_holder(self) -> _Holder:
         caller = _caller()
-        if self._is_held_by(caller):
+        if caller in self._holds:
             raise RuntimeError(f"This thread or task already holds {self!r}: it is not reentrant.")
         return caller
 
-    def _acquire(self, caller: object, request: Request | None = None) -> Lock:
+    def _acquire(self, caller: _Holder, request: Request | None = None) -> Lock:
         lock = Lock(self._locks, request or self._request)
         try:
             self._holds[caller] = lock._acquire()
@@ -138,17 +138,20 @@ class Mutex(Block):
             self._holds.pop(caller, None)
             raise
 
-    def _find_hold(self) -> tuple[object, Lock]:
+    def _find_hold(self) -> tuple[_Holder, Lock]:
         """The caller's hold, or else the only one: any thread may release a threading.Lock."""
         caller = _caller()
         lock = self._holds.get(caller)
         if lock is not None:
             return caller, lock
 
-        holds = [hold for hold in self._holds.copy().items() if self._is_held_by(hold[0])]
-        if len(holds) != 1:
+        pid, running = caller
+        holds = self._holds.copy()
+        inherited = [holder for holder in holds if holder[1] is running]
+        holders = inherited[-1:] or [holder for holder in holds if holder[0] == pid]
+        if len(holders) != 1:
             raise RuntimeError(f"This thread or task does not hold {self!r}.")
-        return holds[0]
+        return holders[0], holds[holders[0]]
 
     def _exit(self, end: BaseException | None) -> None:
         holder, lock = self._find_hold()

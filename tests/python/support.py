@@ -41,14 +41,14 @@ class Server:
         assert self("acl", "setuser", "app", "reset", "on", f">{password}", "~*", "&*",
                     "+@all") == "OK"
 
-    def run(self, code, first="", status=0):
+    def run(self, code, first=""):
         """Runs a program that has `locks` and `server`, and returns its standard error."""
         start = (f"{first}\nimport dlock, math, os, sys, threading, time\nfrom support import *\n"
                  f"server = Server({self.folder!r})\nlocks = dlock.Locks(server.url)\n")
         done = subprocess.run([sys.executable, "-c", start + textwrap.dedent(code)], text=True,
                               cwd=os.path.dirname(__file__), capture_output=True,
                               timeout=3 * PATIENCE)
-        assert done.returncode == status, done.stderr
+        assert done.returncode == 0, done.stderr
         return done.stderr
 
 

@@ -46,7 +46,7 @@ def test_a_server_of_a_quorum_keeps_its_own_password(server, tmp_path):
     server.set_password("common")
     with running_server() as other:
         other.set_password("own")
-        urls = [server.url_with("app@") + "&abstain_ms=1", other.url_with("app:own@"),
+        urls = [server.url_with("app@") + "&abstain_ms=0", other.url_with("app:own@"),
                 f"unix://{server.folder}/missing"]
         with dlock.Locks(" ".join(urls), password_file=tmp_path / "token") as locks:
             locks.acquire("key", wait=PATIENCE).release()

@@ -1,5 +1,8 @@
 """Signals, forks, descriptors and exits."""
+import contextlib
 import itertools
+import os
+import signal
 import socket
 import subprocess
 import sys
@@ -133,11 +136,16 @@ def test_uwsgi(server, tmp_path):
     command = ["uwsgi_python3", "--master", "--die-on-term", "--need-app", "--processes", "2",
                "--http-socket", address, "--wsgi-file", "app.py"]
 
-    with subprocess.Popen(command, cwd=tmp_path) as uwsgi, socket.socket(socket.AF_UNIX) as client:
+    uwsgi = subprocess.Popen(command, cwd=tmp_path, start_new_session=True)
+    with uwsgi, socket.socket(socket.AF_UNIX) as client:
         try:
             until(lambda: client.connect_ex(address) == 0)
             client.settimeout(PATIENCE)
             client.sendall(b"GET / HTTP/1.0\r\n\r\n")
             assert b"".join(iter(lambda: client.recv(100), b"")).endswith(b"locked: 1")
-        finally:
+
             uwsgi.terminate()
+            assert uwsgi.wait(PATIENCE) == 0
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(uwsgi.pid, signal.SIGKILL)
