@@ -47,7 +47,7 @@ class Server:
                  f"server = Server({self.folder!r})\nlocks = dlock.Locks(server.url)\n")
         done = subprocess.run([sys.executable, "-c", start + textwrap.dedent(code)], text=True,
                               cwd=os.path.dirname(__file__), capture_output=True,
-                              timeout=3 * PATIENCE)
+                              stdin=subprocess.DEVNULL, timeout=3 * PATIENCE)
         assert done.returncode == 0, done.stderr
         return done.stderr
 

@@ -107,8 +107,11 @@ def test_forks_while_other_threads_are_in_calls(server):
             return [entry for entry in os.scandir("/dev/fd") if "socket" in os.readlink(entry)]
 
         before = len(sockets())
-        for _ in range(3):
-            threading.Thread(target=work, daemon=True).start()
+        with mutex:  # until both connections are open: ASan's malloc is not safe for a fork
+            for _ in range(3):
+                threading.Thread(target=work, daemon=True).start()
+            until(lambda: server.waiters() == 3 and server("pubsub", "channels"))
+
         for _ in range(10):
             with mutex:
                 pass
@@ -133,7 +136,9 @@ def test_uwsgi(server, tmp_path):
             return [b"locked: %d" % mutex.locked()]
     """)
     address = f"{server.folder}/web"
-    command = ["uwsgi_python3", "--master", "--die-on-term", "--need-app", "--processes", "2",
+
+    # A second worker might still be starting at the end, and would then miss its signal.
+    command = ["uwsgi_python3", "--master", "--die-on-term", "--need-app", "--processes", "1",
                "--http-socket", address, "--wsgi-file", "app.py"]
 
     uwsgi = subprocess.Popen(command, cwd=tmp_path, start_new_session=True)
