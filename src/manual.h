@@ -1,4 +1,4 @@
-/* dlock.h - v0.6.0 - a lock shared by many machines, on Redis - licence: end of file
+/* dlock.h - v0.7.0 - a lock shared by many machines, on Redis - licence: end of file
 
 WHAT IT IS
     A lock that works across machines, in one header. The lock is a key on a Redis (6.2 or later) or
@@ -61,7 +61,7 @@ WHAT IT DOES NOT
     2. It cannot protect a lock that the server loses through a failover, a restart without
        persistence, FLUSHALL or eviction. Set maxmemory-policy noeviction, and run `dlock doctor`.
     3. It cannot correct the server's clock. If the clock jumps forward, all leases expire early.
-    docs/operations.md lists every case, and the settings that make each one rare.
+    docs/set-ups.md lists every case, and the settings that make each one rare.
 
 CONCEPTS
     factory   manages the connections to the servers of one URL, for any number of locks
@@ -71,7 +71,7 @@ CONCEPTS
     lease     the time until the key expires on the server; set by expiry_ms
     validity  the part of the lease that this process can rely on: counted from just before the
               request was sent, minus 1 % of the lease and 2 ms for clock drift, and minus margin_ms
-    fence     the fencing token: a number below 2^53 that grows with each acquire of a key
+    fence     the fencing token: a number below 2^53 that grows with each exclusive acquire of a key
     queue     the waiters for a key, stored on the server; each has one entry, its ticket
     inbox     a factory's second connection, for notifications; opened at the first wait or renewal
     hand-off  a release that grants the lock to the first waiter, and notifies that waiter

@@ -76,10 +76,10 @@ UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 NEEDS_cli := promtool=prometheus tmux=tmux python3=python3 zsh=zsh fish=fish \
     systemd-analyze=systemd $(NEEDS_certificates)
 NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(NEEDS_linters) \
-    ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base \
+    ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base $(NEEDS_python_tests) $(NEEDS_abi) luajit=luajit \
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
     lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
-    glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev
+    glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev yaml.py=python3-yaml
 
 # make test. Two slow engine suites are left to test-rest.
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
@@ -90,12 +90,13 @@ CORE := $(CORE_SCRIPTS) 'tests/stress/test_sim_short.sh build/debug/sim 60' $(ca
     $(CORE_TESTS:%=build/debug/%) $(call REPLAY,debug,--mutations 20)
 # make test-rest, in three parts: scripts that mostly compile or simulate; the suites of the library
 # and the command, which `make check` runs only under ASan; and the others.
-SAMPLES := tests/building/test_docs.sh tests/building/test_guide.sh
+SAMPLES := $(addprefix tests/building/test_,docs.sh guide.sh containers.sh)
 REST_COMPUTING := $(filter-out $(CORE_SCRIPTS) $(SAMPLES),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_sim.sh build/release/sim' $(SEEDED:%=build/release/%) $(call REPLAY,debug)
 REST_SANITIZED := $(call CLI,debug,$(SELF_BUILT)) \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(call TESTS_IN,live engine unit)))
-REST_WAITING := $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
+REST_WAITING := $(PYTHON_SUITES) \
+    $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
     'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
     'tests/examples/test_python.sh build/debug/any build/debug/any-dlock build/debug/dlock' \

@@ -1,17 +1,19 @@
 #!/bin/sh
-# Checks each sample workflow in the docs with actionlint. `make matrix` runs it, because actionlint
-# comes from conda-forge.
+# Checks the project's workflow, and each sample workflow in the docs, with actionlint. `make lint`
+# runs it.
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
+. tests/building/pages.sh
 
 actionlint=$(sh tools/conda.sh actionlint 1.7.12) || exit 1
 check 'shellcheck is there; without it actionlint skips the commands' command -v shellcheck
 
+# shellcheck disable=SC2086 # words
 awk -v work="$work" '
     /^```/ { file = "" }
     file { print >file }
     /^```ya?ml$/ { page = FILENAME; sub(/.*\//, "", page); file = work "/" page "-" FNR ".yml" }
-    ' README.md docs/*.md
+    ' $pages
 workflows=$(grep -l '^jobs:' "$work"/*.yml)
 check 'the docs have workflows' [ -n "$workflows" ]
 
@@ -20,6 +22,7 @@ while read -r workflow; do
     check "${workflow##*/}: passes actionlint" is "$status" 0
 done <<END
 $workflows
+$(ls .github/workflows/*.yml)
 END
 
 echo "$passed passed, $failed failed"
