@@ -58,6 +58,7 @@ static struct settings {
     bool sentinel;
     bool cluster;
     bool demo;
+    bool require_exercised;
 } settings = {.hold_us = -1, .seed = -1};
 
 static const char usage[] =
@@ -92,6 +93,8 @@ static const char usage[] =
     "                   \"failover\" and \"rolling-restart\" are planned maintenance,\n"
     "                   which must lose no lock.\n"
     "  --list-faults    list the faults\n"
+    "  --require-exercised\n"
+    "                   exit with status 2 if a dangerous situation did not occur\n"
     "  --seed N         seed of the random choices; timing still varies between runs\n"
     "                   (default: a new seed)\n"
     "  --json FILE      write the verdict as JSON\n"
@@ -122,6 +125,7 @@ static const struct setting options[] = {
     {"hold-us", .number = &settings.hold_us, 0, 1000000},
     {"faults", .text = &settings.faults},
     {"list-faults", .list = nemesis_list},
+    {"require-exercised", .given = &settings.require_exercised},
     {"seed", .number = &settings.seed, 0, INT64_MAX},
     {"json", .text = &settings.json},
     {"junit", .text = &settings.junit},
@@ -549,6 +553,9 @@ static void announce(void)
     if (settings.holders != NULL) {
         fprintf(out, " --holders %s", settings.holders);
     }
+    if (settings.require_exercised) {
+        (void)fputs(" --require-exercised", out);
+    }
     if (settings.replicas > 0) {
         fprintf(out, " --replicas %" PRId64, settings.replicas);
     }
@@ -597,6 +604,22 @@ static bool show_demo(const struct verdict *verdict)
     return verdict->lost_unfenced > 0;
 }
 
+/* A short list of --faults must not make a run look complete. The demo claims only its fault. */
+static void expect_situations(struct verdict *verdict)
+{
+    char why[256];
+    bool possible[FAULT_COUNT] = {false};
+    if (!settings.demo) {
+        (void)nemesis_choose("all", run.origin, possible, why, sizeof why);
+    }
+    verdict_expect(verdict, possible);
+}
+
+static bool lacks_required(const struct verdict *verdict)
+{
+    return settings.require_exercised && verdict_good(verdict) && verdict_missed(verdict) > 0;
+}
+
 static bool reach_verdict(const struct history *history, struct verdict *verdict)
 {
     if (!judge(history, verdict)) {
@@ -604,6 +627,7 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
         return false;
     }
     memcpy(verdict->chosen, run.faults, sizeof verdict->chosen);
+    expect_situations(verdict);
     memcpy(verdict->limits, run.sightings.limits, sizeof run.sightings.limits);
     verdict->limits[LOOKOUT_LIMITS] = run.refusal;
     for (int i = 0; i < run.crew.trouble_count; i++) {
@@ -631,7 +655,19 @@ static int print_report(const struct verdict *verdict)
     }
     printf("\n%s", run.command);
     verdict_say(stdout, verdict);
-    return status;
+    return lacks_required(verdict) ? COULD_NOT_RUN : status;
+}
+
+/* Returns NULL if the run counts. */
+static const char *why_unfinished(const struct verdict *verdict, int status)
+{
+    if (run.crew.interrupted != 0) {
+        return "the run was interrupted";
+    }
+    if (lacks_required(verdict)) {
+        return "a required situation was not exercised";
+    }
+    return status == COULD_NOT_RUN ? "the run proved nothing" : NULL;
 }
 
 static bool write_files(const struct history *history, const struct verdict *verdict, int status)
@@ -640,9 +676,7 @@ static bool write_files(const struct history *history, const struct verdict *ver
         .junit = settings.junit,
         .markdown = settings.markdown,
         .command = run.command,
-        .unfinished = run.crew.interrupted != 0 ? "the run was interrupted"
-                      : status == COULD_NOT_RUN ? "the run proved nothing"
-                                                : NULL,
+        .unfinished = why_unfinished(verdict, status),
     };
     bool good = report_write(&report, verdict);
     if ((settings.json != NULL && !write_json(verdict)) ||

@@ -139,6 +139,37 @@ const char *situation_means(int situation)
     return situations[situation].means;
 }
 
+void verdict_expect(struct verdict *verdict, const bool possible[FAULT_COUNT])
+{
+    for (int i = 0; i < SITUATION_COUNT; i++) {
+        int fault = situations[i].fault;
+        verdict->expected[i] = possible[fault] || verdict->chosen[fault];
+    }
+}
+
+static bool is_missed(const struct verdict *verdict, int situation)
+{
+    return verdict->expected[situation] && verdict->exercised[situation] == 0;
+}
+
+int verdict_missed(const struct verdict *verdict)
+{
+    int count = 0;
+    for (int i = 0; i < SITUATION_COUNT; i++) {
+        count += is_missed(verdict, i);
+    }
+    return count;
+}
+
+void verdict_print_missed(FILE *out, const struct verdict *verdict)
+{
+    int count = verdict_missed(verdict);
+    if (count > 0) {
+        (void)fprintf(out, "; %d dangerous situation%s not exercised", count,
+                      count == 1 ? " was" : "s were");
+    }
+}
+
 void situation_needs(const struct verdict *verdict, int situation, char *text, size_t room)
 {
     int fault = situations[situation].fault;
@@ -492,28 +523,35 @@ static void print_stall(FILE *out, const struct verdict *verdict)
     }
 }
 
+static void print_outcome(FILE *out, uint64_t acquisitions, uint64_t violations)
+{
+    if (violations > 0) {
+        fprintf(out, "verdict: BAD: %" PRIu64 " violation%s", violations,
+                violations == 1 ? "" : "s");
+    } else if (acquisitions == 0) {
+        fprintf(out, "verdict: none: nothing was acquired, so nothing is proven");
+    } else {
+        fprintf(out, "verdict: good: %" PRIu64 " acquisitions, no violation", acquisitions);
+    }
+}
+
 void verdict_say(FILE *out, const struct verdict *verdict)
 {
+    print_outcome(out, verdict->acquisitions, verdict_violations(verdict));
     if (verdict_good(verdict) && has_stalled(verdict)) {
-        fprintf(out,
-                "verdict: good: %" PRIu64
-                " acquisitions, no violation; but nothing was acquired for %.1f s\n",
-                verdict->acquisitions, (double)(verdict->stall_to - verdict->stall_from) / 1e6);
-    } else {
-        verdict_tell(out, verdict->acquisitions, verdict_violations(verdict));
+        (void)fprintf(out, "; but nothing was acquired for %.1f s",
+                      (double)(verdict->stall_to - verdict->stall_from) / 1e6);
     }
+    if (verdict_good(verdict)) {
+        verdict_print_missed(out, verdict);
+    }
+    (void)fputc('\n', out);
 }
 
 void verdict_tell(FILE *out, uint64_t acquisitions, uint64_t violations)
 {
-    if (violations > 0) {
-        fprintf(out, "verdict: BAD: %" PRIu64 " violation%s\n", violations,
-                violations == 1 ? "" : "s");
-    } else if (acquisitions == 0) {
-        fprintf(out, "verdict: none: nothing was acquired, so nothing is proven\n");
-    } else {
-        fprintf(out, "verdict: good: %" PRIu64 " acquisitions, no violation\n", acquisitions);
-    }
+    print_outcome(out, acquisitions, violations);
+    (void)fputc('\n', out);
 }
 
 void verdict_print(FILE *out, const struct verdict *verdict)
@@ -640,6 +678,19 @@ static void json_changes(FILE *out, const struct verdict *verdict)
     fprintf(out, "],\n");
 }
 
+static void json_missed(FILE *out, const struct verdict *verdict)
+{
+    const char *between = "";
+    (void)fputs("\"not_exercised\": [", out);
+    for (int i = 0; i < SITUATION_COUNT; i++) {
+        if (is_missed(verdict, i)) {
+            (void)fprintf(out, "%s\"%s\"", between, situation_texts[i]);
+            between = ", ";
+        }
+    }
+    (void)fputs("],\n", out);
+}
+
 void verdict_json(FILE *out, const struct verdict *verdict)
 {
     json_number(out, "processes", (uint64_t)verdict->processes);
@@ -668,6 +719,7 @@ void verdict_json(FILE *out, const struct verdict *verdict)
     json_counts(out, "faults", fault_texts, verdict->faults, FAULT_COUNT);
     json_counts(out, "failovers", plan_texts, verdict->failovers, PLAN_COUNT);
     json_counts(out, "exercised", situation_texts, verdict->exercised, SITUATION_COUNT);
+    json_missed(out, verdict);
     json_ledger(out, "unfenced", verdict->writes, verdict->lost_unfenced, verdict->holds,
                 verdict->unnoted);
     json_ledger(out, "fenced", verdict->fenced_writes, verdict->lost_fenced, verdict->fenced_holds,

@@ -165,6 +165,8 @@ struct verdict {
     struct idleness idleness;
     /* Also left empty: the faults that the run was asked to inject. */
     bool chosen[FAULT_COUNT];
+    /* And the situations that the test can provoke on this set-up; see verdict_expect. */
+    bool expected[SITUATION_COUNT];
     /* And what the user's servers did not let the test do or see: sentences, or NULL. */
     const char *limits[VERDICT_LIMITS];
 };
@@ -202,6 +204,15 @@ bool finding_bad(int kind);
 const char *finding_means(int kind);
 
 const char *situation_means(int situation);
+
+/* Expects each situation whose fault is possible on the run's set-up, or was chosen. */
+void verdict_expect(struct verdict *verdict, const bool possible[FAULT_COUNT]);
+
+/* The number of expected situations that did not occur. */
+int verdict_missed(const struct verdict *verdict);
+
+/* Prints that number as a clause of a longer line, unless it is zero. */
+void verdict_print_missed(FILE *out, const struct verdict *verdict);
 
 /* Says what it would have taken to provoke a situation that did not happen. */
 void situation_needs(const struct verdict *verdict, int situation, char *text, size_t room);
