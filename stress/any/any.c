@@ -271,12 +271,22 @@ static int run_all(struct report *report)
     return status == GOOD && !written ? COULD_NOT_RUN : status;
 }
 
+/* Ends a run that could not start. Returns the exit status. */
+static int abandon(void)
+{
+    const struct summary_files files = {settings.report.junit, settings.report.markdown,
+                                        settings.report.json, NULL};
+    summary_abandon(&files);
+    return COULD_NOT_RUN;
+}
+
 int main(int argc, char **argv)
 {
     int status;
     struct report report;
+    keep_complaints();
     if (!read_options(argc, argv, options, usage, &status)) {
-        return end_with(status);
+        return end_with(status == GOOD ? GOOD : abandon());
     }
     prepare_process();
 
@@ -285,15 +295,15 @@ int main(int argc, char **argv)
                                  settings.report.json};
     if (!summary_begin(program_name(), settings.report.junit, settings.report.markdown) ||
         !can_write(settings.report.json) || !files_differ(files, sizeof files / sizeof *files)) {
-        return COULD_NOT_RUN;
+        return abandon();
     }
     if (settings.lock == NULL || *settings.lock == '\0') {
         complain("name a worker with --lock COMMAND, or make stress-any LOCK=COMMAND; see --help");
-        return COULD_NOT_RUN;
+        return abandon();
     }
     if (!load_stories() ||
         !report_open(&report, &settings.report, (size_t)(story_count * settings.rounds))) {
-        return COULD_NOT_RUN;
+        return abandon();
     }
     return end_with(run_all(&report));
 }

@@ -213,6 +213,9 @@ static bool json_close(const struct report *report, const char *title)
     FILE *out = report->json;
     fprintf(out, "\n],\n");
     json_text(out, "lock", title, ",\n");
+    if (!is_complete(report)) {
+        json_text(out, "error", report->why_early, ",\n");
+    }
     fprintf(out, "\"complete\": %s,\n\"totals\": {", is_complete(report) ? "true" : "false");
     for (int i = 0; i < RESULTS; i++) {
         fprintf(out, "%s\"%s\": %d", i > 0 ? ", " : "", result_names[i], report->totals[i]);

@@ -32,7 +32,8 @@ enum {
 enum limit { LIMIT_INFO, LIMIT_WARNINGS, LIMIT_TAKEOVER, LIMIT_UNSEEN };
 
 static const char *const limit_texts[LOOKOUT_LIMITS] = {
-    [LIMIT_INFO] = "to tell a restart or a new master from an outage: it needs the right +info",
+    [LIMIT_INFO] = "to see evictions, or to tell a restart or a new master from an outage: "
+                   "it needs the right +info",
     [LIMIT_WARNINGS] = "to see that a failover is planned: it needs +sentinel|master and "
                        "&+try-failover on each sentinel",
     [LIMIT_TAKEOVER] = "to tell CLUSTER FAILOVER from FORCE or TAKEOVER, which can lose locks: it "
@@ -74,6 +75,13 @@ struct identity {
     struct guest_run run;
 };
 
+/* A reading of a server's evicted_keys. */
+struct evictions {
+    struct guest_run run;
+    int64_t count;
+    int64_t at;   /* 0 = never read */
+};
+
 /* A thread that follows one master: the only one, one of a quorum, or that of one key. */
 struct post {
     struct lookout *lookout;
@@ -85,6 +93,7 @@ struct post {
     struct identity next;     /* of the present connection                                    */
     int64_t beat_at;          /* when that beat was sent; 0 = none has succeeded              */
     int64_t info_at;
+    struct evictions evictions;
     int64_t warned_at;        /* the latest warning that has been dealt with                  */
     int64_t orders;           /* CLUSTER FAILOVERs that the master had received; -1 = unknown */
     bool broke;               /* a beat has failed since                                      */
@@ -123,6 +132,19 @@ static void merge(struct sighting *into, const struct sighting *other)
     into->note.spared = both.spared & other->note.spared;
 }
 
+/* All evictions of a server are one event, so that they leave room for other events. */
+static bool is_same_event(const struct sighting *known, const struct sighting *seen)
+{
+    if (strcmp(known->change.server, seen->change.server) != 0) {
+        return false;
+    }
+    if (known->change.kind == CHANGE_EVICTION || seen->change.kind == CHANGE_EVICTION) {
+        return known->change.kind == seen->change.kind;
+    }
+    return known->note.to >= seen->note.from &&
+           (known->note.spared | seen->note.spared) == UINT64_MAX;
+}
+
 /* The keys of one master in a cluster all see the same change. Returns NULL if there is no room. */
 static struct sighting *record_for_keys(struct lookout *lookout, uint64_t keys, const char *address,
                                         struct sighting seen)
@@ -134,9 +156,7 @@ static struct sighting *record_for_keys(struct lookout *lookout, uint64_t keys, 
     seen.note.spared = ~keys;
     (void)pthread_mutex_lock(&sightings_mutex);
     struct sighting *end = place + lookout->count;
-    while (place < end && (strcmp(place->change.server, seen.change.server) != 0 ||
-                           place->note.to < seen.note.from ||
-                           (place->note.spared | seen.note.spared) != UINT64_MAX)) {
+    while (place < end && !is_same_event(place, &seen)) {
         place++;
     }
     if (place < end) {
@@ -346,6 +366,25 @@ static void identify(struct post *post)
     freeReplyObject(info);
 }
 
+static void notice_evictions(struct post *post)
+{
+    struct evictions before = post->evictions;
+    struct evictions now = {.run = post->next.run, .at = now_us()};
+    redisReply *info = ask_if_allowed(post, LIMIT_INFO, "INFO stats");
+    now.count = guest_number(info, "\nevicted_keys:");
+    freeReplyObject(info);
+    if (now.count < 0) {
+        return;
+    }
+
+    bool is_same_server = before.at != 0 && strcmp(before.run.id, now.run.id) == 0;
+    if (is_same_server && now.count > before.count) {
+        (void)record(post, post->next.address,
+                     sighting_of(CHANGE_EVICTION, FAULT_RESTART_SERVER, before.at));
+    }
+    post->evictions = now;
+}
+
 /* CLUSTER FAILOVER sends this message, but not with FORCE or TAKEOVER. A 0 is not listed. */
 static int64_t count_orders(struct post *post)
 {
@@ -430,6 +469,7 @@ static void beat(struct post *post)
     }
     if (now_us() - post->info_at >= INFO_MS * INT64_C(1000)) {
         identify(post);
+        notice_evictions(post);
     }
     int64_t sent_at = now_us();
     redisReply *reply =
@@ -459,6 +499,7 @@ static void *keep_watch(void *argument)
         rest_ms(post->broke ? RETRY_MS : lookout->is_cluster ? CLUSTER_BEAT_MS : BEAT_MS);
         beat(post);
     }
+    notice_evictions(post);
     notice_abort(post, 0);
     if (post->beat_at == 0) {
         lookout->limited[LIMIT_UNSEEN] = true;

@@ -583,6 +583,9 @@ static bool write_json(const struct verdict *verdict)
             "\"seconds\": %" PRId64 ",\n\"hold_us\": %" PRId64 ",\n\"interrupted\": %s,\n",
             settings.seed, settings.url == NULL ? "true" : "false", settings.seconds,
             settings.hold_us, run.crew.interrupted != 0 ? "true" : "false");
+    (void)fputs("\"complaints\": ", out);
+    summary_json_string(out, complaints());
+    (void)fputs(",\n", out);
     verdict_json(out, verdict);
     fprintf(out, "}\n");
     bool written = ferror(out) == 0;
@@ -687,6 +690,15 @@ static bool write_files(const struct history *history, const struct verdict *ver
     return good;
 }
 
+/* Ends a run that has no verdict. Returns `status`. */
+static int abandon(int status)
+{
+    const struct summary_files files = {settings.junit, settings.markdown, settings.json,
+                                        settings.svg};
+    summary_abandon(&files);
+    return status;
+}
+
 static int say_verdict(void)
 {
     static struct verdict verdict;
@@ -715,7 +727,7 @@ static int say_verdict(void)
         .stall_state = run.history.stall_state,
     };
     if (!reach_verdict(&history, &verdict)) {
-        return COULD_NOT_RUN;
+        return abandon(COULD_NOT_RUN);
     }
     int status = print_report(&verdict);
     if (!write_files(&history, &verdict, status)) {
@@ -728,8 +740,9 @@ static int say_verdict(void)
 int main(int argc, char **argv)
 {
     int status;
+    keep_complaints();
     if (!read_settings(argc, argv, &status)) {
-        return status;
+        return status == GOOD ? GOOD : abandon(status);
     }
     crew_watch();
     bool ran = prepare();
@@ -739,5 +752,5 @@ int main(int argc, char **argv)
     }
     tidy_up();
     status = run.crew.interrupted != 0 ? SIGNALLED + run.crew.interrupted : COULD_NOT_RUN;
-    return end_with(ran ? say_verdict() : status);
+    return end_with(ran ? say_verdict() : abandon(status));
 }

@@ -147,7 +147,7 @@ static bool add_texts(const struct report *report, const struct verdict *verdict
         return false;
     }
     verdict_print(out, verdict);
-    (void)fprintf(out, "\n%s", report->command);
+    (void)fprintf(out, "\n%s%s", report->command, complaints());
     bool good = fclose(out) == 0;
     size_t length = strcspn(texts.report, "\n");
     (void)snprintf(texts.verdict, sizeof texts.verdict, "%.*s", (int)length, texts.report);

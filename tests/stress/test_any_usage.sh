@@ -30,6 +30,8 @@ check '--help shows the protocol' ends 0 'acquire KEY LEASE_MS'
 refuses 'name a worker' ''
 refuses '--rounds takes a number' true --rounds 0
 refuses '"clam" is neither a scenario' true --scenario calm,clam
+refuses 'name a worker' '' --markdown "$markdown"
+check 'the report names that cause' grep -q 'name a worker' "$markdown"
 refuses 'unknown option "--what"' true --what=1
 refuses 'unknown option "-x"' true -xy
 refuses 'ambiguous option "--j"' true --j

@@ -90,6 +90,12 @@ void find_unless_lost(struct court *court, const struct fault_note *loss, struct
     find(court, &finding);
 }
 
+/* Eviction comes from a wrong setting, so it must not relax any rule. */
+static bool is_eviction(const struct history *history, const struct fault_note *note)
+{
+    return note->change > 0 && history->changes[note->change - 1].kind == CHANGE_EVICTION;
+}
+
 enum { OUTSIDE_THE_PROMISE = -2, ANY_PROCESS = -3 };
 
 /* `whom`: a process, -1, or one of the above. Takes what it needs from the room. */
@@ -103,7 +109,7 @@ static void windows_make(struct court *court, struct windows *windows, int whom,
         const struct fault_note *note = &faults->notes[i];
         bool wanted = whom == OUTSIDE_THE_PROMISE ? fault_outside(court->history, note)
                                                   : whom == ANY_PROCESS || note->process == whom;
-        if (wanted) {
+        if (wanted && !is_eviction(court->history, note)) {
             int64_t to = fault_end(court->history, note);
             windows->list[windows->count++] = (struct window){note->from, to + settle};
         }

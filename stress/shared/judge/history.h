@@ -123,6 +123,7 @@ enum plan { PLANS(PLAN) PLAN_COUNT };
 /* What the test can notice of servers that are not its own: CHANGE_ name, name in the JSON, and
  * what it says about the server. If two keys see one change differently, the later row counts. */
 #define CHANGES(X) \
+    X(EVICTION, "eviction", "evicted keys") \
     X(OUTAGE, "outage", "was out of reach") \
     X(BYSTANDER, "other-restart", "restarted, but was not the master of a lock") \
     X(OTHER_MASTER, "other-master", "became a master, but of none of the locks") \

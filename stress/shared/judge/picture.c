@@ -131,8 +131,7 @@ static void write_head(FILE *file, const struct painter *painter)
             LEFT + WIDTH + RIGHT, painter->y, LEFT + WIDTH + RIGHT, painter->y);
     fprintf(file,
             "<text x='%d' y='28' font-size='17' font-weight='bold' fill='%s'>%s</text>\n"
-            "<text x='%d' y='47'>%d process%s, %d key%s, leases of %" PRId64
-            " ms; %.3f s%s",
+            "<text x='%d' y='47'>%d process%s, %d key%s, leases of %" PRId64 " ms; %.3f s%s",
             LEFT, bad > 0 ? RED : "#222", line, LEFT, verdict->processes,
             verdict->processes == 1 ? "" : "es", verdict->keys, verdict->keys == 1 ? "" : "s",
             verdict->expiry_ms, (double)verdict->lasted / 1e6, part);

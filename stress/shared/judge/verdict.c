@@ -389,6 +389,9 @@ static const char *why_it_excuses(const struct judged_change *judged)
 
 static const char *why_it_excuses_nothing(const struct judged_change *judged)
 {
+    if (judged->change.kind == CHANGE_EVICTION) {
+        return "eviction can delete a held lock; set maxmemory-policy to noeviction";
+    }
     switch (judged->note.fault) {
     case FAULT_RESTART_SERVER:
         return "no data was seen to be lost";
@@ -542,9 +545,7 @@ void verdict_say(FILE *out, const struct verdict *verdict)
         (void)fprintf(out, "; but nothing was acquired for %.1f s",
                       (double)(verdict->stall_to - verdict->stall_from) / 1e6);
     }
-    if (verdict_good(verdict)) {
-        verdict_print_missed(out, verdict);
-    }
+    verdict_print_missed(out, verdict);
     (void)fputc('\n', out);
 }
 

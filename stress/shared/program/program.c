@@ -5,8 +5,10 @@
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,6 +22,46 @@ const char *program_name(void)
     return program_invocation_short_name;
 }
 
+enum { COMPLAINTS_MAX = 16, COMPLAINT_BYTES = 1024 };
+
+/* The latest complaints, in memory that child processes share. */
+static struct {
+    _Atomic unsigned count;
+    char lines[COMPLAINTS_MAX][COMPLAINT_BYTES];
+} * kept;
+
+void keep_complaints(void)
+{
+    void *memory =
+        mmap(NULL, sizeof *kept, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    kept = memory != MAP_FAILED ? memory : NULL;
+}
+
+/* A password in a mistyped URL can contain any character, so the rest of the line goes too. A
+ * scheme without an address, as in advice, stays. */
+static void cut_at_url(char *line)
+{
+    for (char *at = strstr(line, "://"); at != NULL; at = strstr(at + 1, "://")) {
+        if (strchr(" ,", at[strlen("://")]) == NULL) {
+            memcpy(at, "...", sizeof "...");
+        }
+    }
+}
+
+const char *complaints(void)
+{
+    static char text[COMPLAINTS_MAX * (COMPLAINT_BYTES + 2)];
+    unsigned count = kept != NULL ? atomic_load(&kept->count) : 0;
+    text[0] = '\0';
+    for (unsigned i = count > COMPLAINTS_MAX ? count - COMPLAINTS_MAX : 0; i < count; i++) {
+        size_t used = strlen(text);
+        (void)snprintf(text + used, sizeof text - used, "%s%.*s", used > 0 ? "\n" : "",
+                       COMPLAINT_BYTES, kept->lines[i % COMPLAINTS_MAX]);
+        cut_at_url(text + used);
+    }
+    return text;
+}
+
 void complain(const char *format, ...)
 {
     va_list arguments;
@@ -29,6 +71,13 @@ void complain(const char *format, ...)
     vfprintf(stderr, format, arguments);
     va_end(arguments);
     fprintf(stderr, "\n");
+
+    if (kept != NULL) {
+        char *line = kept->lines[atomic_fetch_add(&kept->count, 1) % COMPLAINTS_MAX];
+        va_start(arguments, format);
+        (void)vsnprintf(line, COMPLAINT_BYTES, format, arguments);
+        va_end(arguments);
+    }
 }
 
 static bool read_number(const struct setting *setting, const char *text)
@@ -94,6 +143,17 @@ static void reject_option(const char *argument, const struct option *options)
              optopt == 0 ? argument : letter, program_name());
 }
 
+/* The reports name a mistake in the options, and their paths may come after that mistake. */
+static void read_remaining_texts(int argc, char **argv, const struct setting *settings,
+                                 const struct option *options)
+{
+    for (int option; (option = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
+        if (option >= FIRST_SETTING && settings[option - FIRST_SETTING].text != NULL) {
+            *settings[option - FIRST_SETTING].text = optarg;
+        }
+    }
+}
+
 bool read_options(int argc, char **argv, const struct setting *settings, const char *usage,
                   int *status)
 {
@@ -117,6 +177,7 @@ bool read_options(int argc, char **argv, const struct setting *settings, const c
             return false;
         case '?':
             reject_option(argv[optind - 1], options);
+            read_remaining_texts(argc, argv, settings, options);
             return false;
         default:
             if (settings[option - FIRST_SETTING].list != NULL) {
@@ -125,6 +186,7 @@ bool read_options(int argc, char **argv, const struct setting *settings, const c
                 return false;
             }
             if (!read_value(&settings[option - FIRST_SETTING], optarg)) {
+                read_remaining_texts(argc, argv, settings, options);
                 return false;
             }
         }

@@ -31,6 +31,12 @@ const char *program_name(void);
 /* One line to stderr, behind the program's name. */
 __attribute__((format(printf, 1, 2))) void complain(const char *format, ...);
 
+/* From now on, keeps the latest complaints of this process and its children for the reports. */
+void keep_complaints(void);
+
+/* These complaints, one a line and without URLs; "" if there are none. */
+const char *complaints(void);
+
 /* Empties the report of an earlier run, and complains now if the path is wrong. NULL is no file. */
 bool can_write(const char *path);
 

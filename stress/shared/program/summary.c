@@ -368,6 +368,8 @@ static bool begin_report(const char *path, formatter *format, const struct summa
     return write_report(path, format, summary);
 }
 
+static const char no_verdict[] = "the run did not finish";
+
 bool summary_begin(const char *program, const char *junit, const char *markdown)
 {
     static const struct summary_case unfinished = {
@@ -376,7 +378,7 @@ bool summary_begin(const char *program, const char *junit, const char *markdown)
         .outcome = OUTCOME_ERROR,
         .message = "the program ended before it wrote its report; see its output",
     };
-    struct summary summary = {program, "the run did not finish", .cases = &unfinished, .count = 1};
+    struct summary summary = {program, no_verdict, .cases = &unfinished, .count = 1};
     bool good = begin_report(junit, junit_report, &summary);
     return begin_report(markdown, markdown_report, &summary) && good;
 }
@@ -385,4 +387,57 @@ bool summary_write(const struct summary *summary, const char *junit, const char 
 {
     bool good = write_report(junit, junit_report, summary);
     return write_report(markdown, markdown_report, summary) && good;
+}
+
+/* ---------------------------------------------------------------------- a run without a verdict */
+
+void summary_json_string(FILE *out, const char *text)
+{
+    const char *end = text + strlen(text);
+    (void)fputc('"', out);
+    while (text < end) {
+        if (*text == '"' || *text == '\\' || character_length(text, end) == 0) {
+            (void)fprintf(out, "\\u%04x", (unsigned char)*text++);
+        } else {
+            text = put_character(out, text, end);
+        }
+    }
+    (void)fputc('"', out);
+}
+
+static void json_error(FILE *out, const struct summary *summary)
+{
+    (void)fputs("{\n\"error\": ", out);
+    summary_json_string(out, summary->details);
+    (void)fputs("\n}\n", out);
+}
+
+static void svg_error(FILE *out, const struct summary *summary)
+{
+    enum { MARGIN = 20, CHARACTER_WIDTH = 8 };
+    size_t characters = strlen(summary->verdict) + strlen(summary->details);
+
+    (void)fprintf(out,
+                  "<svg xmlns='http://www.w3.org/2000/svg' width='%zu' height='70' "
+                  "font-family='monospace' font-size='12'>\n"
+                  "<rect width='100%%' height='100%%' fill='#fff'/>\n"
+                  "<text x='%d' y='28' font-weight='bold'>%s</text>\n<text x='%d' y='47'>",
+                  MARGIN + characters * CHARACTER_WIDTH, MARGIN, summary->verdict, MARGIN);
+    xml_text(out, summary->details);
+    (void)fputs("</text>\n</svg>\n", out);
+}
+
+void summary_abandon(const struct summary_files *files)
+{
+    const char *why = complaints();
+    const struct summary_case run = {"run", "the whole run", OUTCOME_ERROR, why, NULL, 0};
+    const struct summary summary = {.program = program_name(),
+                                    .verdict = no_verdict,
+                                    .details = why,
+                                    .cases = &run,
+                                    .count = 1};
+
+    (void)summary_write(&summary, files->junit, files->markdown);
+    (void)write_report(files->json, json_error, &summary);
+    (void)write_report(files->svg, svg_error, &summary);
 }

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 
 enum outcome {
     OUTCOME_PASSED,
@@ -42,5 +43,19 @@ bool summary_begin(const char *program, const char *junit, const char *markdown)
 /* Only the cases decide whether CI shows a failure. If the run was interrupted or proved nothing,
  * add a case with OUTCOME_ERROR. The Markdown is cut to under 300 KiB; the XML is complete. */
 bool summary_write(const struct summary *summary, const char *junit, const char *markdown);
+
+/* Paths, or NULL. */
+struct summary_files {
+    const char *junit;
+    const char *markdown;
+    const char *json;
+    const char *svg;
+};
+
+/* For a run that ends without a verdict: writes complaints() into every file. */
+void summary_abandon(const struct summary_files *files);
+
+/* Prints any text as a JSON string, with its quotes. */
+void summary_json_string(FILE *out, const char *text);
 
 #endif /* SUMMARY_H */

@@ -1,0 +1,54 @@
+#!/bin/sh
+# Every report of the stress test says what was not proved, and why a run failed.
+#
+#     sh tests/stress/test_mutex_reports.sh build/mutex
+#
+# A few seconds. Needs redis-server, redis-cli and timeout.
+set -u
+
+mutex=${1:?usage: sh tests/stress/test_mutex_reports.sh PATH-OF-MUTEX}
+. tests/support/checks.sh
+
+stress() {
+    run 60 "$mutex" --json "$work/json" --junit "$work/xml" --markdown "$work/md" \
+        --svg "$work/svg" --seconds 2 --processes 2 --hold-us 20000 --faults none "$@"
+}
+
+# all_say NAME PATTERN
+all_say() {
+    for report in "$out" "$work/json" "$work/xml" "$work/md" "$work/svg"; do
+        check "$1: ${report##*/}" grep -qi "$2" "$report"
+    done
+}
+
+hides_password() { ! grep -q hunter77 "$work/json" "$work/xml" "$work/md" "$work/svg"; }
+
+start_server
+
+stress --url "unix://$socket" --require-exercised
+check 'missed situations: status 2' is "$status" 2
+check 'missed situations: the last line' eval "tail -n 1 '$out' | grep -q 'were not exercised'"
+all_say 'missed situations' 'not.exercised'
+
+stress --url "unix://tester:hunter77@$socket"
+all_say 'a wrong password' password
+check 'a wrong password is in no report' hides_password
+
+stress "unix://tester:hunter77@$socket"
+all_say 'a URL without --url' 'unexpected argument'
+check 'its password is in no report' hides_password
+
+run 60 "$mutex" --seconds soon --json "$work/json"
+check 'a mistake ahead of the path of a report' grep -q 'takes a number' "$work/json"
+
+# Each value exceeds the memory, so the next command evicts it.
+redis config set maxmemory-policy allkeys-random >/dev/null
+redis config set maxmemory 4mb >/dev/null
+redis-cli -s "$socket" -r -1 -i 0.1 setrange page 5000000 x >/dev/null 2>&1 &
+filler=$!
+stress --url "unix://$socket"
+kill "$filler"
+all_say eviction 'evicted keys\|"eviction"'
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
