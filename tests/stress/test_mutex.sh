@@ -160,7 +160,8 @@ run 60 "$mutex" --seconds 2 --keys 1 --expiry-ms 10000 --faults none --json "$wo
 check 'a long lease: no hold takes the whole run' [ "$(number acquisitions)" -gt 32 ]
 
 run 20 "$mutex" --url "unix://$work/no.sock" --json "$work/json"
-check 'no server: the earlier JSON is gone' [ ! -s "$work/json" ]
+check 'no server: the cause replaces the earlier JSON' json error '".*cannot be found.*"'
+check 'no server: that is all of the JSON' json_parses "$work/json"
 run 20 "$mutex" --json "$work/json" --junit "$work/./json"
 check 'one file for two reports is refused' eval "is $status 2 && says 'two reports'"
 

@@ -112,9 +112,9 @@ static void write_head(FILE *file, const struct painter *painter)
     uint64_t bad = verdict_violations(verdict) + verdict->idleness.too_long;
     FILE *said = fmemopen(line, sizeof line, "w");
     if (said != NULL) {
-        verdict_tell(said, verdict->acquisitions, bad);
+        verdict_print_outcome(said, verdict->acquisitions, bad);
+        verdict_print_missed(said, verdict);
         fclose(said);
-        line[strcspn(line, "\n")] = 0;
     }
     for (int i = 0; i < painter->panel_count; i++) {
         shown += painter->panels[i].to - painter->panels[i].from;
@@ -131,12 +131,11 @@ static void write_head(FILE *file, const struct painter *painter)
             LEFT + WIDTH + RIGHT, painter->y, LEFT + WIDTH + RIGHT, painter->y);
     fprintf(file,
             "<text x='%d' y='28' font-size='17' font-weight='bold' fill='%s'>%s</text>\n"
-            "<text x='%d' y='47'>%d process%s, %d key%s, leases of %" PRId64 " ms; %.3f s%s",
+            "<text x='%d' y='47'>%d process%s, %d key%s, leases of %" PRId64
+            " ms; %.3f s%s</text>\n",
             LEFT, bad > 0 ? RED : "#222", line, LEFT, verdict->processes,
             verdict->processes == 1 ? "" : "es", verdict->keys, verdict->keys == 1 ? "" : "s",
             verdict->expiry_ms, (double)verdict->lasted / 1e6, part);
-    verdict_print_missed(file, verdict);
-    (void)fputs("</text>\n", file);
 }
 
 /* The painting comes first, for the head has to say how high it became. */

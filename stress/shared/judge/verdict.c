@@ -526,7 +526,7 @@ static void print_stall(FILE *out, const struct verdict *verdict)
     }
 }
 
-static void print_outcome(FILE *out, uint64_t acquisitions, uint64_t violations)
+void verdict_print_outcome(FILE *out, uint64_t acquisitions, uint64_t violations)
 {
     if (violations > 0) {
         fprintf(out, "verdict: BAD: %" PRIu64 " violation%s", violations,
@@ -540,7 +540,7 @@ static void print_outcome(FILE *out, uint64_t acquisitions, uint64_t violations)
 
 void verdict_say(FILE *out, const struct verdict *verdict)
 {
-    print_outcome(out, verdict->acquisitions, verdict_violations(verdict));
+    verdict_print_outcome(out, verdict->acquisitions, verdict_violations(verdict));
     if (verdict_good(verdict) && has_stalled(verdict)) {
         (void)fprintf(out, "; but nothing was acquired for %.1f s",
                       (double)(verdict->stall_to - verdict->stall_from) / 1e6);
@@ -551,7 +551,7 @@ void verdict_say(FILE *out, const struct verdict *verdict)
 
 void verdict_tell(FILE *out, uint64_t acquisitions, uint64_t violations)
 {
-    print_outcome(out, acquisitions, violations);
+    verdict_print_outcome(out, acquisitions, violations);
     (void)fputc('\n', out);
 }
 

@@ -196,6 +196,9 @@ const char *change_text(int kind);
 void verdict_say(FILE *out, const struct verdict *verdict);
 void verdict_tell(FILE *out, uint64_t acquisitions, uint64_t violations);
 
+/* The line of verdict_tell, without its newline. */
+void verdict_print_outcome(FILE *out, uint64_t acquisitions, uint64_t violations);
+
 /* The members of a JSON object, without its braces; their names stay as they are. */
 void verdict_json(FILE *out, const struct verdict *verdict);
 
