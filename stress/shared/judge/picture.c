@@ -112,9 +112,9 @@ static void write_head(FILE *file, const struct painter *painter)
     uint64_t bad = verdict_violations(verdict) + verdict->idleness.too_long;
     FILE *said = fmemopen(line, sizeof line, "w");
     if (said != NULL) {
-        verdict_tell(said, verdict->acquisitions, bad);
+        verdict_print_outcome(said, verdict->acquisitions, bad);
+        verdict_print_missed(said, verdict);
         fclose(said);
-        line[strcspn(line, "\n")] = 0;
     }
     for (int i = 0; i < painter->panel_count; i++) {
         shown += painter->panels[i].to - painter->panels[i].from;
