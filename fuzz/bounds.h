@@ -15,13 +15,6 @@
 #include <stdarg.h>
 #include <stddef.h>
 
-/* These functions run very often, and their branches would only distract the fuzzer. */
-#if defined(__clang__) && __clang_major__ >= 13
-#define FUZZ_PLAIN __attribute__((no_sanitize("address", "undefined", "coverage"), unused))
-#else
-#define FUZZ_PLAIN __attribute__((no_sanitize_address, unused))
-#endif
-
 /* A member that holds bytes or other structs. A list of them ends with {0}. */
 struct fuzz_member {
     const char *name;
@@ -63,6 +56,9 @@ static FUZZ_PLAIN void fuzz_members_check(uintptr_t base, const struct fuzz_memb
             const void *one = (const void *)(base + member->offset + at);
             if (member->inner != NULL) {
                 fuzz_members_check((uintptr_t)one, member->inner);
+            } else if (member->is_sound == fuzz_ends_with_nul &&
+                       fuzz_ends_with_nul(one, member->each)) {
+                continue;   /* most are strings, and this saves them a call through the pointer */
             } else if (member->is_sound != NULL && !member->is_sound(one, member->each)) {
                 fuzz_fail(__FILE__, __LINE__, member->name, "its content fits");
             }

@@ -50,6 +50,8 @@ struct dialogue {
     char key[DLOCK_KEY_MAX];   /* the last one of this listing */
 };
 
+static char dialogue_said[DIALOGUE_SAID];   /* too large to allocate for each input */
+
 static void dialogue_put(struct dialogue *world, const void *bytes, size_t count)
 {
     FUZZ_CHECK(world->length + count <= DIALOGUE_SAID);
@@ -68,19 +70,36 @@ static void dialogue_frame(struct dialogue *world, size_t at, char type, size_t 
     memcpy(world->said + at, line, length);
 }
 
+/* Copies a value that is no array, and replaces the characters that stand for others. */
+static FUZZ_PLAIN void dialogue_content(struct dialogue *world, struct fuzz_input *line,
+                                        bool is_inner, bool is_string)
+{
+    FUZZ_CHECK(world->length + 2 * line->left <= DIALOGUE_SAID);
+
+    for (; line->left > 0; line->at++, line->left--) {
+        char c = (char)*line->at;
+        if (is_inner && (c == '|' || c == ']')) {
+            break;
+        }
+
+        if (is_string && c == '~') {
+            world->said[world->length++] = '\r';
+        }
+        if (is_string && (c == '~' || c == '^')) {
+            c = '\n';
+        } else if (is_string && c == '&') {
+            c = '+';
+        }
+        world->said[world->length++] = c;
+    }
+}
+
 static void dialogue_scalar(struct dialogue *world, struct fuzz_input *line, bool is_inner)
 {
     size_t at = world->length;
     int type = line->left > 0 ? *line->at : 0;
     bool is_string = type != '+' && type != '-' && type != ':';
-    while (line->left > 0 && !(is_inner && (*line->at == '|' || *line->at == ']'))) {
-        char c = (char)fuzz_byte(line);
-        if (is_string && (c == '~' || c == '^')) {
-            dialogue_put(world, c == '~' ? "\r\n" : "\n", c == '~' ? 2 : 1);
-        } else {
-            dialogue_put(world, is_string && c == '&' ? "+" : &c, 1);
-        }
-    }
+    dialogue_content(world, line, is_inner, is_string);
     if (type == '_' && world->length == at + 1) {
         world->length = at;
         dialogue_put(world, "$-1", 3);
@@ -132,8 +151,7 @@ static bool dialogue_step(struct dialogue *world)
 
 static bool dialogue_has_said(const struct dialogue *world, const char *text)
 {
-    const dlocki_part said = {world->said, world->said + world->length};
-    return dlocki_seek(said, text) < said.to;
+    return fuzz_find(world->said, world->length, text) != NULL;
 }
 
 /* Was one of the replies exactly this host and port? */
@@ -156,9 +174,13 @@ static void dialogue_announcements_check(const struct dialogue *world)
     const dlocki_sentinels *sentinels = world->factory->node.sentinels;
     for (int i = 0; sentinels != NULL && i < sentinels->room; i++) {
         const dlocki_place *old = &sentinels->all[i].replaced;
+        if (old->host[0] == 0) {
+            continue;
+        }
+
         char words[sizeof "main " + DLOCKI_HOST_MAX];
         snprintf(words, sizeof words, "main %s", old->host);
-        FUZZ_CHECK(old->host[0] == 0 || dialogue_has_said(world, words) ||
+        FUZZ_CHECK(dialogue_has_said(world, words) ||
                    dialogue_has_named(world, old->host, (int)old->port));
     }
 }
@@ -511,7 +533,7 @@ static void dialogue_try(struct fuzz_input input)
         "redis://server?prefix=*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
         "redis://server?prefix=p*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
     };
-    struct dialogue world = {.input = input, .now = 1000000, .said = malloc(DIALOGUE_SAID)};
+    struct dialogue world = {.input = input, .now = 1000000, .said = dialogue_said};
     dlock_config config = {.alloc = dialogue_alloc, .free = dialogue_free, .user = &world};
     dlock_lock lock = DLOCK_INIT;
     struct fuzz_input first = fuzz_until(&world.input, '\n');
@@ -519,7 +541,7 @@ static void dialogue_try(struct fuzz_input input)
     config.login = strstr(world.url, "login") != NULL ? dialogue_login : NULL;
     dialogue_name_check(first);
     dlock_factory *factory = dlocki_open_in(&dialogue_kernel, &world, world.url, &config, NULL);
-    FUZZ_CHECK(factory != NULL && world.said != NULL);
+    FUZZ_CHECK(factory != NULL);
     world.factory = factory;
     for (int calls = 0; world.input.left > 0 && calls < DIALOGUE_CALLS;) {
         world.spins = 0;
@@ -535,7 +557,6 @@ static void dialogue_try(struct fuzz_input input)
     }
     dlock_close(factory);
     FUZZ_CHECK(world.memory.blocks == 0 && memchr(world.is_open, true, DIALOGUE_LINKS) == NULL);
-    free(world.said);
 }
 
 #endif /* FUZZ_DIALOGUE_H */

@@ -21,6 +21,13 @@ static inline __attribute__((noreturn)) void fuzz_fail(const char *file, int lin
     abort();
 }
 
+/* For functions that run very often, and whose branches would only distract the fuzzer. */
+#if defined(__clang__) && __clang_major__ >= 13
+#define FUZZ_PLAIN __attribute__((no_sanitize("address", "undefined", "coverage"), unused))
+#else
+#define FUZZ_PLAIN __attribute__((no_sanitize_address, unused))
+#endif
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct fuzz_input {
@@ -62,10 +69,14 @@ static inline char *fuzz_copy(const void *bytes, size_t count, size_t tail)
 }
 
 /* Cuts off and returns the bytes before the next separator, and drops the separator. */
-static inline struct fuzz_input fuzz_until(struct fuzz_input *input, char separator)
+static FUZZ_PLAIN struct fuzz_input fuzz_until(struct fuzz_input *input, char separator)
 {
     struct fuzz_input part = {input->at, 0};
-    while (input->left > 0 && (char)fuzz_byte(input) != separator) {
+    while (input->left > 0) {
+        input->left--;
+        if ((char)*input->at++ == separator) {
+            break;
+        }
         part.left++;
     }
     return part;
@@ -98,7 +109,7 @@ static inline bool fuzz_repetition(struct fuzz_input *input, size_t *count, stru
 /* Lets a short input fill a long buffer: "<<255*h>>" becomes 255 letters. In the repeated text, a
  * backquote becomes the number of the repetition. Returns at most `most` bytes, in a block of their
  * own size. The caller frees `at`. */
-static inline struct fuzz_input fuzz_expand(struct fuzz_input input, size_t most)
+static FUZZ_PLAIN struct fuzz_input fuzz_expand(struct fuzz_input input, size_t most)
 {
     char *all = (char *)malloc(most + 8);
     size_t length = 0;
@@ -107,7 +118,8 @@ static inline struct fuzz_input fuzz_expand(struct fuzz_input input, size_t most
         size_t count;
         struct fuzz_input text;
         if (*input.at != '<' || !fuzz_repetition(&input, &count, &text)) {
-            all[length++] = (char)fuzz_byte(&input);
+            all[length++] = (char)*input.at++;
+            input.left--;
             continue;
         }
         for (size_t i = 0; i < count * text.left && length < most; i++) {

@@ -127,8 +127,7 @@ static void pieces_text(struct fuzz_input line)
 
 static void pieces_try(struct fuzz_input input)
 {
-    struct dialogue world = {.said = malloc(DIALOGUE_SAID)};
-    FUZZ_CHECK(world.said != NULL);
+    struct dialogue world = {.said = dialogue_said};
     (void)fuzz_until(&input, '\n');
     for (int i = 0; i < PIECES_LINES && input.left > 0; i++) {
         struct fuzz_input line = fuzz_until(&input, '\n');
@@ -138,7 +137,6 @@ static void pieces_try(struct fuzz_input input)
         dialogue_value(&world, &line, 0);
         pieces_reply(&world);
     }
-    free(world.said);
 }
 
 #endif /* FUZZ_PIECES_H */

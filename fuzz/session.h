@@ -63,10 +63,10 @@ struct socket {
     int first;     /* of the commands: the oldest that the library has no answer to */
     int answered;  /* the oldest that the server has not answered */
     int count;
-    struct sent commands[COMMANDS];
     struct bytes sent;   /* by the library, and not yet a whole command */
     struct bytes down;   /* by the server, and not yet read */
     struct bytes read;   /* by the library, and not yet a whole reply */
+    struct sent commands[COMMANDS];   /* last: what is not in use is not cleared */
 };
 
 struct world {
@@ -89,13 +89,13 @@ struct world {
     int next_fd;
     int open_fds;
     int things[THINGS];   /* wake-up descriptors, sets, timers */
-    struct socket sockets[SOCKETS];
     struct fuzz_input *blocked;   /* steps for a call that blocks; NULL: none does */
     dlock_lock *blocked_lock;
     bool bounded;
     int64_t deadline;
     int spins;
     int owner_count;
+    struct socket sockets[SOCKETS];   /* world_end clears them */
     struct owner owners[OWNERS];   /* last: what is not in use is not cleared */
 };
 
@@ -408,7 +408,7 @@ static int world_connect(void *world, const dlocki_address *address)
     for (int i = 0; i < SOCKETS; i++) {
         struct socket *socket = &w->sockets[i];
         if (socket->fd == 0) {
-            memset(socket, 0, sizeof *socket);
+            memset(socket, 0, offsetof(struct socket, commands));
             socket->fd = world_fd_new(w);
             socket->server = w->is_quorum ? port - 1 : 0;
             socket->connects_at = how == 4 ? DLOCKI_NEVER : how == 0 ? w->now : w->now + 30;
@@ -419,7 +419,7 @@ static int world_connect(void *world, const dlocki_address *address)
     return -EMFILE;
 }
 
-static inline struct socket *world_socket(struct world *world, int fd)
+static FUZZ_PLAIN struct socket *world_socket(struct world *world, int fd)
 {
     for (int i = 0; i < SOCKETS; i++) {
         if (world->sockets[i].fd == fd && fd != 0) {
@@ -481,7 +481,7 @@ static inline void socket_free(struct socket *socket)
     bytes_free(&socket->sent);
     bytes_free(&socket->down);
     bytes_free(&socket->read);
-    memset(socket, 0, sizeof *socket);
+    memset(socket, 0, offsetof(struct socket, commands));
 }
 
 static void world_close(void *world, int fd)
@@ -603,7 +603,7 @@ static const dlocki_kernel world_kernel = {
 /* ----------------------------------------------------------------------------------- the server */
 
 /* The connection of the commands, or the inbox, that came last before `fd`; NULL: there is none. */
-static inline struct socket *world_newest(struct world *world, bool inbox, int fd)
+static FUZZ_PLAIN struct socket *world_newest(struct world *world, bool inbox, int fd)
 {
     struct socket *newest = NULL;
     for (int i = 0; i < SOCKETS; i++) {
@@ -996,7 +996,9 @@ static inline void world_unblock(struct world *world)
 static inline void world_end(struct world *world)
 {
     for (int i = 0; i < SOCKETS; i++) {
-        socket_free(&world->sockets[i]);
+        if (world->sockets[i].fd != 0) {
+            socket_free(&world->sockets[i]);
+        }
     }
 }
 

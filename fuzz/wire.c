@@ -10,6 +10,7 @@
 #include "fuzz/dialogue.h"
 #include "fuzz/fuzz.h"
 #include "fuzz/pieces.h"
+#include "fuzz/quarantine.h"
 
 enum { REPLIES = 64 };   /* of one stream, which are compared */
 
@@ -257,6 +258,9 @@ static void outcome_add(struct outcome *outcome, const struct mode *mode, dlocki
     if (n >= REPLIES) {
         return;
     }
+    memset(&outcome->verdicts[n], 0, sizeof *outcome->verdicts);
+    memset(&outcome->messages[n], 0, sizeof *outcome->messages);
+    memset(outcome->texts[n], 0, sizeof *outcome->texts);
     if (mode->kind == FUZZ_WIRE_INBOX) {
         dlocki_message *message = &outcome->messages[n];
         *message = dlocki_judge_inbox(reply, factory_id);
@@ -292,24 +296,23 @@ static void outcome_add(struct outcome *outcome, const struct mode *mode, dlocki
 
 /* Feeds a stream in pieces; their sizes come from `cuts`, one byte each, over and over. Without
  * cuts it is one piece. */
-static struct outcome *stream_read(const struct mode *mode, const char *bytes, size_t count,
-                                   const uint8_t *cuts, size_t cut_count)
+static void stream_read(struct outcome *outcome, const struct mode *mode, const char *bytes,
+                        size_t count, const uint8_t *cuts, size_t cut_count)
 {
-    struct outcome *outcome = (struct outcome *)calloc(1, sizeof *outcome);
     dlocki_reply *reply = (dlocki_reply *)calloc(1, sizeof *reply);
     redisReader *reader;
     size_t fed = 0;
-    FUZZ_CHECK(outcome != NULL && reply != NULL);
+    FUZZ_CHECK(reply != NULL);
+    outcome->count = 0;
+    outcome->broken = false;
     fuzz_block_add(reply, sizeof *reply);
     reader = dlocki_reader_open(reply);
     FUZZ_CHECK(reader != NULL);
     for (size_t i = 0; fed < count && !outcome->broken; i++) {
         size_t piece = cut_count > 0 ? (size_t)cuts[i % cut_count] + 1 : count;
-        char *copy;
         piece = piece < count - fed ? piece : count - fed;
-        copy = fuzz_copy(bytes + fed, piece, 0);
+        outcome->broken = redisReaderFeed(reader, bytes + fed, piece) != REDIS_OK;   /* it copies */
         fed += piece;
-        outcome->broken = redisReaderFeed(reader, copy, piece) != REDIS_OK;
         while (!outcome->broken && reader->len > reader->pos) {
             void *parsed = NULL;
             reply->strange = false;
@@ -321,13 +324,11 @@ static struct outcome *stream_read(const struct mode *mode, const char *bytes, s
             fuzz_watched_check();
             outcome_add(outcome, mode, reply, fed - (reader->len - reader->pos));
         }
-        free(copy);
     }
     outcome->partial = !outcome->broken && (reader->ridx != -1 || reader->len > reader->pos);
     dlocki_reader_close(reader);
     fuzz_unwatch(reply, sizeof *reply);
     free(reply);
-    return outcome;
 }
 
 static void outcomes_compare(const struct outcome *one, const struct outcome *other)
@@ -355,31 +356,30 @@ static void stream_try(const struct mode *mode, struct fuzz_input *input)
     size_t cut_count = fuzz_byte(input) % 8 + 1;
     const uint8_t *cuts = input->at;
     const uint8_t zero = 0;
-    struct outcome *whole;
-    struct outcome *cut;
+    static struct outcome outcomes[3];   /* too large to clear for each reply */
+    struct outcome *whole = &outcomes[0];
+    struct outcome *cut = &outcomes[1];
+    struct outcome *one = &outcomes[2];
     size_t from = 0;
     cut_count = cut_count < input->left ? cut_count : input->left;
     input->at += cut_count;
     input->left -= cut_count;
-    whole = stream_read(mode, (const char *)input->at, input->left, NULL, 0);
+    stream_read(whole, mode, (const char *)input->at, input->left, NULL, 0);
     for (int i = 0; i < 2; i++) {
-        cut = stream_read(mode, (const char *)input->at, input->left, i == 0 ? cuts : &zero,
-                          i == 0 ? cut_count : 1);
+        stream_read(cut, mode, (const char *)input->at, input->left, i == 0 ? cuts : &zero,
+                    i == 0 ? cut_count : 1);
         outcomes_compare(whole, cut);
-        free(cut);
     }
     for (int i = 0; i < whole->count; i++) {
         const char *bytes = (const char *)input->at + from;
-        struct outcome *alone = stream_read(mode, bytes, whole->ends[i] - from, NULL, 0);
-        struct outcome one = *whole;
-        one.count = 1;
-        one.broken = false;
-        one.partial = false;
-        one.verdicts[0] = whole->verdicts[i];
-        one.messages[0] = whole->messages[i];
-        memcpy(one.texts[0], whole->texts[i], sizeof one.texts[0]);
-        outcomes_compare(&one, alone);
-        free(alone);
+        stream_read(cut, mode, bytes, whole->ends[i] - from, NULL, 0);
+        one->count = 1;
+        one->broken = false;
+        one->partial = false;
+        one->verdicts[0] = whole->verdicts[i];
+        one->messages[0] = whole->messages[i];
+        memcpy(one->texts[0], whole->texts[i], sizeof one->texts[0]);
+        outcomes_compare(one, cut);
         if (mode->kind == FUZZ_WIRE_INBOX) {
             message_check(&whole->messages[i], bytes, whole->ends[i] - from);
         } else {
@@ -387,7 +387,6 @@ static void stream_try(const struct mode *mode, struct fuzz_input *input)
         }
         from = whole->ends[i];
     }
-    free(whole);
 }
 
 /* ------------------------------------------------------------------------------------ commands */
@@ -439,9 +438,10 @@ static void command_share(dlocki_command *command, unsigned how)
  * then with a WAIT. A dialogue cannot do that, because its few calls leave flights free. */
 static void crowd_try(dlocki_command command, size_t used)
 {
-    dlock_factory *factory = (dlock_factory *)calloc(1, sizeof *factory);
-    dlocki_acks acks = {.needed = true, .count = 1};
-    FUZZ_CHECK(factory != NULL);
+    static dlock_factory crowded;
+    dlock_factory *factory = (dlock_factory *)memset(&crowded, 0, sizeof crowded);
+    static dlocki_acks acks;
+    acks = (dlocki_acks){.needed = true, .count = 1};
     dlocki_node *node = &factory->node;
     dlocki_link *link = &node->link;
     node->factory = factory;
@@ -457,7 +457,6 @@ static void crowd_try(dlocki_command command, size_t used)
     }
     dlocki_acks_request(node);
     FUZZ_CHECK(link->flight_count <= DLOCKI_FLIGHT_MAX && link->out.to <= DLOCKI_OUT_MAX);
-    free(factory);
 }
 
 /* Commands into a buffer that has bytes in it already, some of them sent. */

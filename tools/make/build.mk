@@ -12,7 +12,13 @@ release_FLAGS := -O2 -g
 SANITIZERS := -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 asan_FLAGS := $(debug_FLAGS) $(SANITIZERS)
 tsan_FLAGS := $(debug_FLAGS) -fsanitize=thread
-fuzz_FLAGS := -O1 -g -iquote src $(SANITIZERS) -fsanitize=fuzzer-no-link
+fuzz_FLAGS = -O1 -g -iquote src $(SANITIZERS) $(FUZZ_GUIDE)
+FUZZ_GUIDE := -fsanitize=fuzzer-no-link
+# In a whole factory, most comparisons of numbers are the sanitizers' own, and tracing them is slow.
+# libFuzzer still learns the words that are compared. The model of a server is not under test.
+%/fuzz/wire.o %/fuzz/session.o %/fuzz/ops.o: \
+    FUZZ_GUIDE += -fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth
+%/model.o: FUZZ_GUIDE :=
 %/model.o: debug_FLAGS += -O2
 %/model.o: hiredis_FLAGS += -O2
 %/linked/library.o: debug_FLAGS += -O1
@@ -27,7 +33,7 @@ coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-u
 # `make check` compiles for longer than it runs these programs. clang is more than twice as fast as
 # gcc, and line numbers are enough for the reports of sanitizers.
 check-asan_FLAGS = $(asan_FLAGS) -g1
-check-fuzz_FLAGS := $(fuzz_FLAGS) -O0 -g1
+check-fuzz_FLAGS = $(fuzz_FLAGS) -O0 -g1
 # These call little of the implementation, and clang skips the static functions that are not called.
 build/check-fuzz/fuzz/pem.o build/check-asan/tests/unit/test_transport.o: \
     OUR_FLAGS += -DDLOCK_STATIC
