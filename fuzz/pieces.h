@@ -2,7 +2,8 @@
  * a larger buffer, where a step too far does no visible harm. Here each piece is a block of its
  * own, and its limit is put right where the input needs it.
  *
- * Each line is a VALUE as in fuzz/dialogue.h. It is read as a reply, and as text. */
+ * Each line is a VALUE as in fuzz/dialogue.h. It is read as a reply, and as text. After "#=" the
+ * text is also cut short at each byte; after "#-" it is not. */
 #ifndef FUZZ_PIECES_H
 #define FUZZ_PIECES_H
 
@@ -107,9 +108,9 @@ static void pieces_string(const char *text, size_t length)
     dlocki_judge_error(text, &verdict);
 }
 
-static void pieces_text(struct fuzz_input line)
+static void pieces_text(struct fuzz_input line, size_t most_cut)
 {
-    for (size_t cut = 0; cut <= line.left && cut <= PIECES_CUTS; cut++) {
+    for (size_t cut = 0; cut <= line.left && cut <= most_cut; cut++) {
         size_t length = line.left - cut;
         char *bytes = fuzz_copy(line.at, length, 0);
         char *text = fuzz_copy(line.at, length, length > 0 ? 1 : 2);
@@ -128,10 +129,11 @@ static void pieces_text(struct fuzz_input line)
 static void pieces_try(struct fuzz_input input)
 {
     struct dialogue world = {.said = dialogue_said};
+    const size_t most_cut = *input.at == '=' ? PIECES_CUTS : 0;
     (void)fuzz_until(&input, '\n');
     for (int i = 0; i < PIECES_LINES && input.left > 0; i++) {
         struct fuzz_input line = fuzz_until(&input, '\n');
-        pieces_text(line);
+        pieces_text(line, most_cut);
         world.length = 0;
         world.depth = 0;
         dialogue_value(&world, &line, 0);

@@ -1,7 +1,7 @@
 /* Bytes into verdicts, and commands into bytes. The first byte says which: a kind of command whose
  * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
- * dialogue with a whole factory, as fuzz/dialogue.h describes it. After "#=" come the lines of
- * fuzz/pieces.h. The input may have repetitions: see fuzz_expand.
+ * dialogue with a whole factory, as fuzz/dialogue.h describes it. After "#=" or "#-" come the lines
+ * of fuzz/pieces.h. The input may have repetitions: see fuzz_expand.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
@@ -509,6 +509,22 @@ static void write_try(struct fuzz_input *input)
     free(out);
 }
 
+static bool is_pieces(const uint8_t *data, size_t size)
+{
+    return size > 1 && fuzz_wire_modes[data[0] % FUZZ_WIRE_MODES] == FUZZ_WIRE_DIALOGUE &&
+           (data[1] == '=' || data[1] == '-');
+}
+
+/* Cutting a text at each byte would take most of a run, so few mutations ask for it. */
+size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned seed)
+{
+    size = LLVMFuzzerMutate(data, size, most);
+    if (is_pieces(data, size)) {
+        data[1] = seed % 32 == 0 ? '=' : '-';
+    }
+    return size;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct fuzz_input all = fuzz_expand((struct fuzz_input){data, size}, DIALOGUE_INPUT);
@@ -516,7 +532,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct mode mode = {.kind = fuzz_wire_modes[fuzz_byte(&input) % FUZZ_WIRE_MODES]};
     if (mode.kind == FUZZ_WIRE_WRITE) {
         write_try(&input);
-    } else if (mode.kind == FUZZ_WIRE_DIALOGUE && input.left > 0 && *input.at == '=') {
+    } else if (is_pieces(all.at, all.left)) {
         pieces_try(input);
     } else if (mode.kind == FUZZ_WIRE_DIALOGUE) {
         dialogue_try(input);
