@@ -55,6 +55,15 @@ static int dlocki_reply_depth(const redisReadTask *task)
     return depth;
 }
 
+/* An array or a nil may have no first value to replace the reply to an earlier attempt. */
+static void dlocki_copy_empty(dlocki_text *copy)
+{
+    if (copy != NULL) {
+        dlocki_wipe(copy->bytes, copy->length);
+        copy->length = 0;
+    }
+}
+
 /* Appends a value to the copy of the reply. False: it has no place in `values`. */
 static bool dlocki_reply_copy(const redisReadTask *task, const char *bytes, size_t count)
 {
@@ -142,6 +151,7 @@ static void *dlocki_reply_array(const redisReadTask *task, int count)
         (count > DLOCKI_VALUE_MAX && !reply->is_long)) {
         return dlocki_reply_strange(task);
     }
+    dlocki_copy_empty(reply->copy);
     reply->type = REDIS_REPLY_ARRAY;
     reply->count = (int)count;
     reply->texts = 0;
@@ -177,6 +187,7 @@ static void *dlocki_reply_nil(const redisReadTask *task)
     if (task->parent != NULL || task->type == REDIS_REPLY_NIL) {   /* RESP3 has a type for it */
         return dlocki_reply_strange(task);
     }
+    dlocki_copy_empty(reply->copy);
     reply->type = REDIS_REPLY_NIL;
     return reply;
 }

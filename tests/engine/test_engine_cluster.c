@@ -321,6 +321,24 @@ static void config_host_reaches_one_node(void **state)
     servers_end();
 }
 
+static void an_empty_reply_replaces_the_error_of_an_earlier_attempt(void **state)
+{
+    static const char *const empty[] = {"*0\r\n", "$-1\r\n"};
+    (void)state;
+    cluster_begin(1);
+    dlock_factory *factory = the_crowd.factories[0];
+    assert_true(dlock_server_command(factory, "DEL", "k", NULL, 0, NULL));
+
+    for (size_t i = 0; i < sizeof empty / sizeof *empty; i++) {
+        char reply[64];
+        world_fault(&the_world, FAULT_ANSWER, DLOCKI_COMMAND_QUERY)->text = "-TRYAGAIN later\r\n";
+        world_fault(&the_world, FAULT_ANSWER, DLOCKI_COMMAND_QUERY)->text = empty[i];
+        assert_true(dlock_server_command(factory, "DEL", "k", reply, sizeof reply, NULL));
+        assert_string_equal(reply, "");
+    }
+    servers_end();
+}
+
 static void acquire_all_spans_masters_and_keeps_nothing_after_a_failure(void **state)
 {
     (void)state;
@@ -673,6 +691,7 @@ int main(void)
         cmocka_unit_test(a_master_with_an_unknown_endpoint_is_unreachable_until_it_has_one),
         cmocka_unit_test(the_operators_tools_go_to_the_master_of_the_key),
         cmocka_unit_test(config_host_reaches_one_node),
+        cmocka_unit_test(an_empty_reply_replaces_the_error_of_an_earlier_attempt),
         cmocka_unit_test(acquire_all_spans_masters_and_keeps_nothing_after_a_failure),
         cmocka_unit_test(the_replicas_of_the_keys_own_master_confirm_a_lock),
         cmocka_unit_test(a_pair_costs_the_same_beside_100_connected_masters),
