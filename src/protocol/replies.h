@@ -37,7 +37,8 @@ static void dlocki_names_copy(dlocki_text *copy, const char *bytes, size_t count
         size_t length = (size_t)(dlocki_find(rest, ' ', false) - rest.from);
 
         bool fits = length <= DLOCKI_OWN_NAME_MAX && length + 1 < copy->size - copy->length;
-        if (fits) {
+        bool has_nul = memchr(rest.from, 0, length) != NULL;   /* it would end the whole copy */
+        if (fits && !has_nul) {
             memcpy(copy->bytes + copy->length, rest.from, length);
             copy->length += length + 1;
             memcpy(copy->bytes + copy->length - 1, "\n", 2);

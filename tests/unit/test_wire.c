@@ -48,9 +48,21 @@ static dlocki_command command_of(int kind, const char *key, size_t length)
 #include "tests/unit/wire/errors.h"
 #include "tests/unit/wire/random_bytes.h"
 
+static void a_name_with_a_nul_hides_no_other_name(void **state)
+{
+    static const char clients[] = "id=1 name=dlock:a\0b db=0\nid=2 name=dlock:c db=0\n";
+    char names[64] = "";
+    dlocki_text copy = {names, sizeof names, 0, true};
+    (void)state;
+
+    dlocki_names_copy(&copy, clients, sizeof clients - 1);
+    assert_string_equal(names, "dlock:c\n");
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_name_with_a_nul_hides_no_other_name),
         cmocka_unit_test(a_number_is_written_in_decimal),
         cmocka_unit_test(a_string_is_framed_by_its_length_whatever_it_holds),
         cmocka_unit_test(a_command_is_written_byte_for_byte),
