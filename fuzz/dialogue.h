@@ -5,9 +5,13 @@
  *
  *     acquire  extend  release  list  describe  query     only the first letter counts
  *     inspect  hold                                       `hold` acquires as many keys as allowed
- *     acquire KEY                                         the default is "k"
+ *     seat  watch  kill                                   inspect seat 1; `kill` breaks the lock
+ *     acquire KEY                                         in other calls too; the default is "k"
  *     bID  fID   begin or finish the job with this id
  *     1VALUE   the server sends a reply on connection 1
+ *     =HVALUE  from now on, all servers give this reply to each HELLO: see fuzz/exchanges.h
+ *     =H       they no longer do; only n and M have such a reply from the start
+ *     ?        the next call must succeed, if fuzz/replay.c runs this input unchanged
  *     1!       the server closes that connection
  *     .        time passes, up to the library's next timer or for a second
  *
@@ -18,6 +22,8 @@
 #define FUZZ_DIALOGUE_H
 
 #include "fuzz/fuzz.h"
+#include "fuzz/exchanges.h"
+#include "fuzz/reports.h"
 
 enum {
     DIALOGUE_LINKS = 10,
@@ -25,6 +31,7 @@ enum {
     DIALOGUE_CALLS = 16,
     DIALOGUE_INPUT = 8192,
     DIALOGUE_SAID = 16 * DIALOGUE_INPUT,   /* a byte of input never takes more in RESP */
+    DIALOGUE_STANDING = 128,               /* the most replies that come from lines with = */
     DIALOGUE_DEPTH = 6,
     DIALOGUE_READS = 8 * DLOCKI_READS_MAX,   /* one turn may read a connection several times */
     DIALOGUE_SPINS = 20000
@@ -46,9 +53,22 @@ struct dialogue {
     size_t length;
     char *said;   /* all that the servers have sent */
     int depth;    /* of the deepest array in it     */
+    size_t last;  /* where the last reply begins    */
+    struct exchanges *log;
+    struct fuzz_input standing['z' + 1];   /* the VALUE for each letter of a command */
+    int standing_count;                    /* of the replies made from them          */
+    struct reports reports;
+    dlock_event acquired;   /* the last such event; its pointers are no longer valid */
+    uint64_t acquired_key;
+    bool must_succeed;      /* the next call */
+    int call;               /* the letter of the current one */
     size_t key_length;
     char key[DLOCK_KEY_MAX];   /* the last one of this listing */
 };
+
+/* A new command of the library puts a seed's replies out of step, and the seed then tests nothing.
+ * The lines with ? notice that. Only fuzz/replay.c defines this. */
+extern bool fuzz_is_unchanged __attribute__((weak));
 
 static char dialogue_said[DIALOGUE_SAID];   /* too large to allocate for each input */
 
@@ -133,18 +153,54 @@ static bool dialogue_is_call(const struct dialogue *world)
     return world->input.left > 0 && *world->input.at >= 'a' && *world->input.at <= 'z';
 }
 
+/* The next reply, or the end of a connection, replaces what has not been read. */
+static void dialogue_speak(struct dialogue *world, int link, struct fuzz_input value)
+{
+    if (world->last < world->read && world->read < world->length) {
+        world->log->is_unsure = true;
+    }
+
+    world->speaker = link;
+    world->read = world->length;
+    world->last = world->length;
+    world->ends = value.left == 1 && *value.at == '!';
+    if (!world->ends) {
+        dialogue_value(world, &value, 0);
+    }
+}
+
+/* Gives a standing reply to one command. False: no command has one. */
+static FUZZ_PLAIN bool dialogue_stand_in(struct dialogue *world)
+{
+    for (int link = 0; link < DIALOGUE_LINKS && world->standing_count < DIALOGUE_STANDING; link++) {
+        const struct exchange *next = exchanges_awaiting(world->log, link);
+        if (next == NULL) {
+            continue;
+        }
+
+        const struct fuzz_input value = world->standing[(unsigned char)next->letter];
+        const bool fits = world->length + 16 * (value.left + world->input.left) < DIALOGUE_SAID;
+        if (value.left > 0 && fits) {
+            world->standing_count++;
+            dialogue_speak(world, link, value);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Performs the next line, which is not a call. True: it lets time pass. */
 static bool dialogue_step(struct dialogue *world)
 {
     struct fuzz_input line = fuzz_until(&world->input, '\n');
     int first = (int)fuzz_byte(&line);
     if (first >= '0' && first <= '9' && world->is_open[first - '0']) {
-        world->speaker = first - '0';
-        world->read = world->length;
-        world->ends = line.left == 1 && *line.at == '!';
-        if (!world->ends) {
-            dialogue_value(world, &line, 0);
-        }
+        dialogue_speak(world, first - '0', line);
+    } else if (first == '=' && line.left > 0 && *line.at <= 'z') {
+        const unsigned letter = fuzz_byte(&line);
+        world->standing[letter] = line;
+    } else if (first == '?') {
+        world->must_succeed = &fuzz_is_unchanged != NULL && fuzz_is_unchanged;
     }
     return first == '.';
 }
@@ -258,11 +314,13 @@ static int dialogue_connected(void *context, int fd)
 /* Nothing that a server has said may break the form of a later command. */
 static long dialogue_send(void *context, int fd, const void *bytes, size_t count)
 {
+    struct dialogue *world = (struct dialogue *)context;
     struct fuzz_reply words;
-    FUZZ_CHECK(((struct dialogue *)context)->is_open[fd - DIALOGUE_FD]);
+    FUZZ_CHECK(world->is_open[fd - DIALOGUE_FD]);
     for (size_t at = 0; at < count;) {
         long used = fuzz_parse((const char *)bytes + at, count - at, &words);
         FUZZ_CHECK(used > 0 && words.type == '*');
+        exchanges_add(world->log, fd - DIALOGUE_FD, &words, world->factory->prefix_length);
         at += (size_t)used;
     }
     return (long)count;
@@ -283,6 +341,10 @@ static long dialogue_receive(void *context, int fd, void *bytes, size_t count)
     count = count < world->length - world->read ? count : world->length - world->read;
     memcpy(bytes, world->said + world->read, count);
     world->read += count;
+    if (count > 0 && world->read == world->length) {
+        (void)exchanges_end(world->log, world->speaker, world->said + world->last,
+                            world->length - world->last);
+    }
     return (long)count;
 }
 
@@ -296,6 +358,8 @@ static void dialogue_close(void *context, int fd)
     if (fd != dialogue_wake_fd(world)) {
         FUZZ_CHECK(world->is_open[fd - DIALOGUE_FD]);
         world->is_open[fd - DIALOGUE_FD] = false;
+        while (exchanges_end(world->log, fd - DIALOGUE_FD, NULL, 0)) {
+        }
     }
 }
 
@@ -317,6 +381,9 @@ static int dialogue_wait(void *context, struct pollfd *fds, int count, int timeo
     FUZZ_CHECK(timeout_ms >= 0 && world->spins++ < DIALOGUE_SPINS);
     fuzz_buffers_check(world->factory);
     while (dialogue_ready(world, fds, count) == 0 && timeout_ms > 0) {
+        if (dialogue_stand_in(world)) {
+            continue;
+        }
         if (world->input.left == 0 || dialogue_is_call(world) || dialogue_step(world)) {
             world->now += timeout_ms;
             break;
@@ -338,225 +405,5 @@ static const dlocki_kernel dialogue_kernel = {
     .close = dialogue_close,
     .wait = dialogue_wait,
 };
-
-/* --- the calls */
-
-static void *dialogue_alloc(size_t size, void *user)
-{
-    return fuzz_alloc(size, &((struct dialogue *)user)->memory);
-}
-
-static void dialogue_free(void *pointer, void *user)
-{
-    fuzz_free(pointer, &((struct dialogue *)user)->memory);
-}
-
-/* Fills both buffers to the end, without a NUL. */
-static void dialogue_login(char *username, char *password, size_t size, void *user)
-{
-    (void)user;
-    memset(username, 'u', size);
-    memset(password, 'p', size);
-}
-
-static void dialogue_info_check(const dlock_info *info)
-{
-    FUZZ_CHECK(fuzz_is_printable(info->owner, sizeof info->owner));
-    FUZZ_CHECK(fuzz_is_printable(info->label, sizeof info->label));
-}
-
-static void dialogue_client_check(const struct dialogue *world, const dlock_client *client,
-                                  bool waits)
-{
-    FUZZ_CHECK(fuzz_is_printable(client->owner, sizeof client->owner));
-    FUZZ_CHECK(fuzz_is_printable(client->label, sizeof client->label));
-    FUZZ_CHECK(fuzz_is_printable(client->name, sizeof client->name));
-    FUZZ_CHECK(client->owner[0] == 0 ? client->name[0] == 0 && !waits
-                                     : dlocki_is_owner(client->owner, strlen(client->owner)) &&
-                                           dialogue_has_said(world, client->owner));
-    FUZZ_CHECK(client->seat >= -1 && client->seat < DLOCK_HOLDERS_MAX);
-    FUZZ_CHECK(waits ? client->seat == -1 && client->remaining_ms == -1 && client->waited_ms >= 0
-                     : !client->dead && client->remaining_ms >= -1 && client->waited_ms == -1);
-}
-
-/* Checks what the header promises of a dlock_listing. */
-static bool dialogue_listed(const dlock_listing *lock, void *user)
-{
-    struct dialogue *world = (struct dialogue *)user;
-    size_t length = lock->key_length;
-    FUZZ_CHECK(length > 0 && length <= DLOCK_KEY_MAX && lock->key[length] == 0);
-    size_t common = length < world->key_length ? length : world->key_length;
-    int order = memcmp(world->key, lock->key, common);
-    FUZZ_CHECK(order < 0 || (order == 0 && world->key_length < length));
-    memcpy(world->key, lock->key, length);
-    world->key_length = length;
-    dialogue_info_check(&lock->info);
-    fuzz_buffers_check(world->factory);
-    FUZZ_CHECK(lock->held_ms >= -1 && (lock->info.held || lock->held_ms == -1));
-    FUZZ_CHECK(!lock->info.foreign || lock->info.owner[0] == 0);
-    FUZZ_CHECK(lock->holder_count <= (lock->info.held ? DLOCK_LISTED_MAX : 0));
-    FUZZ_CHECK(lock->waiter_count <= DLOCK_LISTED_MAX);
-    for (size_t i = 0; i < lock->holder_count; i++) {
-        dialogue_client_check(world, &lock->holders[i], false);
-        FUZZ_CHECK(i == 0 ||
-                   (uint32_t)lock->holders[i - 1].seat <= (uint32_t)lock->holders[i].seat);
-    }
-    for (size_t i = 0; i < lock->waiter_count; i++) {
-        dialogue_client_check(world, &lock->waiters[i], true);
-    }
-    return true;
-}
-
-static void dialogue_acquire(struct dialogue *world, dlock_factory *factory, dlock_lock *lock,
-                             struct fuzz_input line)
-{
-    (void)fuzz_until(&line, ' ');
-    const dlock_options options = {.expiry_ms = 30000, .key_length = line.left};
-    const char *key = line.left > 0 ? (const char *)line.at : "k";
-    const int64_t most_debts = dlocki_most(factory->node.debts.count, DLOCK_DEBT_MAX + 1);
-    char fence[24];
-    if (dlock_acquire(factory, lock, key, &options) && factory->quorums == NULL) {
-        snprintf(fence, sizeof fence, ":%" PRIu64 "\r\n", dlock_fence(lock));
-        FUZZ_CHECK(dialogue_has_said(world, fence));
-    }
-    FUZZ_CHECK(factory->node.topology != &dlocki_one_server ||
-               factory->node.debts.count <= most_debts);
-}
-
-/* An attempt, or that the job is done, must be what a server has said. */
-static void dialogue_job(struct dialogue *world, dlock_lock *lock, struct fuzz_input line)
-{
-    bool finishes = fuzz_byte(&line) == 'f';
-    char *id = fuzz_copy(line.at, line.left, 1);
-    int attempt = finishes ? dlock_once_finish(lock, id, 1) - 1 : dlock_once_begin(lock, id, 0);
-    char said[24];
-    snprintf(said, sizeof said, ":%d\r\n", attempt);
-    FUZZ_CHECK(attempt == -1 || (dialogue_has_said(world, said) && dlock_is_acquired(lock)));
-    FUZZ_CHECK(attempt == -1 || (id[0] != 0 && strlen(id) <= DLOCK_ONCE_ID_MAX));
-    FUZZ_CHECK(attempt >= 0 || dlock_why(lock)->code != DLOCK_OK);
-    free(id);
-}
-
-/* Tries one key too many, and then the most. It releases one handle more than a batch can take. */
-static void dialogue_hold(dlock_factory *factory)
-{
-    static const char *const keys[] = {"a", "b", "c", "d", "e"};
-    _Static_assert(sizeof keys / sizeof *keys == DLOCK_KEYS_MAX + 1, "see fuzz/limits.h");
-    dlock_lock locks[DLOCK_KEYS_MAX + 1] = {DLOCK_INIT};
-    FUZZ_CHECK(!dlock_acquire_all(factory, locks, keys, DLOCK_KEYS_MAX + 1, NULL));
-    FUZZ_CHECK(dlock_why(locks)->code == DLOCK_ARGUMENT);
-    if (dlock_acquire_all(factory, locks, keys, DLOCK_KEYS_MAX, NULL)) {
-        (void)dlock_acquire(factory, &locks[DLOCK_KEYS_MAX], keys[DLOCK_KEYS_MAX], NULL);
-    }
-    (void)dlock_release_all(locks, DLOCK_KEYS_MAX + 1);
-}
-
-static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_lock *lock)
-{
-    const dlocki_audience audience = {dialogue_listed, NULL, world, NULL, 0};
-    const struct fuzz_input line = fuzz_until(&world->input, '\n');
-    int call = *line.at;
-    dlock_error error = {0};
-    char reply[24];
-    world->key_length = 0;
-    if (call == 'a') {
-        dialogue_acquire(world, factory, lock, line);
-    } else if (call == 'e') {
-        (void)dlock_extend(lock, 0);
-    } else if (call == 'b' || call == 'f') {
-        dialogue_job(world, lock, line);
-    } else if (call == 'r') {
-        (void)dlock_release(lock);
-    } else if (call == 'h') {
-        dialogue_hold(factory);
-    } else if (call == 'i') {
-        dlock_info info = {0};
-        (void)dlock_inspect(factory, "k", 0, &info, &error);
-        dialogue_info_check(&info);
-    } else {
-        bool answer = call == 'l'   ? dlock_list(factory, NULL, dialogue_listed, world, &error)
-                      : call == 'd' ? dlocki_list_locks(factory, "k", false, &audience, &error)
-                                    : dlock_server_command(factory, "INFO", NULL, reply,
-                                                           sizeof reply, &error);
-        FUZZ_CHECK(answer == (error.code == DLOCK_OK));
-        /* A listing asks only for the keys that it has found, which a prefix can make too long. */
-        FUZZ_CHECK(error.code != DLOCK_ARGUMENT || factory->prefix_length > 0);
-        FUZZ_CHECK(call == 'l' || call == 'd' || memchr(reply, 0, answer ? sizeof reply : 1));
-    }
-    FUZZ_CHECK(fuzz_is_printable(error.text, sizeof error.text));
-    FUZZ_CHECK(fuzz_is_printable(dlock_why(lock)->text, sizeof error.text));
-}
-
-/* Whatever a program's label is, it is read as it was written, and marks no finished job. */
-static void dialogue_label_check(const char *text)
-{
-    char label[65];
-    char stored[sizeof label];
-    char read[sizeof label] = "";
-    (void)snprintf(label, sizeof label, "%.53s (finished)", text);
-    dlocki_make_printable(label);
-    dlocki_label_write(stored, label);
-    FUZZ_CHECK(!dlocki_label_read(read, dlocki_part_of(stored)) && strcmp(read, label) == 0);
-}
-
-/* Whatever a host is called, a listing must find the name of its connection in CLIENT LIST. */
-static void dialogue_name_check(struct fuzz_input host)
-{
-    char *text = fuzz_copy(host.at, host.left, 1);
-    char name[DLOCKI_OWN_NAME_MAX + 1];
-    char line[sizeof name + 32];
-    char names[sizeof name + 2] = "";
-    dlocki_text copy = {names, sizeof names, 0, true};
-    dlock_client client = {.owner = "dl1-0123456789abcdef0000000000000000"};
-    dialogue_label_check(text);
-    dlocki_name_write(name, "0123456789abcdef", text, 7, "job");
-    FUZZ_CHECK(fuzz_is_printable(name, sizeof name) && strchr(name, ' ') == NULL);
-    dlocki_names_copy(&copy, line, (size_t)snprintf(line, sizeof line, "id=1 name=%s db=0", name));
-    dlocki_client_name(names, client.owner + 4, &client);
-    FUZZ_CHECK(strstr(client.name, strchr(text, ':') == NULL ? ":7 job" : "job") != NULL);
-    free(text);
-}
-
-static void dialogue_try(struct fuzz_input input)
-{
-    static const char *const urls[] = {
-        "redis://server",
-        "redis+sentinel://s0/main",
-        "redis+sentinel://s0,s1,s2/main?sentinel_password=x",
-        "redis+cluster://n0:7000",
-        "redis://q0 redis://q1 redis://q2?abstain_ms=0",
-        "redis://server?replicas=1",
-        "redis://server?prefix=a*",
-        "redis://user:secret@server/1",
-        "redis://many",
-        "redis://login",
-        "redis://server?prefix=*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
-        "redis://server?prefix=p*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
-    };
-    struct dialogue world = {.input = input, .now = 1000000, .said = dialogue_said};
-    dlock_config config = {.alloc = dialogue_alloc, .free = dialogue_free, .user = &world};
-    dlock_lock lock = DLOCK_INIT;
-    struct fuzz_input first = fuzz_until(&world.input, '\n');
-    world.url = urls[fuzz_byte(&first) % (sizeof urls / sizeof *urls)];
-    config.login = strstr(world.url, "login") != NULL ? dialogue_login : NULL;
-    dialogue_name_check(first);
-    dlock_factory *factory = dlocki_open_in(&dialogue_kernel, &world, world.url, &config, NULL);
-    FUZZ_CHECK(factory != NULL);
-    world.factory = factory;
-    for (int calls = 0; world.input.left > 0 && calls < DIALOGUE_CALLS;) {
-        world.spins = 0;
-        if (dialogue_is_call(&world)) {
-            dialogue_call(&world, factory, &lock);
-            calls++;
-        } else {
-            world.now += dialogue_step(&world) ? 1000 : 0;
-            dlock_process(factory);
-        }
-        fuzz_buffers_check(factory);
-        dialogue_announcements_check(&world);
-    }
-    dlock_close(factory);
-    FUZZ_CHECK(world.memory.blocks == 0 && memchr(world.is_open, true, DIALOGUE_LINKS) == NULL);
-}
 
 #endif /* FUZZ_DIALOGUE_H */

@@ -7,7 +7,7 @@
 #ifndef FUZZ_PIECES_H
 #define FUZZ_PIECES_H
 
-#include "fuzz/dialogue.h"
+#include "fuzz/dialogue_calls.h"
 
 enum {
     PIECES_LINES = 4,

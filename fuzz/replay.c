@@ -25,6 +25,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { MUTATIONS = 200, SECONDS = 60, SIZE_MAX_MUTATED = 70000 };
 
+bool fuzz_is_unchanged;   /* a target may expect more of a seed than of its mutations */
+
 static int mutations = MUTATIONS;
 static const char *keep;
 static int passed;
@@ -169,6 +171,7 @@ static void file_replay(const char *path)
         for (int i = 0; i <= mutations; i++) {
             struct input changed = input_mutated(&input, i);
             *progress = i;
+            fuzz_is_unchanged = i == 0;
             alarm(SECONDS);
             input_run(&changed);
             free(changed.bytes);

@@ -94,6 +94,8 @@ struct world {
     bool bounded;
     int64_t deadline;
     int spins;
+    uint64_t connected;   /* sockets that have come up                       */
+    uint64_t places;      /* a bit for each place in a reply, modulo 64      */
     int owner_count;
     struct socket sockets[SOCKETS];   /* world_end clears them */
     struct owner owners[OWNERS];   /* last: what is not in use is not cleared */
@@ -256,6 +258,9 @@ static inline void witness_answer(struct world *world, struct socket *socket,
     socket->first = (socket->first + 1) % COMMANDS;
     socket->count--;
     socket->answered -= socket->answered > 0;
+    if (sent->kind == DLOCKI_COMMAND_ASK && reply->count == 6) {
+        world->places |= UINT64_C(1) << (n[4] & 63);
+    }
     if (sent->kind == DLOCKI_COMMAND_SET && reply->type == '+' && fuzz_word_is(reply, 0, "OK")) {
         owner_given(owner, 0, -1, false);
         owner_lasts(owner, sent->at, sent->expiry_ms);
@@ -434,6 +439,7 @@ static int world_connected(void *world, int fd)
     struct socket *socket = world_socket(world_of(world), fd);
     FUZZ_CHECK(socket != NULL);
     socket->up = socket->connect_errno == 0;
+    world_of(world)->connected += socket->up;
     return socket->connect_errno;
 }
 

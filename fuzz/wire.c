@@ -7,7 +7,7 @@
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
  * stricter rules, and compared. What is written has to be read as the command that was meant. */
 #define DLOCK_DEBT_MAX 4   /* so that a few calls fill the table */
-#include "fuzz/dialogue.h"
+#include "fuzz/dialogue_calls.h"
 #include "fuzz/fuzz.h"
 #include "fuzz/pieces.h"
 #include "fuzz/quarantine.h"
@@ -311,7 +311,7 @@ static void stream_read(struct outcome *outcome, const struct mode *mode, const 
     for (size_t i = 0; fed < count && !outcome->broken; i++) {
         size_t piece = cut_count > 0 ? (size_t)cuts[i % cut_count] + 1 : count;
         piece = piece < count - fed ? piece : count - fed;
-        outcome->broken = redisReaderFeed(reader, bytes + fed, piece) != REDIS_OK;   /* it copies */
+        outcome->broken = redisReaderFeed(reader, bytes + fed, piece) != REDIS_OK;
         fed += piece;
         while (!outcome->broken && reader->len > reader->pos) {
             void *parsed = NULL;
