@@ -37,7 +37,8 @@ static void dlocki_names_copy(dlocki_text *copy, const char *bytes, size_t count
         size_t length = (size_t)(dlocki_find(rest, ' ', false) - rest.from);
 
         bool fits = length <= DLOCKI_OWN_NAME_MAX && length + 1 < copy->size - copy->length;
-        if (fits) {
+        bool has_nul = memchr(rest.from, 0, length) != NULL;   /* it would end the whole copy */
+        if (fits && !has_nul) {
             memcpy(copy->bytes + copy->length, rest.from, length);
             copy->length += length + 1;
             memcpy(copy->bytes + copy->length - 1, "\n", 2);
@@ -53,6 +54,15 @@ static int dlocki_reply_depth(const redisReadTask *task)
         depth++;
     }
     return depth;
+}
+
+/* An array or a nil may have no first value to replace the reply to an earlier attempt. */
+static void dlocki_copy_empty(dlocki_text *copy)
+{
+    if (copy != NULL) {
+        dlocki_wipe(copy->bytes, copy->length);
+        copy->length = 0;
+    }
 }
 
 /* Appends a value to the copy of the reply. False: it has no place in `values`. */
@@ -142,6 +152,7 @@ static void *dlocki_reply_array(const redisReadTask *task, int count)
         (count > DLOCKI_VALUE_MAX && !reply->is_long)) {
         return dlocki_reply_strange(task);
     }
+    dlocki_copy_empty(reply->copy);
     reply->type = REDIS_REPLY_ARRAY;
     reply->count = (int)count;
     reply->texts = 0;
@@ -177,6 +188,7 @@ static void *dlocki_reply_nil(const redisReadTask *task)
     if (task->parent != NULL || task->type == REDIS_REPLY_NIL) {   /* RESP3 has a type for it */
         return dlocki_reply_strange(task);
     }
+    dlocki_copy_empty(reply->copy);
     reply->type = REDIS_REPLY_NIL;
     return reply;
 }
