@@ -10,7 +10,7 @@ pip() { run 400 $python -m pip "$@" --quiet --no-index --no-cache-dir --no-build
 
 # run_pytest COMMAND...: counts each of its tests.
 run_pytest() {
-    run 500 "$@" --quiet --tb=short -p no:cacheprovider -W error tests/python
+    run 500 "$@" --quiet --tb=short -p no:cacheprovider -W error tests/python/suite
     check 'pytest passes, and skips nothing' eval "is $status 0 && ! says skipped"
 
     count=$(sed -n 's/^\([0-9]*\) passed.*/\1/p' "$out")

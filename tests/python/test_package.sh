@@ -4,12 +4,13 @@
 #     sh tests/python/test_package.sh build/debug/any
 # shellcheck source=tests/stress/any.sh
 . "$(dirname "$0")/../stress/any.sh"
+# shellcheck source=tests/python/package.sh
 . tests/python/package.sh
 export CFLAGS='-O0 -g0'
 version=$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
 
 imports() { # FOLDER
-    is "$(PYTHONPATH=$1 $python -c 'import dlock; print(dlock.__version__)')" "$version"
+    is "$(PYTHONPATH=$1 "$python" -c 'import dlock; print(dlock.__version__)')" "$version"
 }
 
 # --- installing
@@ -21,7 +22,7 @@ cp -RP .gitignore LICENSE dlock.h cli python "$work/repository"
 pip install --target "$work/from-git" "git+file://$work/repository#subdirectory=python"
 check 'pip installs from a git URL' imports "$work/from-git"
 
-run 100 env -C "$work/repository/python" $python -c \
+run 100 env -C "$work/repository/python" "$python" -c \
     'import setuptools.build_meta as backend, sys; backend.build_sdist(sys.argv[1])' "$work"
 rm -rf "$work/repository"
 archive=$work/dlock-$version.tar.gz
@@ -44,7 +45,7 @@ check 'without hiredis, the first line of the build names the package' is \
 run 200 env -C "$work" mypy --strict --cache-dir=/dev/null "$PWD/tests/python/typed.py"
 check 'mypy checks a program against the installed package' is "$status" 0
 
-run_pytest $python -m pytest
+run_pytest "$python" -m pytest
 
 judge "$python $workers/dlock_py.py" --scenario calm,stop-holder,cut-reply
 check 'its worker passes some scenarios of make stress-any' ends 0 'no violation in 3 runs'

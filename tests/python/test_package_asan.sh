@@ -13,7 +13,7 @@ check 'pip builds it with the sanitizers' is "$status" 0
 
 # Python does not free everything at its exit. greenlet copies stacks, which ASan takes for errors.
 run_pytest env LD_PRELOAD="$(gcc -print-file-name=libasan.so)" ASAN_OPTIONS=detect_leaks=0 \
-    PYTHONMALLOC=malloc $python -m pytest --capture=sys --ignore tests/python/test_green.py
+    PYTHONMALLOC=malloc $python -m pytest --capture=sys --ignore tests/python/suite/test_green.py
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -12,7 +12,7 @@ from support import PATIENCE, until
 
 
 def test_the_samples_of_the_manual(server, tmp_path):
-    page = (Path(__file__).parents[2] / "docs/python.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/python.md").read_text()
     code = "".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL))
     server.set_password("secret")
     (tmp_path / "token").write_text("secret\n")
