@@ -185,8 +185,11 @@ cat >"$work/opens.c" <<'END'
 #include "dlock.h"
 int main(int argc, char **argv) { return argc != 2 || dlock_open(argv[1], NULL, NULL) == NULL; }
 END
-compiles 'a program that opens its argument' "$work/opens.c"
-mv "$work/opens.c.program" "$work/opens"
+# It cannot share dlock.o, which has no TLS, and so refuses every rediss:// URL.
+# shellcheck disable=SC2086 # words
+check 'a program that opens its argument compiles' ${CC:-cc} -I. $HIREDIS_CFLAGS -DDLOCK_TLS \
+    "$work/opens.c" -o "$work/opens" \
+    ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -pthread
 for kind in accepted:0 refused:1; do
     # shellcheck disable=SC2016 # backticks of Markdown
     sed -n "/^| ${kind%:*} |/,/^\$/s/^| \(\`[^|]*\) |.*/\1/p" $reference |
@@ -201,7 +204,7 @@ done
 sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md docs/containers.md >"$work/strings"
 # shellcheck disable=SC2016 # backticks of Markdown
 sed -n 's/.* | `\(redis.*\)` |$/\1/p' docs/containers.md >>"$work/strings"
-sed -n 's/^    \(redis+\)/\1/p' $reference >>"$work/strings"
+sed -n 's/^    \(rediss*+\)/\1/p' $reference docs/operations.md >>"$work/strings"
 while read -r string; do
     check "$string is accepted" "$work/opens" "$string"
 done <"$work/strings"
@@ -370,7 +373,7 @@ check 'docs/command.md: both commands ran' is "$(grep -c . "$out")" 2
 redis acl setuser app on '>current' +@all '~*' '&*' >/dev/null
 echo current >"$work/token"
 run 60 sh -ec "$(sed "s|rediss://app@redis.example|unix://app:expired@$socket|
-    s|/run/secrets|$work|; s|[.]/backup|echo saved|" "$work/command-2.sh")"
+    s|/run/secrets|$work|; s|[.]/backup|echo saved|" "$work/command-3.sh")"
 same 'docs/command.md: the password comes from the file' "$status $(cat "$out")" '0 saved'
 run 60 sh -ec "$(cat "$work"/holders-*.sh)"
 check 'docs/holders.md: the command gets a seat' says 'training on GPU 0'

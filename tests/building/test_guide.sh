@@ -1,6 +1,7 @@
 #!/bin/sh
 # Runs the samples of docs/guide.md and docs/renewal.md, against a real Redis and a real SQLite.
-# alternatives.sh runs the guide's last two, 4.sql and 8.sh.
+# alternatives.sh runs the guide's last two, 4.sql and 8.sh. The samples of docs/command.md that
+# need a second client run here too.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/building/samples.sh
@@ -259,6 +260,9 @@ for page in guide README; do
     run 60 dlock break lock:backup
 done
 
+run 60 sh -c "$(sed "s|$socket|$work/no.sock|" "$work/job")"
+check 'cron: a server that is down is reported despite -E 0' eval "is $status 69 && says dlock:"
+
 # --- a job that runs once
 
 script migrate <<'END'
@@ -286,6 +290,44 @@ for host in second late; do
 done
 same 'once in C: the second takes over, and the third skips the job' \
     "$status $(workers)$(cat "$out")" '0 crashing second'
+
+# --- a CI job, and what status shows of it
+
+extract docs/command.md
+ci_step=$(cat "$work/command-2.sh")
+start_build() { spawn "$1" env BUILD_ID="$1" SHELL=/bin/sh sh -c "exec $ci_step"; }
+cancel() { kill "$1" && until_true 60 has_exited "$1" && forget "$1"; }
+new_scene
+touch "$work/one.busy"
+start_build one
+holder=$pid
+check 'CI: both steps run' until_true 60 grep -q '^one [1-9]' "$work/steps"
+start_build two
+check 'CI: a second build waits' until_true 60 has_waiters lock:deploy 1
+check 'CI: its log names the holder' until_true 60 grep -q 'build one' "$work/two.said"
+
+for page in README.md docs/command.md; do
+    same "$page has the columns of status" \
+        "$(dlock status | head -n 1 | xargs)" "$(grep '^    KEY ' $page | xargs)"
+done
+same 'docs/operations.md has the gauges of status' \
+    "$(dlock status --prometheus | awk '$2 == "TYPE" { print $3 }' | sort)" \
+    "$(sed -n '/^| gauge |/,/^$/p' docs/operations.md | grep -o 'dlock_[a-z_]*' | sort)"
+
+check 'CI: a cancelled waiter leaves the queue' eval "cancel $pid && has_waiters lock:deploy 0"
+check 'CI: a cancelled holder releases the lock' eval "cancel $holder && is_free lock:deploy"
+rm "$work/one.busy"
+
+# --- several steps of a script
+
+hold_during() { run 60 bash -c "$(sed "s/^echo .*/&; $1/" "$work/command-1.bash")"; }
+same 'hold: the man page has the same sample' "$(cat "$work/command-1.bash")" \
+    "$(sed -n '/^coproc /,/^wait /p' cli/share/dlock.1 | sed 's/\\-/-/g')"
+hold_during 'dlock status lock:deploy || exit'
+check 'hold: the steps have the lock and its fence' eval "is $status 0 && says 'with fence 1'"
+check 'hold: the lock is released' is_free lock:deploy
+hold_during 'dlock break lock:deploy'
+check 'hold: a loss fails the script' is "$status" 75
 
 # --- a leader
 

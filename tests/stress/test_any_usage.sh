@@ -154,6 +154,17 @@ story "$(grep -A 3 '^    # A lock survives' $page)"
 judge "$control none" --scenario "$work/story"
 check "the page's story for one server passes" counts 0 '1 passed'
 
+# shown_defect DEFECT SCENARIO VIOLATION: runs a scenario with the variables of the page's command.
+shown_defect() {
+    LOCK='' STRESS_FLAGS=''
+    eval "$(sed -n "/control.sh $1/s/^    make stress-any //p" $page)"
+    # shellcheck disable=SC2086 # words
+    judge "$LOCK" $STRESS_FLAGS "$roomy" --scenario "$2" --patience-ms 200
+    check "the page's command catches the $1 worker" caught "$2" "$3"
+}
+shown_defect trusting late-reply expired
+shown_defect forgetful restart-bare empty-vote
+
 # shellcheck disable=SC2016 # backticks of Markdown
 check 'the page describes each scenario as --list does' is \
     "$(sed -n '/^| scenario |/,/^$/s/^| `\(.*\)` | \(.*\) |$/\1 \2/p' $page)" \
