@@ -24,7 +24,7 @@ class Lock(Block):
     """A lock from Locks.acquire(). It is renewed until it is released or garbage-collected."""
 
     fence: int = 0
-    """Grows with each acquire of the key."""
+    """Grows with each exclusive acquire of the key."""
 
     seat: int | None = None
     """From 0 to holders - 1, and no other holder has the same. None for a reader."""
