@@ -2,7 +2,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Generator
+import weakref
+from collections.abc import Coroutine, Generator
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from ._arguments import Request
@@ -24,7 +25,7 @@ class Lock(Block):
     """A lock from Locks.acquire(). It is renewed until it is released or garbage-collected."""
 
     fence: int = 0
-    """Grows with each acquire of the key."""
+    """Grows with each acquire of the key. Clients that hold it together have the same fence."""
 
     seat: int | None = None
     """From 0 to holders - 1, and no other holder has the same. None for a reader."""
@@ -60,7 +61,7 @@ class Lock(Block):
             raise
 
     async def __aenter__(self) -> Lock:
-        return self
+        return self.__enter__()
 
     async def __aexit__(self, kind: object, end: BaseException | None, traceback: object) -> None:
         if isinstance(end, GeneratorExit):  # a coroutine that is being closed must not await
@@ -98,6 +99,9 @@ class Lock(Block):
     def _read_grant(self) -> Lock:
         _, self.fence, seat = self._handle.result()
         self.seat = seat if seat >= 0 else None
+
+        granted = self._locks._granted
+        granted.add(weakref.ref(self, granted.discard))
         return self
 
     def _exit(self, end: BaseException | None) -> None:
@@ -108,6 +112,10 @@ class Lock(Block):
 
     def _abandon(self) -> None:
         self._handle.abandon()
+
+    def _log_loss(self) -> None:
+        if self._handle.needs_release() and not (self.held or self._handle.is_inherited()):
+            logging.getLogger("dlock").warning("The lock %r was lost.", self._request.key)
 
     def _report(self, error: Error, end: BaseException | None) -> None:
         """Reports a failed release, without hiding a failure of the block."""
@@ -122,12 +130,21 @@ class Lock(Block):
         vars(end).setdefault("__notes__", []).append(text)
 
 
-class PendingLock:
-    """The result of Locks.acquire_async(), for one `await` or `async with`."""
+class PendingLock(Coroutine[Any, Any, Lock]):
+    """The result of Locks.acquire_async(), for one `await`, `async with` or task."""
 
     def __init__(self, lock: Lock) -> None:
         self._lock = lock
         self._acquiring = lock._acquire_async()  # Python warns if this is never awaited
+
+    def send(self, value: Any) -> Any:
+        return self._acquiring.send(value)
+
+    def throw(self, *exception: Any) -> Any:
+        return self._acquiring.throw(*exception)
+
+    def close(self) -> None:
+        self._acquiring.close()
 
     def __await__(self) -> Generator[Any, None, Lock]:
         return self.__aenter__().__await__()

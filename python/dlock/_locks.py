@@ -8,6 +8,7 @@ import os
 import threading
 import weakref
 from collections.abc import Callable
+from typing import TypeVar
 
 from ._arguments import encode_key, make_request, wrong_type
 from ._errors import Closed, Error
@@ -15,6 +16,8 @@ from ._lock import Lock, PendingLock
 from ._mutex import Mutex
 from ._native import Factory, Handle, read_password
 from ._waiting import wait_for, wait_for_async
+
+_Item = TypeVar("_Item")
 
 
 def _absolute(path: str | bytes | os.PathLike[str]) -> bytes:
@@ -48,6 +51,7 @@ class Locks:
         self._password_file = path
 
         self._closed = False
+        self._granted: set[weakref.ref[Lock]] = set()
         self._factories = {os.getpid(): self._open()}
         _all_locks.add(weakref.ref(self, _all_locks.discard))
 
@@ -88,6 +92,9 @@ class Locks:
 
     def close(self) -> None:
         """Ends all waits, and releases all locks. Also runs when the program exits."""
+        if not self._closed:
+            _for_each(self._granted, Lock._log_loss)  # there may be no release to report it
+
         self._closed = True
         for factory in self._factories.copy().values():
             factory.close()
@@ -131,19 +138,19 @@ class Locks:
 _all_locks: set[weakref.ref[Locks]] = set()
 
 
-def _for_all_locks(action: Callable[[Locks], None]) -> None:
-    for reference in _all_locks.copy():
-        locks = reference()
-        if locks is not None:
-            action(locks)
+def _for_each(references: set[weakref.ref[_Item]], action: Callable[[_Item], None]) -> None:
+    for reference in references.copy():
+        item = reference()
+        if item is not None:
+            action(item)
 
 
 @atexit.register
 def _close_at_exit() -> None:
     report = threading.excepthook  # only daemon threads are left, and they should end quietly
     threading.excepthook = lambda end: None if isinstance(end.exc_value, Error) else report(end)
-    _for_all_locks(Locks.close)
+    _for_each(_all_locks, Locks.close)
 
 
 # While a child has the parent's connections, the server cannot notice that the parent has died.
-os.register_at_fork(after_in_child=lambda: _for_all_locks(Locks._close_inherited))
+os.register_at_fork(after_in_child=lambda: _for_each(_all_locks, Locks._close_inherited))

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import functools
 import inspect
+import math
 import os
 import threading
 from collections.abc import Callable
@@ -102,16 +103,17 @@ class Mutex(Block):
         def call(*arguments: Any, **keywords: Any) -> Any:
             with self:
                 result = function(*arguments, **keywords)
-            if inspect.iscoroutine(result):  # another decorator has hidden an `async def`
-                return run(lambda: result)
+
+            # The `with` above would block the event loop, and so the task that holds the lock.
+            if inspect.iscoroutine(result):
+                result.close()
+                raise TypeError("The function returned a coroutine: put the lock's decorator "
+                                "directly above `async def`.")
             return result
 
         async def call_async(*arguments: Any, **keywords: Any) -> Any:
-            return await run(lambda: function(*arguments, **keywords))
-
-        async def run(start: Callable[[], Any]) -> Any:
             async with self:
-                return await start()
+                return await function(*arguments, **keywords)
 
         wrapper = call_async if inspect.iscoroutinefunction(function) else call
         return cast(_Function, functools.wraps(function)(wrapper))
@@ -139,7 +141,7 @@ class Mutex(Block):
             raise
 
     def _find_hold(self) -> tuple[_Holder, Lock]:
-        """The caller's hold, or else the only one: any thread may release a threading.Lock."""
+        """The caller's hold, or else another's: any thread may release a threading.Lock."""
         caller = _caller()
         lock = self._holds.get(caller)
         if lock is not None:
@@ -148,7 +150,12 @@ class Mutex(Block):
         pid, running = caller
         holds = self._holds.copy()
         inherited = [holder for holder in holds if holder[1] is running]
-        holders = inherited[-1:] or [holder for holder in holds if holder[0] == pid]
+        others = [holder for holder in holds
+                  if holder[0] == pid and holds[holder]._handle.needs_release()]
+        if self._request.holders == 1:
+            others = others[:1]  # if there are more, this one is lost, and its release says so
+
+        holders = inherited[-1:] or others
         if len(holders) != 1:
             raise RuntimeError(f"This thread or task does not hold {self!r}.")
         return holders[0], holds[holders[0]]
@@ -166,3 +173,21 @@ class Mutex(Block):
         lock = self._holds.pop(_caller(), None)
         if lock is not None:
             lock._abandon()
+
+    # threading.Condition calls these three. Without them it ignores a False from acquire().
+    # A released hold stays in _holds, so that the end of `with` finds no other if wait() raises.
+
+    def _is_owned(self) -> bool:
+        return _caller() in self._holds
+
+    def _release_save(self) -> Lock:
+        lock = self._holds[_caller()]
+        lock.release()
+        return lock
+
+    def _acquire_restore(self, released: Lock) -> None:
+        caller = _caller()
+        try:
+            self._acquire(caller, self._request._replace(wait_ms=milliseconds("wait", math.inf)))
+        finally:
+            self._holds[caller] = self._holds.pop(caller, released)  # in the order of the grants

@@ -4,6 +4,23 @@
 
 static PyObject *block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
+    PyObject *handle = PyObject_GetAttrString(self, "_handle");
+    if (handle == NULL) {
+        return NULL;
+    }
+    PyObject *needs_release = PyObject_CallMethod(handle, "needs_release", NULL);
+    Py_DECREF(handle);
+    if (needs_release == NULL) {
+        return NULL;
+    }
+
+    bool is_acquired = needs_release == Py_True;
+    Py_DECREF(needs_release);
+    if (!is_acquired) {
+        return PyErr_Format(PyExc_RuntimeError, "This Lock is not acquired: call locks.acquire() "
+                                                "for each block, or reuse a locks.lock().");
+    }
+
     Py_INCREF(self);
     return self;
 }

@@ -4,6 +4,29 @@
 #include <poll.h>
 #include <signal.h>
 
+/* This runs early, because a finalizer cannot import while the interpreter exits. */
+static bool import_exceptions(struct factory *self)
+{
+    PyObject *errors = PyImport_ImportModule("dlock._errors");
+    if (errors == NULL) {
+        return false;
+    }
+
+    self->exception_for = PyObject_GetAttrString(errors, "exception_for");
+    Py_DECREF(errors);
+    return self->exception_for != NULL;
+}
+
+PyObject *raise_error(const struct factory *self, int code, const char *text)
+{
+    PyObject *type = PyObject_CallFunction(self->exception_for, "i", code);
+    if (type != NULL) {
+        PyErr_SetString(type, text);
+        Py_DECREF(type);
+    }
+    return NULL;
+}
+
 bool factory_is_inherited(const struct factory *self)
 {
     return self->pid != getpid();
@@ -60,7 +83,7 @@ static int start_driver(struct factory *self)
 bool factory_prepare(struct factory *self)
 {
     if (!factory_is_usable(self)) {
-        raise_error(DLOCK_CANCELLED, "The locks are closed.");
+        raise_error(self, DLOCK_CANCELLED, "The locks are closed.");
         return false;
     }
     if (self->has_driver) {
@@ -71,7 +94,7 @@ bool factory_prepare(struct factory *self)
     if (error != 0) {
         char text[128];
         snprintf(text, sizeof text, "Cannot start dlock's thread: %s.", strerror(error));
-        raise_error(DLOCK_UNREACHABLE, text);
+        raise_error(self, DLOCK_UNREACHABLE, text);
         return false;
     }
     self->has_driver = true;
@@ -133,9 +156,12 @@ static bool open_locks(struct factory *self, const char *url, const char *path, 
     dlock_error error;
     self->locks = dlock_open(url, &config, &error);
     if (self->locks == NULL) {
-        raise_error(error.code, error.text);
+        raise_error(self, error.code, error.text);
+        return false;
     }
-    return self->locks != NULL;
+
+    dlocki_tool_omit_advice(self->locks);
+    return true;
 }
 
 static PyObject *factory_new(PyTypeObject *type, PyObject *arguments, PyObject *Py_UNUSED(keywords))
@@ -155,7 +181,7 @@ static PyObject *factory_new(PyTypeObject *type, PyObject *arguments, PyObject *
     pthread_mutex_init(&self->mutex, NULL);
     pthread_cond_init(&self->closed, NULL);
 
-    if (!open_locks(self, url, path, first)) {
+    if (!import_exceptions(self) || !open_locks(self, url, path, first)) {
         Py_DECREF(&self->base);
         return NULL;
     }
@@ -171,6 +197,7 @@ static void factory_free(PyObject *object)
         pthread_cond_destroy(&self->closed);
         pthread_mutex_destroy(&self->mutex);
     }
+    Py_XDECREF(self->exception_for);
     object_free(object);
 }
 

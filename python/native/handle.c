@@ -91,7 +91,7 @@ static void abandon(struct handle *self)
 static PyObject *raise_why(const struct handle *self)
 {
     dlock_error error = *dlock_why(&self->lock);
-    return raise_error(error.code, error.text);
+    return raise_error(self->factory, error.code, error.text);
 }
 
 static void replace_pipe(struct handle *self, PyObject *pipe)
@@ -161,10 +161,11 @@ static PyObject *handle_release(PyObject *object, PyObject *Py_UNUSED(arguments)
     self->needs_release = false;
 
     if (factory_is_inherited(self->factory)) {
-        return raise_error(DLOCK_LOST, "The lock belongs to the parent process.");
+        return raise_error(self->factory, DLOCK_LOST, "The lock belongs to the parent process.");
     }
     if (self->factory->is_closing) {
-        return raise_error(DLOCK_LOST, "The lock ended when its Locks object was closed.");
+        return raise_error(self->factory, DLOCK_LOST,
+                           "The lock ended when its Locks object was closed.");
     }
 
     replace_pipe(self, NULL);
@@ -260,13 +261,14 @@ static PyObject *handle_result(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
     struct handle *self = (struct handle *)object;
     if (factory_is_inherited(self->factory)) {
-        return raise_error(DLOCK_CANCELLED, "The call belongs to the parent process.");
+        return raise_error(self->factory, DLOCK_CANCELLED,
+                           "The call belongs to the parent process.");
     }
     if (self->needs_release && self->factory->is_closing) {
-        return raise_error(DLOCK_CANCELLED, "The locks are closed.");
+        return raise_error(self->factory, DLOCK_CANCELLED, "The locks are closed.");
     }
     if (!self->answer && self->error.code != DLOCK_OK) {
-        return raise_error(self->error.code, self->error.text);
+        return raise_error(self->factory, self->error.code, self->error.text);
     }
 
     /* A busy event loop may read the result of an acquire long after the lock was granted. */
@@ -278,6 +280,11 @@ static PyObject *handle_result(PyObject *object, PyObject *Py_UNUSED(arguments))
 }
 
 /* ----------------------------------------------------------------------------------- the object */
+
+static PyObject *handle_needs_release(PyObject *object, PyObject *Py_UNUSED(arguments))
+{
+    return PyBool_FromLong(((struct handle *)object)->needs_release);
+}
 
 static PyObject *handle_is_held(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
@@ -354,6 +361,7 @@ static PyMethodDef methods[] = {
     {"notify_through", handle_notify_through, METH_O, NULL},
     {"result", handle_result, METH_NOARGS, NULL},
     {"is_done", handle_is_done, METH_NOARGS, NULL},
+    {"needs_release", handle_needs_release, METH_NOARGS, NULL},
     {"is_held", handle_is_held, METH_NOARGS, NULL},
     {"is_inherited", handle_is_inherited, METH_NOARGS, NULL},
     {NULL, NULL, 0, NULL},

@@ -2,22 +2,6 @@
  * server may load the module into several interpreters. */
 #include "native.h"
 
-PyObject *raise_error(int code, const char *text)
-{
-    PyObject *errors = PyImport_ImportModule("dlock._errors");
-    if (errors == NULL) {
-        return NULL;
-    }
-
-    PyObject *type = PyObject_CallMethod(errors, "exception_for", "i", code);
-    Py_DECREF(errors);
-    if (type != NULL) {
-        PyErr_SetString(type, text);
-        Py_DECREF(type);
-    }
-    return NULL;
-}
-
 bool require_type(PyObject *object, const PyType_Spec *spec)
 {
     PyTypeObject *type = Py_TYPE(object);

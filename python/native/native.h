@@ -25,8 +25,6 @@
 /* Recognizes a type by its first slot. False: an exception is set. */
 bool require_type(PyObject *object, const PyType_Spec *spec);
 
-/* Raises the exception for a code of dlock.h, and returns NULL. */
-PyObject *raise_error(int code, const char *text);
 PyObject *none(void);
 void object_free(PyObject *object);
 
@@ -59,6 +57,7 @@ void pipe_notify(struct pipe *self, const void *handle);
 
 struct factory {
     PyObject base;
+    PyObject *exception_for;
     dlock_factory *locks;
     struct password *password;   /* NULL = there is no password file                     */
     pid_t pid;                   /* of the process that opened it                        */
@@ -73,6 +72,9 @@ struct factory {
 };
 
 extern PyType_Spec factory_spec;
+
+/* Raises the exception for a code of dlock.h, and returns NULL. */
+PyObject *raise_error(const struct factory *self, int code, const char *text);
 
 bool factory_is_inherited(const struct factory *self);
 bool factory_is_usable(const struct factory *self);

@@ -49,6 +49,17 @@ def test_5000_tasks_wait_with_1024_descriptors(server):
     """) == ""
 
 
+def test_an_acquire_can_be_a_task(locks, server, loop):
+    with finish(loop, loop.create_task(locks.acquire_async("key"))) as lock:
+        assert lock.held
+
+    task = loop.create_task(locks.acquire_async("key"))
+    task.cancel()
+    pytest.raises(asyncio.CancelledError, finish, loop, task)
+    locks.acquire_async("key").close()
+    assert server.is_free()
+
+
 def test_a_full_pipe_loses_no_result(locks, loop):
     waiters = dlock._waiting._Tasks.of(loop)
     room = fcntl.fcntl(waiters._pipe.fileno(), fcntl.F_SETPIPE_SZ, 1) // 8

@@ -1,4 +1,5 @@
 """Locks and Lock."""
+import asyncio
 import copy
 import ctypes
 import math
@@ -30,6 +31,21 @@ def test_one_holder_at_a_time(locks):
     lock.release()
     with locks.acquire("k\0é") as later:
         assert later.fence > lock.fence > 0 and not lock.held
+
+
+def test_no_block_runs_without_an_acquire(locks):
+    with locks.acquire("key") as released:
+        pass
+
+    for lock in released, dlock.Lock(locks, "key"):
+        with pytest.raises(RuntimeError, match="not acquired"), lock:
+            pass
+        pytest.raises(RuntimeError, asyncio.run, lock.__aenter__()).match("not acquired")
+
+
+def test_busy_names_no_option_of_c(locks):
+    with locks.acquire("key"):
+        assert "wait_ms" not in str(pytest.raises(dlock.Busy, locks.acquire, "key").value)
 
 
 def test_readers_and_seats(locks):

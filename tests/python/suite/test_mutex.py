@@ -3,10 +3,11 @@ import asyncio
 import pickle
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import dlock
 import pytest
-from support import PATIENCE
+from support import PATIENCE, until
 
 
 def test_it_behaves_like_a_lock_of_threading(locks, threads):
@@ -40,6 +41,49 @@ def test_a_former_holder_does_not_release_for_the_next(locks, server, threads):
     assert mutex.locked()
 
 
+def test_a_release_for_a_former_holder_reports_the_loss(locks, server, threads):
+    mutex = locks.lock("key")
+    mutex.acquire()
+    server("del", "key")
+    assert threads.submit(mutex.acquire).result()
+
+    with ThreadPoolExecutor(1) as third:
+        pytest.raises(dlock.Lost, third.submit(mutex.release).result)
+    assert mutex.locked()
+    mutex.release()
+
+
+def test_a_condition_returns_only_with_the_lock(locks, server, threads):
+    def notify():
+        assert condition.acquire(timeout=PATIENCE)
+        condition.notify()
+        until(lambda: steps or server.waiters() == 1)
+        steps.append("notifier")
+        condition.release()
+
+    steps = []
+    condition = threading.Condition(locks.lock("key", wait=0))
+    with condition:
+        notifier = threads.submit(notify)
+        until(lambda: server.waiters() == 1)
+        assert condition.wait(PATIENCE)
+        steps.append("waiter")
+    notifier.result()
+    assert steps == ["notifier", "waiter"]
+
+
+def test_a_condition_that_fails_does_not_release_for_the_next(locks, server, threads):
+    condition = threading.Condition(locks.lock("key"))
+    with pytest.raises(dlock.Lost), condition:
+        server("del", "key")
+        assert threads.submit(condition.acquire).result()
+        condition.wait(0)
+
+    assert locks.locked("key")
+    pytest.raises(RuntimeError, condition.wait, 0)
+    condition.release()
+
+
 def test_threads_take_turns_in_a_decorated_function(locks, threads):
     @locks.lock("key")
     def work(number):
@@ -59,5 +103,5 @@ def test_it_decorates_coroutines_but_no_generators(locks):
 
     mutex = locks.lock("key")
     assert asyncio.run(mutex(is_locked)())
-    assert asyncio.run(mutex(lambda: is_locked())())
+    pytest.raises(TypeError, mutex(lambda: is_locked())).match("async def")
     pytest.raises(TypeError, mutex, lambda: (yield))

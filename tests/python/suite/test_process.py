@@ -79,6 +79,25 @@ def test_an_exit_releases_and_ends_waits_quietly(server):
     assert server.is_free()
 
 
+def test_a_release_after_the_exit_handler_says_why_it_fails(server):
+    assert "Lost: The lock ended when its Locks object was closed" in server.run("""
+        def rows():
+            with locks.acquire("key"):
+                yield
+
+        unfinished = rows()
+        next(unfinished)
+    """)
+
+
+def test_an_exit_reports_a_lost_lock_that_was_never_released(server):
+    assert "was lost" in server.run("""
+        lock = locks.acquire("key", lease=3, wait=PATIENCE)
+        server("del", "key")
+        until(lambda: not lock.held)
+    """)
+
+
 @pytest.mark.parametrize("fork", ["os.fork", "ctypes.PyDLL(None).fork"])
 def test_a_child_has_its_own_locks(server, fork):
     server.run(f"""
