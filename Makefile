@@ -25,7 +25,7 @@ MAKEFILE_PARTS := tools/make/programs.mk cli/cli.mk examples/examples.mk stress/
 GROUPS := Start Stress_and_fuzz Test Measure Change_dlock Package
 Start := demo test install stress fuzz
 Stress_and_fuzz := stress-any stress-network stress-peers stress-power install-stress sim \
-    fuzz-replay fuzz-coverage fuzz-power
+    fuzz-replay fuzz-coverage fuzz-power fuzz-draw
 Test := check test-all test-rest test-cxx test-programs test-windows asan tsan matrix mutants \
     coverage
 Measure := bench bench-quick bench-peers

@@ -1,0 +1,107 @@
+#!/bin/sh
+# Measures the fuzzers on faults that no person chose. Changes a comparison, a "+ 1" or a check for
+# NULL at random places in the files of fuzz/parsers.txt, and prints which faults are found.
+#
+#     draw.sh [NUMBER...]   only these of the places
+#
+# The places are numbered in a fixed random order, and FUZZ_PLACES (1-40) selects a range. Each
+# fault meets the seeds first. Then the targets that reach its place share FUZZ_SECONDS (60) of
+# processor time; 0 tries only the seeds. A fault may be harmless, so a miss is no failure.
+
+# shellcheck disable=SC2031 # suites.sh has its own $target in a subshell
+here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
+. "$here/tools/mutants/suites.sh"
+if [ "$1" = --help ]; then
+    sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
+    exit 0
+fi
+places=${FUZZ_PLACES:-1-40}
+seconds=${FUZZ_SECONDS:-60}
+targets=${FUZZ_TARGETS:-$(ls "$here/fuzz/corpus")}
+build=build/check-fuzz
+work=$(mktemp -d) || exit 1
+trap 'rm -rf "$work"' EXIT
+trap 'exit 130' INT TERM HUP
+# Names in a report take longer than most searches.
+export ASAN_OPTIONS=symbolize=0 UBSAN_OPTIONS=symbolize=0
+
+die() {
+    echo "fuzz-draw: $*" >&2
+    exit 2
+}
+
+plant() {
+    # shellcheck disable=SC2046 # the names have no blanks
+    LC_ALL=C awk -v first="${places%-*}" -v last="${places#*-}" -f fuzz/draw/plant.awk \
+        $(sed '/^#/d; s/ .*//' fuzz/parsers.txt) >out/places && sh tools/header.sh
+}
+
+# fuzz FAULT OPTION: runs the target from its seeds.
+fuzz() {
+    rm -rf $build/corpus fuzz/findings
+    FUZZ_FAULT=$1 FUZZ_SECONDS=0 FUZZ_FLAGS="-seed=1 -timeout=10 $2 ${FUZZ_FLAGS:-}" \
+        sh fuzz/run.sh $build "$target" >out/said 2>&1
+}
+
+# Builds the target with all faults, and notes which places its seeds reach.
+prepare() {
+    MAKEFLAGS='' make -s "$build/$target" CPPFLAGS='-w -include fuzz/draw/fault.h' \
+        LDLIBS=out/fault.o >out/said 2>&1 || die "$target does not compile: $(cat out/said)"
+    fuzz 0 -runs=0 || die "$target fails without a fault: $(cat out/said)"
+    sed -n "s/^reached \(.*\)/\1 $target/p" "$build/$target.log" >>out/reached
+}
+
+# Succeeds if the last run has found an input that fails only with the fault.
+has_found() {
+    grep -q 'found a bug' out/said || return 1
+    "$build/$target" -timeout=10 fuzz/findings/* >out/again 2>&1 && return 0
+
+    cp -R fuzz/findings "$here/fuzz/"
+    echo "fuzz-draw: this input fails without a fault too:" fuzz/findings/* >&2
+    status=1
+    return 1
+}
+
+# search TARGET...: succeeds if one of them finds the fault, and sets `how`.
+search() {
+    for target; do
+        how="$target, seed"
+        fuzz "$number" -runs=0
+        has_found && return 0
+    done
+    [ "$seconds" -gt 0 ] || return 1
+
+    # shellcheck disable=SC2086 # the names have no blanks
+    [ $# -gt 0 ] || set -- $targets
+    for target; do
+        how="$target, mutation"
+        # shellcheck disable=SC3045 # dash, bash and BusyBox have -t
+        (ulimit -t $((seconds > $# ? seconds / $# : 1)) && fuzz "$number" -runs=-1)
+        has_found && return 0
+    done
+    return 1
+}
+
+place "$work" && cd "$work" && rm fuzz && cp -RL "$here/fuzz" . && plant || exit 1
+[ $# -eq 0 ] || only="^($(echo "$*" | tr ' ' '|')) "
+grep -E "${only:-.}" out/places >out/listed || die "there is no such place in $places"
+compile -O2 -c -o out/fault.o fuzz/draw/fault.c || exit 1
+for target in $targets; do prepare; done
+
+status=0
+found=0
+missed=0
+while read -r number where change <&3; do
+    reaching=$(sed -n "s/^$number //p" out/reached)
+    # shellcheck disable=SC2086 # the names have no blanks
+    if search $reaching; then
+        found=$((found + 1))
+    else
+        missed=$((missed + 1))
+        how=MISSED
+        [ -n "$reaching" ] || how='MISSED, no seed'
+    fi
+    printf '%4d  %-18s %-33s %s\n' "$number" "$how" "$where" "$change"
+done 3<out/listed
+echo "$found found, $missed missed"
+exit "$status"
