@@ -12,44 +12,22 @@
  *     busy        the value of a busy lock
  *     process     a file of /proc, or the name of a process
  *     label       the text of --label, and perhaps a line "@host" and the host's name
+ *     cases       the dice for inputs whose meaning is known: see fuzz/dice.h and fuzz/cli/
  *
  * The input may have repetitions: see fuzz_expand.
  * What was accepted is written again, and must be read as the same. No output may hold a password
  * or control a terminal. */
 #include "fuzz/command.h"
+#include "fuzz/cli/arguments.h"
+#include "fuzz/cli/calls.h"
+#include "fuzz/cli/doctor.h"
+#include "fuzz/cli/files.h"
+#include "fuzz/cli/records.h"
+#include "fuzz/cli/shown.h"
+#include "fuzz/quarantine.h"
 
 #define SECRET "s3cr3t"
 #define SECRET_URL "redis://:" SECRET "@host"
-
-enum { ARGUMENTS_MAX = 40 };
-
-static void capture_end(struct capture *capture)
-{
-    if (capture->file != NULL) {
-        fclose(capture->file);
-        free(capture->text);
-    }
-    *capture = (struct capture){NULL, NULL, 0};
-}
-
-static void capture_begin(struct capture *capture)
-{
-    capture_end(capture);
-    capture->file = open_memstream(&capture->text, &capture->length);
-    FUZZ_CHECK(capture->file != NULL);
-}
-
-/* Returns the output so far. It has no control character but the line feed. */
-static const char *captured(struct capture *capture)
-{
-    FUZZ_CHECK(fflush(capture->file) == 0);
-    const unsigned char *bytes = (const unsigned char *)capture->text;
-    for (size_t i = 0; i < capture->length; i++) {
-        FUZZ_CHECK(bytes[i] == '\n' || (bytes[i] >= ' ' && bytes[i] != 0x7f));
-        FUZZ_CHECK(bytes[i] != 0xc2 || bytes[i + 1] < 0x80 || bytes[i + 1] > 0x9f);
-    }
-    return capture->text;
-}
 
 static size_t count_of(const char *text, char wanted)
 {
@@ -61,49 +39,6 @@ static size_t count_of(const char *text, char wanted)
 }
 
 /* --- arguments */
-
-struct arguments {
-    int count;
-    char *all[ARGUMENTS_MAX + 32];   /* room for the options that settings_write adds */
-    char **argv;                     /* a copy that ends after its NULL */
-    struct settings settings;
-};
-
-static __attribute__((format(printf, 2, 3))) void argument_add(struct arguments *arguments,
-                                                               const char *format, ...)
-{
-    struct capture word = {NULL, NULL, 0};
-    va_list values;
-    capture_begin(&word);
-    va_start(values, format);
-    vfprintf(word.file, format, values);
-    va_end(values);
-    FUZZ_CHECK(fflush(word.file) == 0);
-    arguments->all[arguments->count++] = fuzz_copy(word.text, word.length, 1);
-    capture_end(&word);
-}
-
-/* False: dlock would have exited. */
-static bool arguments_read(struct arguments *arguments)
-{
-    size_t size = (size_t)(arguments->count + 1) * sizeof *arguments->all;
-    arguments->argv = (char **)(void *)fuzz_copy(arguments->all, size, 0);
-    optind = 0;   /* makes getopt start again */
-    if (setjmp(world.exited) != 0) {
-        return false;
-    }
-    read_arguments(&arguments->settings, arguments->count, arguments->argv);
-    return true;
-}
-
-static void arguments_free(struct arguments *arguments)
-{
-    for (int i = 0; i < arguments->count; i++) {
-        free(arguments->all[i]);
-    }
-    free(arguments->argv);
-    free(arguments->settings.url);
-}
 
 static int secrets_in(const struct arguments *arguments)
 {
@@ -581,6 +516,18 @@ static void busy_try(const char *text)
     }
 }
 
+static void any_case(void)
+{
+    static void (*const cases[])(void) = {
+        arguments_case, arguments_case, mistake_case,  doctor_case,  url_file_case,
+        password_case,  node_case,      outer_case,    process_case, job_case,
+        character_case, width_case,     duration_case, words_case};
+    world.input = "";
+    capture_begin(&world.out);
+    capture_begin(&world.err);
+    DICE_AMONG(cases)();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     /* Only the file is worth the time that so long an input takes. */
@@ -597,6 +544,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     capture_begin(&world.err);
     if (how[0] == 'a') {
         arguments_try(text);
+    } else if (how[0] == 'c') {
+        dice_run(input, any_case);
     } else if (how[0] == 'd') {
         doctor_try(how);
     } else if (how[0] == 'n') {

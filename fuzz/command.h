@@ -5,6 +5,7 @@
 #define FUZZ_COMMAND_H
 
 #include "fuzz/bounds.h"
+#include "fuzz/dice.h"
 #include "fuzz/input.h"
 
 #include <errno.h>

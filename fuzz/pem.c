@@ -1,10 +1,12 @@
 /* The files of certificates and keys. The first line says what the other bytes are: 'c' a file of
- * certificates, 'k' a file with a key, 'p' an errno and a path. After any other letter they are
- * only repaired, which is a thousand times faster than to let OpenSSL read them.
+ * certificates, 'k' a file with a key, 'p' an errno and a path, 'd' the dice of fuzz/dice.h. After
+ * any other letter they are only repaired, which is a thousand times faster than to let OpenSSL
+ * read them.
  *
  * The repair may drop characters and move line ends, but never invents or reorders anything. What
  * was parsed is written again, damaged as people damage it, and must then parse to the same. */
 #define DLOCK_TLS
+#include "fuzz/dice.h"
 #include "fuzz/fuzz.h"
 
 /* The caller frees the text. */
@@ -103,12 +105,42 @@ static char *damaged(const char *pem, size_t how)
     return text;
 }
 
+/* Does OpenSSL read the file without a repair, as a key or as a single certificate? */
+static bool is_intact(const char *bytes, size_t size, bool is_key)
+{
+    BIO *from = BIO_new_mem_buf(bytes, (int)size);
+    EVP_PKEY *key = NULL;
+    X509 *certificate = NULL;
+    if (is_key) {
+        key = PEM_read_bio_PrivateKey(from, NULL, dlocki_tls_phrase, NULL);
+    } else if (bytes[0] == '-') {
+        certificate = PEM_read_bio_X509_AUX(from, NULL, dlocki_tls_phrase, NULL);
+    } else {
+        certificate = d2i_X509_bio(from, NULL);
+    }
+
+    /* OpenSSL reads some damaged keys that it cannot write. */
+    BIO *sink = BIO_new(BIO_s_null());
+    bool is_read = certificate != NULL && BIO_ctrl_pending(from) == 0;
+    if (key != NULL) {
+        is_read = PEM_write_bio_PrivateKey(sink, key, NULL, NULL, 0, NULL, NULL) == 1;
+    }
+
+    EVP_PKEY_free(key);
+    X509_free(certificate);
+    BIO_free(sink);
+    BIO_free(from);
+    ERR_clear_error();
+    return is_read;
+}
+
 /* OpenSSL may not write what it has read in the same way, so the comparison starts from its own
  * output. */
 static void file_check(const char *bytes, size_t size, bool is_key)
 {
     char *proper = rewritten(bytes, size, is_key);
     if (proper == NULL) {
+        FUZZ_CHECK(!is_intact(bytes, size, is_key));
         return;
     }
     char *text = damaged(proper, size);
@@ -138,6 +170,93 @@ static void path_check(struct fuzz_input input)
     free(path);
 }
 
+/* The repair must restore a block exactly, unless a person has disabled it. */
+static void block_case(void)
+{
+    const bool is_disabled = dice_one_in(4);
+    const char *line_end = is_disabled ? "\n" : DICE_WORD("\n", "\r\n", "\\n", " ", "");
+    const int digits = (int)DICE_NUMBER(1, 63, 64);
+    struct draft file = {0};
+    draft_add(&file, "%s",
+              is_disabled ? DICE_WORD(" # ", ";A=", "old ", "~")
+                          : DICE_WORD("", "  ", "A='", "a: ", "# a\n"));
+    draft_add(&file, "-----BEGIN A B-----%s%060d%s%0*d%s-----END A B-----", line_end, 0, line_end,
+              digits + 4, 1, line_end);
+
+    struct draft want = {0};
+    if (!is_disabled) {
+        draft_add(&want, "-----BEGIN A B-----\n%064d\n%0*d\n-----END A B-----\n", 0, digits, 1);
+    }
+
+    char got[512] = "";
+    char *text = stripped(file.text, file.length);
+    DRAFT_CHECK(&file, dlocki_pem_wrap(text, got) == want.length && strcmp(got, want.text) == 0);
+    free(text);
+}
+
+/* The error says what a file holds in place of a certificate or a key. */
+static void label_case(void)
+{
+    static const char *const labels[][3] = {
+        {"CERTIFICATE", "is damaged", "but no private key"},
+        {"PRIVATE KEY", "but no certificate", "is damaged"},
+        {"ENCRYPTED PRIVATE KEY", "but no certificate", "pass phrase"},
+        {"CERTIFICATE REQUEST", "request", "request"},
+        {"PUBLIC KEY", "only a public key", "only a public key"},
+        {"OTHER", "holds no certificate", "holds no private key"},
+    };
+    const char *const *label = DICE_AMONG(labels);
+    const bool is_key = dice_one_in(2);
+    struct draft text = {0};
+    draft_add(&text, dice_one_in(2) && label[0][0] == 'O' ? "%s" : "-----BEGIN %s-----\n",
+              label[0]);
+
+    const BUF_MEM content = {.length = text.length, .data = text.text};
+    dlocki_file file = {0};
+    DRAFT_CHECK(&text, !dlocki_file_parse(&file, &content,
+                                          is_key ? dlocki_key_parse : dlocki_certificates_parse));
+    DRAFT_CHECK(&text, strstr(file.cause, label[1 + is_key]) != NULL);
+    ERR_clear_error();
+}
+
+/* The error has the cause, and the end of a path that does not look like base64. */
+static void errno_case(void)
+{
+    static const struct {
+        int os_errno;
+        const char *words;
+    } causes[] = {{ENOENT, "not exist"},    {EACCES, "permission"}, {EISDIR, "is a directory"},
+                  {ENOTDIR, "in its path"}, {ELOOP, "loop"},        {EILSEQ, "ASCII"},
+                  {EFBIG, "too large"},     {EMFILE, "descriptor"}, {ENOMEM, "memory"},
+                  {EIO, "cannot be read."}};
+    const int i = dice(sizeof causes / sizeof *causes);
+    const int length = (int)DICE_NUMBER(63, 64, 130, 131);
+    struct draft path = {0};
+    draft_add(&path, "%s%0*d", DICE_WORD("/", "a"), length - 1, 1);
+
+    dlocki_file file = {0};
+    dlock_error error;
+    (void)dlocki_file_fail_errno(&file, causes[i].os_errno);
+    (void)dlocki_say_file(&error, &file, "tls_key_file", path.text);
+    DRAFT_CHECK(&path, strstr(error.text, causes[i].words) != NULL);
+    DRAFT_CHECK(&path,
+                error.code == (causes[i].os_errno == ENOMEM ? DLOCK_MEMORY : DLOCK_ARGUMENT));
+
+    struct draft shown = {0};
+    draft_add(&shown, "\"%s%s\"", length > 130 ? "..." : "", path.text + (length > 130));
+    DRAFT_CHECK(&path,
+                (strstr(error.text, shown.text) != NULL) == (path.text[0] == '/' || length < 64));
+}
+
+static void any_case(void)
+{
+    block_case();
+    errno_case();
+    if (dice_one_in(16)) {   /* OpenSSL is slow */
+        label_case();
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct fuzz_input all = fuzz_expand((struct fuzz_input){data, size}, 8192);
@@ -147,6 +266,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     repair_check((const char *)input.at, input.left);
     if (mode == 'p') {
         path_check(input);
+    } else if (mode == 'd') {
+        dice_run(input, any_case);
     } else if ((mode == 'c' || mode == 'k') && input.left > 0) {   /* an empty file is not parsed */
         file_check((const char *)input.at, input.left, mode == 'k');
     }

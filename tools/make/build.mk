@@ -16,7 +16,7 @@ fuzz_FLAGS = -O1 -g -iquote src $(SANITIZERS) $(FUZZ_GUIDE)
 FUZZ_GUIDE := -fsanitize=fuzzer-no-link
 # In a whole factory, most comparisons of numbers are the sanitizers' own, and tracing them is slow.
 # libFuzzer still learns the words that are compared. The model of a server is not under test.
-%/fuzz/wire.o %/fuzz/session.o %/fuzz/ops.o: \
+%/fuzz/wire.o %/fuzz/session.o %/fuzz/ops.o %/fuzz/small.o: \
     FUZZ_GUIDE += -fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth
 %/model.o: FUZZ_GUIDE :=
 %/model.o: debug_FLAGS += -O2

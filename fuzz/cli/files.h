@@ -1,0 +1,44 @@
+/* Cases for the files of --url-file and --password-file. */
+#ifndef FUZZ_CLI_FILES_H
+#define FUZZ_CLI_FILES_H
+
+#include "fuzz/cli/calls.h"
+
+static inline void url_file_case(void)
+{
+    static char got[URL_FILE_MAX + 1];
+    const char *url = DICE_WORD("redis://:a#b@h", "/s", "h:/");
+    const char *name = DICE_WORD("", "DLOCK_URL=", "export\tREDIS_URL = ", "DLOCK_URL: ");
+    const char *quote = DICE_WORD("", "'", "\"");
+    struct draft file = {0};
+    draft_add(&file, "%s", DICE_WORD("", "\xef\xbb\xbf", " # a\n\n#\r\n", "A='\n/b'\n", "A= #\n"));
+    draft_add(&file, "%s%s%s%s%s", name, quote, url, quote, DICE_WORD("", " \t", " # c", "\r\n"));
+    DRAFT_CHECK(&file, url_text_parse(file.text, file.length, got) == NULL);
+    DRAFT_CHECK(&file, strcmp(got, url) == 0);
+
+    if (name[0] == 0 && dice_one_in(2)) {
+        draft_add(&file, "\n/second");
+        DRAFT_CHECK(&file, url_text_parse(file.text, file.length, got) == NULL);
+        DRAFT_CHECK(&file, strcmp(got + strlen(url), " /second") == 0);
+    }
+
+    draft_add(&file, "\n%s", name[0] == 0 ? DICE_WORD("", "A=1\n") : "DLOCK_URL=");
+    draft_add(&file, "%s", DICE_WORD("''", "'/s", "'/s'x", "/${S}", "/a #b@", "word\n/s"));
+    DRAFT_CHECK(&file, url_text_parse(file.text, file.length, got) != NULL);
+}
+
+static inline void password_case(void)
+{
+    char want[PASSWORD_MAX + 2];
+    const size_t length = dice_string(want, PASSWORD_MAX + (size_t)dice(2), "a #'");
+    const char *end = DICE_WORD("", "\n", "\r\n\r\n", "\nmore");
+    struct draft file = {0};
+    draft_add(&file, "%s%s%s", DICE_WORD("", "\xef\xbb\xbf"), want, end);
+
+    char got[PASSWORD_MAX + 1];
+    const bool is_valid = length <= PASSWORD_MAX && strspn(want, " ") < length && !strchr(end, 'm');
+    DRAFT_CHECK(&file, (password_text_parse(file.text, file.length, got) == NULL) == is_valid);
+    DRAFT_CHECK(&file, !is_valid || strcmp(got, want) == 0);
+}
+
+#endif /* FUZZ_CLI_FILES_H */
