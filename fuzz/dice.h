@@ -8,7 +8,7 @@
 
 #include <stdarg.h>
 
-enum { DICE_CASES = 4 };
+enum { DICE_FEW = 4, DICE_MANY = 400 };
 
 static uint64_t dice_state;
 
@@ -41,7 +41,8 @@ static FUZZ_PLAIN size_t dice_string(char *to, size_t most, const char *letters)
     return length;
 }
 
-/* Runs a few cases. The same input gives the same cases. */
+/* The same input gives the same cases. They are few, unless the input is "many": so a seed is
+ * thorough, and its mutations are fast. */
 static inline void dice_run(struct fuzz_input input, void (*one_case)(void))
 {
     dice_state = 0;
@@ -49,7 +50,8 @@ static inline void dice_run(struct fuzz_input input, void (*one_case)(void))
         dice_state = dice_state * 257 + input.at[i];
     }
 
-    for (int i = 0; i < DICE_CASES; i++) {
+    const bool are_many = input.left == 4 && memcmp(input.at, "many", 4) == 0;
+    for (int left = are_many ? DICE_MANY : DICE_FEW; left > 0; left--) {
         one_case();
     }
 }

@@ -43,10 +43,15 @@ fuzz() {
         sh fuzz/run.sh $build "$target" >out/said 2>&1
 }
 
-# Builds the target with all faults, and notes which places its seeds reach.
-prepare() {
-    MAKEFLAGS='' make -s "$build/$target" CPPFLAGS='-w -include fuzz/draw/fault.h' \
-        LDLIBS=out/fault.o >out/said 2>&1 || die "$target does not compile: $(cat out/said)"
+# build_targets OPTION: builds each target once, with all faults.
+build_targets() {
+    for target in $targets; do set -- "$@" "$build/$target"; done
+    compile -O2 -c -o out/fault.o fuzz/draw/fault.c &&
+        MAKEFLAGS='' make "$@" CPPFLAGS='-w -include fuzz/draw/fault.h' LDLIBS=out/fault.o
+}
+
+# Notes which places the target's seeds reach.
+note_reach() {
     fuzz 0 -runs=0 || die "$target fails without a fault: $(cat out/said)"
     sed -n "s/^reached \(.*\)/\1 $target/p" "$build/$target.log" >>out/reached
 }
@@ -85,8 +90,8 @@ search() {
 place "$work" && cd "$work" && rm fuzz && cp -RL "$here/fuzz" . && plant || exit 1
 [ $# -eq 0 ] || only="^($(echo "$*" | tr ' ' '|')) "
 grep -E "${only:-.}" out/places >out/listed || die "there is no such place in $places"
-compile -O2 -c -o out/fault.o fuzz/draw/fault.c || exit 1
-for target in $targets; do prepare; done
+build_targets -s >out/said 2>&1 || die "the targets do not compile: $(cat out/said)"
+for target in $targets; do note_reach; done
 
 status=0
 found=0

@@ -1,7 +1,8 @@
 /* Bytes into verdicts, and commands into bytes. The first byte says which: a kind of command whose
  * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
  * dialogue with a whole factory, as fuzz/dialogue.h describes it. After "#=" or "#-" come the lines
- * of fuzz/pieces.h. The input may have repetitions: see fuzz_expand.
+ * of fuzz/pieces.h, and after "#%" the dice of fuzz/scenes.h. The input may have repetitions: see
+ * fuzz_expand.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
@@ -11,6 +12,7 @@
 #include "fuzz/fuzz.h"
 #include "fuzz/pieces.h"
 #include "fuzz/quarantine.h"
+#include "fuzz/scenes.h"
 
 enum { REPLIES = 64 };   /* of one stream, which are compared */
 
@@ -534,6 +536,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         write_try(&input);
     } else if (is_pieces(all.at, all.left)) {
         pieces_try(input);
+    } else if (mode.kind == FUZZ_WIRE_DIALOGUE && input.left > 0 && *input.at == '%') {
+        (void)fuzz_byte(&input);
+        dice_run(input, scene_case);
     } else if (mode.kind == FUZZ_WIRE_DIALOGUE) {
         dialogue_try(input);
     } else {

@@ -94,7 +94,7 @@ static inline void cluster_case(void)
     node->greeting = (dlocki_text){.bytes = greeting, .size = sizeof greeting};
 
     cluster_map_check(node);
-    for (int left = dice_one_in(16) ? DLOCKI_MEMBERS_MAX + 4 : 2; left > 0; left--) {
+    for (int left = dice_one_in(16) ? 2 * DLOCKI_MEMBERS_MAX : 2; left > 0; left--) {
         cluster_redirection_check(node);
     }
 }
