@@ -43,14 +43,15 @@ static FUZZ_PLAIN size_t dice_string(char *to, size_t most, const char *letters)
 
 /* The same input gives the same cases. They are few, unless the input is "many": so a seed is
  * thorough, and its mutations are fast. */
-static inline void dice_run(struct fuzz_input input, void (*one_case)(void))
+static FUZZ_PLAIN void dice_run(struct fuzz_input input, void (*one_case)(void))
 {
     dice_state = 0;
     for (size_t i = 0; i < input.left; i++) {
         dice_state = dice_state * 257 + input.at[i];
     }
 
-    const bool are_many = input.left == 4 && memcmp(input.at, "many", 4) == 0;
+    /* memcmp would teach the fuzzer that word. */
+    const bool are_many = dice_state == (('m' * 257 + 'a') * 257 + 'n') * 257 + 'y';
     for (int left = are_many ? DICE_MANY : DICE_FEW; left > 0; left--) {
         one_case();
     }
