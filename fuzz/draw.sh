@@ -11,6 +11,7 @@
 # shellcheck disable=SC2031 # suites.sh has its own $target in a subshell
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
 . "$here/tools/mutants/suites.sh"
+. "$here/tests/support/load.sh"
 if [ "$1" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
     exit 0
@@ -39,7 +40,7 @@ plant() {
 # fuzz FAULT OPTION: runs the target from its seeds.
 fuzz() {
     rm -rf $build/corpus fuzz/findings
-    FUZZ_FAULT=$1 FUZZ_SECONDS=0 FUZZ_FLAGS="-seed=1 -timeout=10 $2 ${FUZZ_FLAGS:-}" \
+    FUZZ_FAULT=$1 FUZZ_SECONDS=0 FUZZ_FLAGS="-seed=1 -timeout=$(stretched 5) $2 ${FUZZ_FLAGS:-}" \
         sh fuzz/run.sh $build "$target" >out/said 2>&1
 }
 
@@ -56,10 +57,18 @@ note_reach() {
     sed -n "s/^reached \(.*\)/\1 $target/p" "$build/$target.log" >>out/reached
 }
 
+# rerun FAULT: runs the input that was found. A busy machine can cause a timeout too, so only
+# processor time proves an endless loop.
+rerun() (
+    # shellcheck disable=SC3045 # dash, bash and BusyBox have -t
+    ulimit -t 5 && FUZZ_FAULT=$1 "$build/$target" fuzz/findings/* || exit 1
+) >out/again 2>&1
+
 # Succeeds if the last run has found an input that fails only with the fault.
 has_found() {
     grep -q 'found a bug' out/said || return 1
-    "$build/$target" -timeout=10 fuzz/findings/* >out/again 2>&1 && return 0
+    rerun "$number" && return 1
+    rerun 0 && return 0
 
     cp -R fuzz/findings "$here/fuzz/"
     echo "fuzz-draw: this input fails without a fault too:" fuzz/findings/* >&2
