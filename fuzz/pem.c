@@ -189,6 +189,11 @@ static void block_case(void)
         draft_add(&want, "-----BEGIN A B-----\n%064d\n%0*d\n-----END A B-----\n", 0, digits, 1);
     }
 
+    if (!is_disabled && dice_one_in(2)) {   /* two files were joined without a line break */
+        draft_add(&file, "-----BEGIN C-----\n1\n-----END C-----");
+        draft_add(&want, "-----BEGIN C-----\n1\n-----END C-----\n");
+    }
+
     char got[512] = "";
     char *text = stripped(file.text, file.length);
     DRAFT_CHECK(&file, dlocki_pem_wrap(text, got) == want.length && strcmp(got, want.text) == 0);

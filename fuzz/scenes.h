@@ -47,6 +47,27 @@ static inline void scene_of_holder(struct scene *scene)
     }
 }
 
+static inline void scene_of_waiter(struct scene *scene)
+{
+    FUZZ_CHECK(scene_acquire(scene) && dlock_release(&scene->lock));
+
+    static char subscribed[48];
+    snprintf(subscribed, sizeof subscribed, "S[subscribe|dlock:%.16s|:1]", scene->factory->id);
+    scene_reply(scene, subscribed);
+    scene_reply(scene, "a[:0|:9000|:1|:0|:0|:0]");
+    scene->options.wait_ms = 100;
+    FUZZ_CHECK(!scene_acquire(scene) && scene->factory->node.subscription != 0);
+}
+
+/* With a reply too many, the first one may belong to another command. */
+static inline void scene_of_surplus(struct scene *scene)
+{
+    FUZZ_CHECK(scene_acquire(scene) && dlock_extend(&scene->lock, 0));
+
+    scene_reply(scene, "e:1\r\n:1");
+    FUZZ_CHECK(!dlock_extend(&scene->lock, 0));
+}
+
 static inline void scene_of_denial(struct scene *scene)
 {
     const bool is_shared = dice_one_in(2);
@@ -109,9 +130,9 @@ static inline void scene_case(void)
                                           "P+PONG", "Irole:master", "H[role|master]",
                                           "nnone",  "hshard",       "a:1700000000000000",
                                           "e:1",    "r:1"};
-    static void (*const scenes[])(struct scene *) = {scene_of_holder,        scene_of_denial,
-                                                     scene_of_strange_error, scene_of_login,
-                                                     scene_without_scripts,  scene_of_listing};
+    static void (*const scenes[])(struct scene *) = {
+        scene_of_holder,        scene_of_waiter, scene_of_surplus,      scene_of_denial,
+        scene_of_strange_error, scene_of_login,  scene_without_scripts, scene_of_listing};
     static struct exchanges log;
     memset(&log, 0, offsetof(struct exchanges, all));
 

@@ -139,6 +139,7 @@ static inline void mistake_case(void)
         {"--other=1", "--other is not an option"},
         {"--json=1", "--json takes no value"},
         {"-w 1ss", "-w needs a time"},
+        {"-w 1x", "-w needs a time"},
         {"-w .", "-w needs a time"},
         {"-w 10000000000", "too long"},
         {"--lease 0.0999", "at least 0.1"},

@@ -59,6 +59,10 @@ static inline void copy_case(void)
     plain_receive(&reply, &draft, &copy, false);
     DRAFT_CHECK(&draft, copy.length == want.length && strcmp(copy.bytes, want.text) == 0);
     DRAFT_CHECK(&draft, (reply.type == REDIS_REPLY_ARRAY) == (draft.text[0] == '*'));
+
+    const struct draft nil = {5, "$-1\r\n"};
+    plain_receive(&reply, &nil, &copy, dice_one_in(2));
+    FUZZ_CHECK(reply.type == REDIS_REPLY_NIL && copy.length == 0);
     free(copy.bytes);
 }
 

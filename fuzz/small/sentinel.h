@@ -125,6 +125,7 @@ static inline void sentinel_case(void)
     const bool has_voted = sentinel_vote_check(sentinel);
     FUZZ_CHECK((sentinel->warns_until != 0) ==
                (has_voted && situation == PLANNED && !has_promoted));
+    FUZZ_CHECK((node->pause.planned_until != 0) == (has_voted && situation == PLANNED));
     FUZZ_CHECK(dlocki_master_is_watched(node) == (has_voted && situation == CALM));
 
     sentinel_stranger_check(node);
