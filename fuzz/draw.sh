@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures the fuzzers on faults that no person chose. Changes a comparison, a "+ 1" or a check for
+# Measures the fuzzers on faults that no list names. Changes a comparison, a "+ 1" or a check for
 # NULL at random places in the files of fuzz/parsers.txt, and prints which faults are found.
 #
 #     draw.sh [NUMBER...]   only these of the places

@@ -49,7 +49,7 @@ static inline void message_try(const char *text)
     FUZZ_CHECK((got.kind == DLOCKI_MESSAGE_HINT ? got.key : got.owner) == payload + 2);
     FUZZ_CHECK(dlocki_judge_inbox(&reply, "0123456789abcdee").kind == DLOCKI_MESSAGE_NONE);
 
-    /* The text once more, as the first word of the other two replies. */
+    /* The text again, as the first word of the other two replies. */
     snprintf(reply.parts[0], sizeof reply.parts[0], "%s", text);
     reply.texts = 3;
     reply.values[2] = 1;

@@ -5,66 +5,48 @@
 
 #include "fuzz/small/plain.h"
 
-/* The least and the greatest value of an element. */
-#define VERDICT_FENCE \
-    { \
-        1, PLAIN_EXACT - 1 \
-    }
-#define VERDICT_SCORE \
-    { \
-        0, PLAIN_EXACT - 1 \
-    }
-#define VERDICT_FROM(least) \
-    { \
-        least, INT64_MAX \
-    }
-#define VERDICT_SEAT(least) \
-    { \
-        least, DLOCK_HOLDERS_MAX - 1 \
-    }
-
 static const struct verdict_shape {
     int command;
     int kind;
     int counts[2];   /* the least and the most elements; 0 = a single integer */
-    int64_t ranges[7][2];
+    int64_t ranges[7][2];   /* the least and the greatest value of each element */
 } verdict_shapes[] = {
     {DLOCKI_COMMAND_ASK, DLOCKI_VERDICT_GRANTED, {0, 0}, {{INT64_C(1) << 32, PLAIN_EXACT - 1}}},
     {DLOCKI_COMMAND_ASK,
      DLOCKI_VERDICT_GRANTED,
      {4, 5},
-     {{1, 1}, VERDICT_FENCE, VERDICT_FROM(-1), VERDICT_FROM(1), VERDICT_SEAT(-1)}},
+     {{1, 1}, {1, PLAIN_EXACT - 1}, {-1, INT64_MAX}, {1, INT64_MAX}, {-1, DLOCK_HOLDERS_MAX - 1}}},
     {DLOCKI_COMMAND_ASK,
      DLOCKI_VERDICT_HELD,
      {6, 6},
-     {{0, 0}, VERDICT_FROM(-1), VERDICT_FROM(1), VERDICT_SCORE, VERDICT_FROM(0), {0, 7}}},
+     {{0, 0}, {-1, INT64_MAX}, {1, INT64_MAX}, {0, PLAIN_EXACT - 1}, {0, INT64_MAX}, {0, 7}}},
     {DLOCKI_COMMAND_ADOPT,
      DLOCKI_VERDICT_GRANTED,
      {4, 4},
-     {{1, 1}, VERDICT_FENCE, VERDICT_FROM(-1), VERDICT_FROM(1)}},
+     {{1, 1}, {1, PLAIN_EXACT - 1}, {-1, INT64_MAX}, {1, INT64_MAX}}},
     {DLOCKI_COMMAND_ADOPT, DLOCKI_VERDICT_FLAGS, {0, 0}, {{0, 0}}},
     {DLOCKI_COMMAND_EXTEND, DLOCKI_VERDICT_FLAGS, {0, 0}, {{0, 1}}},
     {DLOCKI_COMMAND_EXTEND, DLOCKI_VERDICT_FLAGS, {2, 2}, {{5, 5}, {0, 1000000000}}},
     {DLOCKI_COMMAND_EXTEND,
      DLOCKI_VERDICT_FLAGS,
      {4, 4},
-     {{4, 4}, VERDICT_FENCE, {-DLOCKI_MARK_MS, PLAIN_EXACT - 1}, VERDICT_FROM(INT64_MIN)}},
+     {{4, 4}, {1, PLAIN_EXACT - 1}, {-DLOCKI_MARK_MS, PLAIN_EXACT - 1}, {INT64_MIN, INT64_MAX}}},
     {DLOCKI_COMMAND_RELEASE, DLOCKI_VERDICT_FLAGS, {0, 0}, {{0, 3}}},
     {DLOCKI_COMMAND_RELEASE, DLOCKI_VERDICT_FLAGS, {0, 0}, {{5, 7}}},
     {DLOCKI_COMMAND_BREAK, DLOCKI_VERDICT_FLAGS, {0, 0}, {{9, 11}}},
     {DLOCKI_COMMAND_BREAK, DLOCKI_VERDICT_REFUSED, {0, 0}, {{16, 16}}},
-    {DLOCKI_COMMAND_WAIT, DLOCKI_VERDICT_FINE, {0, 0}, {VERDICT_FROM(0)}},
+    {DLOCKI_COMMAND_WAIT, DLOCKI_VERDICT_FINE, {0, 0}, {{0, INT64_MAX}}},
     /* The owner and the label are texts, and their ranges are lengths. */
     {DLOCKI_COMMAND_INSPECT,
      DLOCKI_VERDICT_SEEN,
      {5, 7},
-     {VERDICT_FROM(-2),
-      VERDICT_SCORE,
-      VERDICT_FROM(0),
+     {{-2, INT64_MAX},
+      {0, PLAIN_EXACT - 1},
+      {0, INT64_MAX},
       {0, 64},
       {0, 64},
-      VERDICT_FROM(0),
-      VERDICT_SEAT(0)}},
+      {0, INT64_MAX},
+      {0, DLOCK_HOLDERS_MAX - 1}}},
 };
 
 static inline void verdict_expect(const struct verdict_shape *shape, dlocki_reply *reply, int kind)
