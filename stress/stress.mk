@@ -22,10 +22,11 @@ $(call TARGET,stress-network,build/release/network)
 stress-network:  ## test under network faults; needs root (STRESS_FLAGS)
 	@build/release/network $(STRESS_FLAGS)
 
-$(call PROGRAM,any,$(call C_IN,stress/any) stress/shared/servers/server.c, \
-    stress-program relay $(NEEDS_redis))
+$(call PROGRAM,any,$(call C_IN,stress/any) stress/shared/servers/server.c \
+    stress/shared/servers/wall_clock.c,stress-program relay $(NEEDS_redis))
 $(call PROGRAM,any-dlock,stress/any/workers/dlock.c)
 $(CONFIGURATIONS:%=build/%/any): build/%/any: | build/%/any-clock.so
+$(CONFIGURATIONS:%=build/%/mutex): build/%/mutex: | build/%/any-clock.so
 # redis-server loads it, so it gets no sanitizer.
 CLOCK_FLAGS := -std=gnu11 -Wall -Wextra -O2 -shared -fPIC
 build/%/any-clock.so: stress/any/preload/clock.c | deps

@@ -1,21 +1,26 @@
 #!/bin/sh
-# Measures the power of `make stress`: how often does a default run of 10 s catch a broken lock?
-# Builds the stress test with each mutant that lists the suite "mutex", and prints a table.
+# Measures the power of `make stress`: how often does a default run of 20 s catch a broken lock?
+# Builds the stress test with each bug of stress/mutex/power.txt, and prints a table.
 #
 #     power.sh [option...] OBJECT...
-#         --runs N        runs for each mutant (default: 10)
-#         --jobs N        runs at a time (default: the number of processors)
-#         --only LIST     only these mutants, comma-separated; "none" is the unchanged library
+#         --runs N        runs for each bug (default: 10); twice as many for the unchanged library
+#         --jobs N        runs at a time (default: three for each processor, as they mostly wait)
+#         --only LIST     only these bugs, comma-separated; "none" is the unchanged library
+#         --set-ups LIST  only these set-ups
+#         --check         one run with the first bug of each set-up, and one without, which must
+#                         exercise every situation. A run that proves too little is repeated, longer
 #         --help          show this text
 #
-# The objects are those of the stress test without link.o, which contains the library.
-# It fails if a mutant is caught in less than 90 % of its runs, or if the unchanged library fails.
+# The objects are those of build/release/mutex without link.o, which contains the library.
+# It fails if a bug is caught in less than 90 % of its runs, or if the unchanged library fails.
 
 cd "$(dirname "$0")/.." || exit 2
 . tests/support/load.sh
 runs=10
-jobs=$processors
+jobs=$((3 * processors))
 only=
+set_ups=
+check=
 
 die() {
     echo "power.sh: $*" >&2
@@ -33,6 +38,8 @@ while [ $# -gt 0 ]; do
     --runs) runs=${2-} ;;
     --jobs) jobs=${2-} ;;
     --only) only=${2-} ;;
+    --set-ups) set_ups=${2-} ;;
+    --check) check=yes && shift && continue ;;
     --help) exec sed -n '2,/^$/s/^# \{0,1\}//p' tools/power.sh ;;
     -*) die "unknown option $1; see --help" ;;
     *) break ;;
@@ -55,69 +62,150 @@ mutants() (
     cd "$1" || exit 1
     # shellcheck disable=SC2046 # the names have no blanks
     LC_ALL=C awk -v mode="$2" -v only="$3" -f tools/mutants.awk \
-        $(find src -name '*.h' -o -name '*.lua') tests/mutants/*.txt
+        $(find src -name '*.h' -o -name '*.lua') tests/mutants/*.txt stress/mutex/bugs.txt
 )
 
-# build NAME OBJECT...: makes $work/mutex from a copy of the sources that has this mutant.
+# Prints "set-up bug flag..." for each row of the table.
+rows() {
+    awk -v only="$only" -v set_ups="$set_ups" -v check="$check" '
+        function has(list, word) { return list == "" || index("," list ",", "," word ",") }
+        function row(bug) { if (has(set_ups, name) && has(only, bug)) print name, bug flags }
+        /^[a-z]/ { name = $1; flags = substr($0, length(name) + 1); count = 0; row("none") }
+        /^ / { for (i = 1; i <= NF; i++) if (!check || count++ == 0) row($i) }
+    ' stress/mutex/power.txt
+}
+
+# build BUG OBJECT...: makes $work/BUG/mutex from a copy of the sources that has this bug.
+# Optimizing would take longer than it saves.
 build() {
     copy=$work/$1
-    mkdir -p "$copy/tests" && cp -R src tools LICENSE "$copy" &&
-        cp -R tests/mutants "$copy/tests" &&
-        { [ "$1" = none ] || mutants "$copy" apply "$1"; } && sh "$copy/tools/header.sh" || return
+    mkdir -p "$copy/tests" "$copy/stress/mutex" && cp build/release/any-clock.so "$copy" || return
+    if [ "$1" = none ]; then
+        cp build/release/mutex "$copy"
+        return
+    fi
+
+    cp -R src tools LICENSE "$copy" && cp -R tests/mutants "$copy/tests" &&
+        cp stress/mutex/bugs.txt "$copy/stress/mutex" && mutants "$copy" apply "$1" &&
+        sh "$copy/tools/header.sh" || return
     shift
     # shellcheck disable=SC2086 # flags are words
-    ${CC:-cc} -std=gnu11 -w -O2 "-I$copy" -I. $HIREDIS_CFLAGS $CFLAGS -o "$work/mutex" \
+    ${CC:-cc} -std=gnu11 -w "-I$copy" -I. $HIREDIS_CFLAGS $CFLAGS -o "$copy/mutex" \
         stress/shared/servers/link.c "$@" ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} \
         -lpthread
 }
 
-# Sets `alarms` to the number of runs that failed, and `caught` to those among them in which
-# exclusion, a fence or a lease was broken. A crash or an unfair queue does not count for that.
-count_catches() {
-    alarms=0
-    started=0
-    while [ $started -lt "$runs" ]; do
-        batch=$((started + jobs < runs ? started + jobs : runs))
-        while [ $started -lt $batch ]; do
-            started=$((started + 1))
-            "$work/mutex" --seconds 10 --junit "$work/xml-$started" \
-                >"$work/log-$started" 2>&1 </dev/null &
-            running="$running $!"
-        done
-        for pid in $running; do
-            wait "$pid"
-            status=$?
-            [ $status -le 1 ] || trouble=$status
-            [ $status -ne 1 ] || alarms=$((alarms + 1))
-        done
-        running=
-        [ -z "$trouble" ] || die "a run ended with status $trouble: $(tail -qn 3 "$work"/log-*)"
-    done
-    caught=$(grep -lE 'name="(holders|fences|no protected|a lock) [^>]*><failure' "$work"/xml-* |
-        grep -c .)
+# run FILE BUG FLAG...: writes "caught", "alarm", "good" or "trouble" to FILE.result. A bug is
+# caught if exclusion, a fence or a lease was broken. A crash or an unfair queue is only an alarm.
+run() {
+    file=$1
+    program=$work/$2/mutex
+    shift 2
+    "$program" --junit "$file.xml" "$@" >"$file.log" 2>&1 </dev/null &
+    wait $!
+
+    case $? in
+    0) result=good ;;
+    1) result=alarm ;;
+    *) result=trouble ;;
+    esac
+    if grep -qE 'name="(holders|fences|no protected|a lock) [^>]*><failure' "$file.xml"; then
+        result=caught
+    fi
+    echo $result >"$file.result"
 }
 
-known="none $(mutants . check '' | awk '/ mutex( |$)/ { printf "%s ", $1 }')"
-names=$(echo "${only:-$known}" | tr , ' ')
-for name in $names; do
-    case " $known" in *" $name "*) ;; *) die "$name is not one of: $known" ;; esac
+# trial FILE BUG FLAG...: on a busy machine, a check may need a longer run. It never repeats an
+# alarm about the unchanged library.
+trial() {
+    trap 'kill $! 2>/dev/null; wait; exit 130' TERM
+    for seconds in 20 ${check:+40 80}; do
+        if [ "$2" = none ]; then
+            run "$@" --seconds "$seconds" ${check:+--require-exercised}
+            [ "$result" = trouble ] || break
+        else
+            run "$@" --seconds "$seconds" --fail-fast
+            [ "$result" != caught ] || break
+        fi
+    done
+}
+
+await_room() {
+    while :; do
+        set --
+        for pid in $running; do
+            if kill -0 "$pid" 2>/dev/null; then set -- "$@" "$pid"; fi
+        done
+        running=$*
+        [ $# -ge "$jobs" ] || break
+        sleep 0.2
+    done
+}
+
+runs_of() {
+    if [ -n "$check" ]; then
+        echo 1
+    elif [ "$1" = none ]; then
+        echo $((2 * runs))
+    else
+        echo "$runs"
+    fi
+}
+
+# report SET-UP BUG: prints its row. If it misses the goal, shows the runs that did, and fails.
+report() {
+    total=$(runs_of "$2")
+    if [ "$2" = none ]; then
+        wanted=good
+        rule='The library is unchanged.'
+        failures=$((total - $(cat "$work/$2/$1".*.result | grep -c $wanted)))
+        is_met=$((failures == 0))
+    else
+        wanted=caught
+        rule=$(mutants . list "$2" | sed 's/^[^ ]* *[^ ]* *//')
+        failures=$(cat "$work/$2/$1".*.result | grep -c $wanted)
+        is_met=$((10 * failures >= 9 * total))
+    fi
+    echo "| $1 | $2 | $rule | $failures of $total |"
+
+    [ $is_met -eq 0 ] || return 0
+    for file in "$work/$2/$1".*.result; do
+        grep -q $wanted "$file" || cat "${file%.result}.log" >&2
+    done
+    return 1
+}
+
+# All bugs must still fit the sources, also those that this call does not plant.
+bugs=$(sed -n 's/^  *//p' stress/mutex/power.txt | tr ' \n' ',,')
+mutants . check "${bugs%,}" >"$work/known" || die 'a bug no longer fits the sources'
+for name in $(echo "$bugs" | tr , ' '); do
+    grep -q "^$name " "$work/known" || die "there is no mutant $name"
+done
+rows >"$work/rows"
+for name in $(echo "$only,$set_ups" | tr , ' '); do
+    grep -qE "(^| )$name( |\$)" "$work/rows" || die "no row has $name; see stress/mutex/power.txt"
 done
 
-trouble=
-missed=
-echo '| mutant | the rule that it breaks | runs that fail |'
-echo '| --- | --- | --- |'
-for name in $names; do
-    build "$name" "$@" || die "$name cannot be built"
-    count_catches
-    if [ "$name" = none ]; then
-        rule='The library is unchanged.'
-        caught=$alarms
-        [ $caught -eq 0 ] || { missed="$missed $name" && cat "$work"/log-* >&2; }
-    else
-        rule=$(mutants . list "$name" | sed 's/^[^ ]* *[^ ]* *//')
-        [ $((10 * caught)) -ge $((9 * runs)) ] || missed="$missed $name"
+while read -r set_up bug flags; do
+    echo "$set_up: $bug" >&2
+    if [ ! -d "$work/$bug" ] && ! build "$bug" "$@" </dev/null; then
+        wait
+        die "$bug cannot be built"
     fi
-    echo "| $name | $rule | $caught of $runs |"
-done
+    for nth in $(seq "$(runs_of "$bug")"); do
+        await_room
+        # shellcheck disable=SC2086 # flags are words
+        trial "$work/$bug/$set_up.$nth" "$bug" $flags &
+        running="$running $!"
+    done
+done <"$work/rows"
+wait
+running=
+
+missed=
+echo '| set-up | bug | the rule that it breaks | runs that fail |'
+echo '| --- | --- | --- | --- |'
+while read -r set_up bug flags; do
+    report "$set_up" "$bug" || missed="$missed $set_up:$bug"
+done <"$work/rows"
 [ -z "$missed" ] || { echo "power.sh: the goal was missed for:$missed" >&2 && exit 1; }

@@ -3,10 +3,8 @@
 #include "tests/servers/servers.h"
 
 #include <hiredis/hiredis.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdarg.h>
-#include <sys/time.h>
 
 enum { TIMEOUT_S = 60, PAUSE = 5 * MS, PAUSES_MAX = TIMEOUT_S * 1000 * MS / PAUSE };
 
@@ -102,54 +100,20 @@ static void note(struct backend *backend, enum event_kind kind, const char *text
 
 /* ------------------------------------------------------------------------------------ the clock */
 
-static bool write_clock(struct backend *backend)
+static bool write_clock(struct backend *backend, int64_t jump)
 {
-    int fd = open(backend->clock_file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    bool good = fd >= 0 && write(fd, &backend->clock_shift, sizeof(int64_t)) == sizeof(int64_t);
-    if (fd >= 0) {
-        close(fd);
-    }
-    return good || timeline_end(backend->timeline, END_FATAL, "cannot write %s: %s",
-                                backend->clock_file, strerror(errno));
+    return wall_clock_shift(&backend->clock, jump) ||
+           timeline_end(backend->timeline, END_FATAL, "cannot write %s: %s", backend->clock.file,
+                        strerror(errno));
 }
 
-/* The library is beside this program in build/, and in ../lib/dlock once it is installed. */
-static void find_clock(char library[PATH_MAX])
-{
-    char program[PATH_MAX - 32] = "";   /* leaves room for the library's name */
-    (void)!readlink("/proc/self/exe", program, sizeof program - 1);
-    snprintf(library, PATH_MAX, "%s-clock.so", program);
-    if (access(library, R_OK) != 0) {
-        snprintf(library, PATH_MAX, "%s/../lib/dlock/any-clock.so", dirname(program));
-    }
-}
-
-/* The library is loaded through a link, because LD_PRELOAD cannot name a path with spaces. */
-static bool prepare_clock(struct backend *backend, const char *directory)
+static bool prepare_clock(struct backend *backend, const char *directory, int64_t shift)
 {
     char library[PATH_MAX];
-    char link[SERVER_PATH_MAX];
-    find_clock(library);
-    snprintf(link, sizeof link, "%s/.clock%d.so", directory, backend->index);
-    if (access(library, R_OK) != 0 || symlink(library, link) != 0) {
+    if (!wall_clock_find(library) || !wall_clock_open(&backend->clock, directory, backend->index)) {
         return timeline_end(backend->timeline, END_BROKEN, "%s: %s", library, strerror(errno));
     }
-    snprintf(backend->clock_file, sizeof backend->clock_file, "%s/.clock%d", directory,
-             backend->index);
-    snprintf(backend->environment[0], sizeof backend->environment[0], "LD_PRELOAD=%s", link);
-    snprintf(backend->environment[1], sizeof backend->environment[1], "ANY_CLOCK=%s",
-             backend->clock_file);
-    backend->under[0] = "env";
-    backend->under[1] = backend->environment[0];
-    backend->under[2] = backend->environment[1];
-    return write_clock(backend);
-}
-
-static int64_t time_of_day(void)
-{
-    struct timeval now;
-    gettimeofday(&now, NULL);
-    return (int64_t)now.tv_sec * 1000000 + now.tv_usec;
+    return write_clock(backend, shift);
 }
 
 bool backend_shift_clock(struct backend *backend, int64_t jump)
@@ -157,15 +121,12 @@ bool backend_shift_clock(struct backend *backend, int64_t jump)
     if (jump > 0) {
         note(backend, SERVER_FORGOT, "ends its leases early");
     }
-    backend->clock_shift += jump;
-    if (!write_clock(backend)) {
+    if (!write_clock(backend, jump)) {
         return false;
     }
-    int64_t before = time_of_day();
-    int64_t shown = command(backend, &backend->master, "EVAL %s 0",
-                            "local t = redis.call('TIME') return t[1] * 1e6 + t[2]");
-    int64_t unshifted = shown - backend->clock_shift;
-    return (unshifted >= before - MS && unshifted <= time_of_day() + MS) ||
+    int64_t before = wall_clock_read(&backend->clock);
+    int64_t shown = command(backend, &backend->master, "EVAL %s 0", WALL_CLOCK_SCRIPT);
+    return (shown >= before - MS && shown <= wall_clock_read(&backend->clock) + MS) ||
            timeline_end(backend->timeline, END_SKIPPED, "this server's clock cannot be shifted");
 }
 
@@ -173,7 +134,7 @@ bool backend_shift_clock(struct backend *backend, int64_t jump)
 
 static bool launch(struct backend *backend, struct server *server)
 {
-    return server_open_under(server, backend->under) ||
+    return server_open_under(server, backend->clock.under) ||
            timeline_end(backend->timeline, END_FATAL,
                         "cannot start redis-server; install it, or name it in DLOCK_TEST_SERVER");
 }
@@ -182,11 +143,10 @@ bool backend_open(struct backend *backend, struct timeline *timeline, int index,
                   const char *clock_directory)
 {
     *backend = (struct backend){.timeline = timeline, .index = index};
-    backend->clock_shift = timeline->servers > 1 ? -DAY : 0;
-    bool good = (clock_directory == NULL || prepare_clock(backend, clock_directory)) &&
+    int64_t age = timeline->servers > 1 ? DAY : 0;
+    bool good = (clock_directory == NULL || prepare_clock(backend, clock_directory, -age)) &&
                 launch(backend, &backend->master);
-    backend->clock_shift = 0;
-    return good && (clock_directory == NULL || write_clock(backend)) && start_monitor(backend);
+    return good && (clock_directory == NULL || write_clock(backend, age)) && start_monitor(backend);
 }
 
 void backend_close(struct backend *backend)

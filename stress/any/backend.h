@@ -5,7 +5,7 @@
 
 #include "stress/any/gate.h"
 #include "stress/any/lines.h"
-#include "stress/shared/servers/server.h"
+#include "stress/shared/servers/wall_clock.h"
 
 struct backend {
     struct timeline *timeline;
@@ -17,10 +17,7 @@ struct backend {
     bool stopped;
     bool full;
     bool restarted;
-    int64_t clock_shift;
-    char clock_file[SERVER_PATH_MAX];
-    char environment[2][SERVER_PATH_MAX + 16];
-    const char *under[4];
+    struct wall_clock clock;
 };
 
 /* With a `clock_directory` for its files, the server gets a clock that can jump. On a quorum it

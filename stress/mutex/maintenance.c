@@ -1,12 +1,15 @@
 #include "stress/mutex/maintenance.h"
 
 #include "stress/mutex/plan.h"
+#include "stress/shared/workers/targets.h"
 #include "tests/servers/servers.h"
 
 enum {
     STEP_MS = 100,
     WATCH_MS = 20,           /* between two steps while a failover is timed                    */
     PREPARE_MS = 300,        /* lets a process begin a long hold before the failover           */
+    CONTEST_MAX_MS = 1500,   /* a staged failover waits no longer for a holder and a rival     */
+    DEMOTE_MS = 1500,        /* after the sentinels agree; by then dlock's pause is over       */
     RECONNECT_MS = 10000,    /* dlock needs up to 6 s to reconnect to a restarted sentinel     */
     STOP_LEASES = 3,         /* no process is stopped for longer                               */
     LONG_HOLD_LEASES = 4,    /* at least, between two long holds                               */
@@ -65,7 +68,10 @@ static void plan_for_cluster(struct maintenance *maintenance, bool rolling)
     struct nodes *nodes = maintenance->options->nodes;
     if (!rolling) {
         char key[WORKER_KEY_MAX];
-        worker_key(work, below(maintenance, work->keys), key);
+        if (maintenance->key < 0) {
+            maintenance->key = below(maintenance, work->keys);
+        }
+        worker_key(work, maintenance->key, key);
         add_task(maintenance, false, nodes_master(nodes, nodes_slot(nodes, key)));
         return;
     }
@@ -286,13 +292,27 @@ static void prepare(struct maintenance *maintenance)
     enter(maintenance, STAGE_PREPARING);
 }
 
+static bool is_contested(const struct maintenance *maintenance)
+{
+    const struct work *work = maintenance->options->work;
+    if (maintenance->options->fleet != NULL) {
+        return work != NULL && targets_find(work, 0) >= 0;
+    }
+    return maintenance->whole.fault == FAULT_FAILOVER &&
+           target_is_contested(work, maintenance->key);
+}
+
 static void order(struct maintenance *maintenance, bool hurry)
 {
     bool has_sentinels = maintenance->options->fleet != NULL;
     int64_t waited_ms = ms_since(maintenance->since);
+    maintenance->failover.contested = is_contested(maintenance);
+    bool awaits_contest =
+        maintenance->staged && !maintenance->failover.contested && waited_ms < CONTEST_MAX_MS;
+
     if (hurry || waited_ms >= GIVEN_UP_MS / 2) {
         finish(maintenance);
-    } else if (waited_ms >= PREPARE_MS &&
+    } else if (waited_ms >= PREPARE_MS && !awaits_contest &&
                (has_sentinels ? order_sentinel(maintenance) : order_cluster(maintenance))) {
         enter(maintenance, STAGE_PROMOTING);
     }
@@ -326,6 +346,31 @@ static void agree(struct maintenance *maintenance)
         }
         enter(maintenance, STAGE_SETTLING);
     }
+}
+
+/* The sentinels let a former master accept writes for 10 s. That would leave a short run no time
+ * for other faults, so after a staged failover we do their work earlier. */
+static void demote(struct maintenance *maintenance)
+{
+    struct fleet *fleet = maintenance->options->fleet;
+    const struct member *former = &fleet->members[maintenance->tasks[0].member];
+    char text[TEXT_MAX];
+    if (fleet_master(fleet) != maintenance->master) {
+        return;
+    }
+
+    (void)member_ask(fleet, former, text, sizeof text, "REPLICAOF 127.0.0.1 %d",
+                     fleet->members[maintenance->master].port);
+    (void)member_ask(fleet, former, text, sizeof text, "CONFIG REWRITE");
+    (void)member_ask(fleet, former, text, sizeof text, "CLIENT KILL TYPE normal");
+    (void)member_ask(fleet, former, text, sizeof text, "CLIENT KILL TYPE pubsub");
+    maintenance->staged = false;
+}
+
+static bool is_demotion_due(const struct maintenance *maintenance)
+{
+    return maintenance->staged && maintenance->options->fleet != NULL && maintenance->done > 0 &&
+           ms_since(maintenance->since) >= DEMOTE_MS;
 }
 
 /* nodes_settle ignores a node that has ended by itself. */
@@ -381,6 +426,10 @@ void maintenance_begin(struct maintenance *maintenance, int fault)
 bool maintenance_step(struct maintenance *maintenance, bool hurry)
 {
     bool good = ms_since(maintenance->since) < GIVEN_UP_MS;
+    if (maintenance->staged && maintenance->stage >= STAGE_PREPARING) {
+        targets_gather(maintenance->options->work);
+    }
+
     if (!good || is_overruled(maintenance)) {
         finish(maintenance);
     } else if (maintenance->stage == STAGE_STOPPING) {
@@ -391,6 +440,8 @@ bool maintenance_step(struct maintenance *maintenance, bool hurry)
         watch(maintenance);
     } else if (maintenance->stage == STAGE_AGREEING) {
         agree(maintenance);
+    } else if (is_demotion_due(maintenance)) {
+        demote(maintenance);
     } else if (is_settled(maintenance)) {
         begin_task(maintenance, hurry);
     }

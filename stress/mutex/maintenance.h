@@ -26,6 +26,8 @@ struct maintenance {
     struct proxy *proxy;         /* it need not be open                                       */
     uint64_t dice;
     int master;                  /* with Sentinel; a planned failover updates it              */
+    int key;                     /* a contested key, whose master is replaced; -1 = any       */
+    bool staged;                 /* the failover waits for a holder and a rival               */
 
     enum maintenance_stage stage;
     int64_t since;               /* when the stage began, in microseconds                     */

@@ -25,9 +25,6 @@ static int64_t freeze(const struct work *work, struct tape *tapes)
 void missing_update(struct missing *missing, const struct nemesis_options *options,
                     struct history history)
 {
-#define AIMING_FAULT(name, text, means, fault) FAULT_##fault,
-    static const int aiming[] = {SITUATIONS(AIMING_FAULT)};
-#undef AIMING_FAULT
     static const uint64_t no_ledger[KEYS_MAX];
     static struct tape tapes[PROCESSES_MAX];
     static struct verdict verdict;
@@ -39,6 +36,7 @@ void missing_update(struct missing *missing, const struct nemesis_options *optio
     history.keys = options->work->keys;
     history.ended = now_us();
     history.expiry_ms = options->expiry_ms;
+    history.traits = options->work->traits;
     history.tapes = tapes;
     history.faults = options->tape;
     history.ledger = history.fenced_ledger = no_ledger;
@@ -47,9 +45,10 @@ void missing_update(struct missing *missing, const struct nemesis_options *optio
         return;
     }
     *missing = (struct missing){0};
-    for (int situation = 0; situation < SITUATION_COUNT; situation++) {
-        if (verdict.exercised[situation] == 0 && options->faults[aiming[situation]]) {
-            missing->wanted[aiming[situation]] = missing->any = true;
+    for (int situation = 0; situation < SITUATION_FIRST_STRIKE; situation++) {
+        int fault = situation_fault(situation);
+        if (verdict.exercised[situation] == 0 && fault != FAULT_NONE && options->faults[fault]) {
+            missing->wanted[fault] = missing->any = true;
         }
     }
     missing->next = missing->any ? now_us() + (LOOK_MS + notes / NOTES_A_MS) * 1000 : INT64_MAX;

@@ -1,5 +1,6 @@
 /* Finds out during a run which dangerous situations have not happened yet, so that the nemesis can
- * provoke them. It asks the judge, and therefore agrees with the report. */
+ * provoke them. It asks the judge, and therefore agrees with the report. Strikes at the servers
+ * are left to nemesis_agenda.c. */
 #ifndef MISSING_H
 #define MISSING_H
 

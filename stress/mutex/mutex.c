@@ -31,6 +31,8 @@
 
 enum {
     CALM_MS = 4000,              /* without faults, at the end, or a quarter of a short run   */
+    LONG_KEY_SECONDS = 15,       /* a shorter run, or one with fewer processes, has no LONG_KEY */
+    LONG_KEY_PROCESSES = 8,
     REMOVE_MS = 5000,
     COMMAND_MAX = 2048,
     FAULTS_SPARE = 100 + CHANGES_MAX,   /* for those that are noted after the room runs out   */
@@ -58,6 +60,7 @@ static struct settings {
     bool sentinel;
     bool cluster;
     bool demo;
+    bool fail_fast;
 } settings = {.hold_us = -1, .seed = -1};
 
 static const char usage[] =
@@ -91,6 +94,7 @@ static const char usage[] =
     "                   with this server (default: all). With --sentinel or --cluster,\n"
     "                   \"failover\" and \"rolling-restart\" are planned maintenance,\n"
     "                   which must lose no lock.\n"
+    "  --fail-fast      end the run when a holder sees a violation; not with --url\n"
     "  --list-faults    list the faults\n"
     "  --seed N         seed of the random choices; timing still varies between runs\n"
     "                   (default: a new seed)\n"
@@ -121,6 +125,7 @@ static const struct setting options[] = {
     {"expiry-ms", .number = &settings.expiry_ms, 50, 60000},
     {"hold-us", .number = &settings.hold_us, 0, 1000000},
     {"faults", .text = &settings.faults},
+    {"fail-fast", .given = &settings.fail_fast},
     {"list-faults", .list = nemesis_list},
     {"seed", .number = &settings.seed, 0, INT64_MAX},
     {"json", .text = &settings.json},
@@ -174,6 +179,10 @@ static bool read_settings(int argc, char **argv, int *status)
         complain("--holders does not work with --quorum: a lock on a quorum has one holder");
         return false;
     }
+    if (settings.fail_fast && settings.url != NULL) {
+        complain("--fail-fast does not work with --url: your servers' events are judged last");
+        return false;
+    }
     const char *ignored = settings.url == NULL ? getenv("DLOCK_URL") : NULL;
     if (ignored != NULL && ignored[0] != '\0') {
         complain("DLOCK_URL is ignored; to stress that server, pass --url \"$DLOCK_URL\"");
@@ -191,8 +200,8 @@ static struct run {
     struct server server;
     struct fleet fleet;
     struct nodes nodes;
+    struct clocks clocks;
     enum origin origin;
-    bool one_server;
     bool replicated;        /* every replica knows of each lock */
     struct nemesis *nemesis;
     struct lookout *lookout;
@@ -206,6 +215,7 @@ static struct run {
     char prefix[32];
     int64_t began;          /* microseconds */
     int64_t ended;
+    bool failed_fast;
     bool has_keys;          /* on the server */
 } run;
 
@@ -258,6 +268,22 @@ static bool is_interrupted(void)
     return run.crew.interrupted != 0;
 }
 
+static enum setup setup_of_servers(void)
+{
+    if (settings.quorum > 0 || (settings.url != NULL && link_is_quorum(settings.url))) {
+        return SETUP_QUORUM;
+    }
+    return settings.cluster || run.sightings.is_cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
+}
+
+/* Has a holder seen something that no fault excuses? */
+static bool has_violation(void)
+{
+    const struct history history = {.setup = setup_of_servers(), .replicated = run.replicated};
+    int64_t since = atomic_load(&run.work.witness->suspect_since);
+    return since != 0 && !nemesis_may_excuse(run.nemesis, &history, since);
+}
+
 /* Near its end nothing is broken any more: whatever happened before, everybody is served again. */
 static bool run_processes(void)
 {
@@ -271,7 +297,7 @@ static bool run_processes(void)
         good = crew_start(&run.crew, self);
     }
     for (int64_t now = run.began;
-         good && run.crew.interrupted == 0 && now - run.began < lasts_us &&
+         good && run.crew.interrupted == 0 && !run.failed_fast && now - run.began < lasts_us &&
          run.crew.trouble_count < TROUBLES_MAX && atomic_load(&run.work.witness->full) == 0;
          now = now_us()) {
         if (!calm && now - run.began >= lasts_us - calm_us) {
@@ -287,6 +313,7 @@ static bool run_processes(void)
         bool replace = atomic_load(&run.work.witness->full) == 0;
         good = crew_reap(&run.crew, replace) && nemesis_can_go_on();
         show_progress(now);
+        run.failed_fast = settings.fail_fast && has_violation();
     }
     nemesis_calm(run.nemesis);
     run.ended = now_us();
@@ -335,19 +362,54 @@ static bool prepare_witness(void)
     return run.work.witness != NULL;
 }
 
+/* The number of different clocks that dlock allows. A replica has its master's clock. Sharers need
+ * the same time on all masters, and so do the fences of a quorum after FLUSHALL. */
+static int clocks_allowed(void)
+{
+    if (run.faults[FAULT_FLUSHALL] || settings.holders != NULL) {
+        return 1;
+    }
+    return settings.cluster ? CLUSTER_MASTERS : (int)or_else(settings.quorum, 1);
+}
+
+/* A fault that the user has named is not left out. */
+static bool prepare_clocks(void)
+{
+    char library[PATH_MAX];
+    if (!run.faults[FAULT_CLOCK_BACK]) {
+        return true;
+    }
+
+    bool is_found = wall_clock_find(library);
+    if (!is_found && strstr(settings.faults, "clock-back") == NULL) {
+        run.faults[FAULT_CLOCK_BACK] = false;
+        run.refusal = "the fault clock-back: it needs any-clock.so beside the program";
+        return true;
+    }
+
+    if (!is_found || !clocks_open(&run.clocks, clocks_allowed())) {
+        complain("the fault clock-back cannot use %s: %s", is_found ? "TMPDIR" : library,
+                 strerror(errno));
+        return false;
+    }
+    return true;
+}
+
 static bool prepare_server(void)
 {
     const char *why = NULL;
     run.work.url = settings.url;
     if (settings.sentinel) {
-        why = fleet_open(&run.fleet, NULL) ? NULL : run.fleet.why;
+        const struct fleet_plan plan = {.under = run.clocks.under[0]};
+        why = fleet_open(&run.fleet, &plan) ? NULL : run.fleet.why;
         run.work.url = run.fleet.url;
     } else if (run.origin >= ORIGIN_CLUSTER) {
-        bool opened = strike_open_nodes(&run.nodes, (int)settings.quorum, settings.expiry_ms);
+        bool opened =
+            strike_open_nodes(&run.nodes, (int)settings.quorum, settings.expiry_ms, &run.clocks);
         why = opened ? NULL : run.nodes.why;
         run.work.url = run.nodes.url;
     } else if (settings.url == NULL) {
-        why = server_open(&run.server) ? NULL : run.server.why;
+        why = server_open_under(&run.server, run.clocks.under[0]) ? NULL : run.server.why;
         run.work.url = run.server.url;
     }
     if (why == NULL && !guest_await_quorum(run.work.url, is_interrupted)) {
@@ -368,12 +430,41 @@ static enum origin origin_of_server(void)
                                   : ORIGIN_URL;
 }
 
-static enum setup setup_of_servers(void)
+static int traits_of_servers(void)
 {
-    if (settings.quorum > 0 || (settings.url != NULL && link_is_quorum(settings.url))) {
-        return SETUP_QUORUM;
+    int replicated = TRAIT_FAILOVERS | (settings.replicas > 0 ? TRAIT_CONFIRMS : 0);
+    int spares = settings.quorum > 2 ? TRAIT_SPARES : 0;
+
+    switch (run.origin) {
+    case ORIGIN_SERVER:
+        return TRAIT_PRIVATE | TRAIT_RESTARTS;
+    case ORIGIN_QUORUM:
+        return TRAIT_PRIVATE | TRAIT_RESTARTS | TRAIT_QUORUM | spares;
+    case ORIGIN_FLEET:
+        return TRAIT_PRIVATE | replicated;
+    case ORIGIN_CLUSTER:
+        return TRAIT_PRIVATE | TRAIT_CLUSTER | replicated;
+    default:
+        return TRAIT_NONE;
     }
-    return settings.cluster || run.sightings.is_cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
+}
+
+/* A quorum has no long key, because its servers would have to abstain for that lease. */
+static int traits_of_locks(void)
+{
+    int traits = TRAIT_NONE;
+    for (int i = 0; i < run.work.limit_count; i++) {
+        int limit = run.work.limits[i];
+        traits |= limit != 1 ? TRAIT_SHARERS : 0;
+        traits |= limit > 1 && limit < settings.processes ? TRAIT_SEATS : 0;
+    }
+
+    bool has_room = settings.seconds >= LONG_KEY_SECONDS && settings.keys > LONG_KEY &&
+                    settings.processes >= LONG_KEY_PROCESSES;
+    if (has_room && !settings.demo && setup_of_servers() != SETUP_QUORUM) {
+        traits |= TRAIT_LONG_KEY;
+    }
+    return traits;
 }
 
 /* A fault that the user has named is not left out: its refusal ends the run. */
@@ -406,6 +497,7 @@ static bool prepare_nemesis(void)
         .server = run.origin == ORIGIN_SERVER ? &run.server : NULL,
         .fleet = settings.sentinel ? &run.fleet : NULL,
         .nodes = run.origin >= ORIGIN_CLUSTER ? &run.nodes : NULL,
+        .clocks = &run.clocks,
         .work = &run.work,
         .replicated = run.replicated,
         .lasts_ms = settings.seconds * 1000,
@@ -455,12 +547,14 @@ static bool prepare(void)
     run.replicated = (settings.sentinel && settings.replicas >= FLEET_SERVERS - 1) ||
                      (settings.cluster && settings.replicas >= CLUSTER_REPLICAS);
     run.work.hold_us = settings.hold_us;
+    run.work.traits = traits_of_servers() | traits_of_locks();
+    run.work.mixed = !settings.demo;
     run.work.plain = settings.demo;
     run.work.seed = (uint64_t)settings.seed;
     if (settings.url != NULL) {
         (void)link_prepare_tls(settings.url);
     }
-    if (!prepare_witness() || !prepare_server()) {
+    if (!prepare_witness() || !prepare_clocks() || !prepare_server()) {
         return false;
     }
     if (!worker_probe(&run.work, why, sizeof why)) {
@@ -471,7 +565,7 @@ static bool prepare(void)
         return false;
     }
     run.has_keys = true;
-    run.one_server = link_is_single(run.work.url);
+    run.work.one_server = link_is_single(run.work.url);
     run.work.url_prefix = link_prefix(run.work.url);
     run.work.counter_url =
         settings.demo || setup_of_servers() == SETUP_QUORUM ? NULL : run.work.url;
@@ -530,6 +624,7 @@ static void tidy_up(void)
     server_close(&run.server);
     fleet_close(&run.fleet);
     nodes_close(&run.nodes);
+    clocks_close(&run.clocks);
 }
 
 /* -------------------------------------------------------------------------------- the verdict */
@@ -615,7 +710,7 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
 /* Returns the exit status. The verdict is the last line too, because scripts read it there. */
 static int print_report(const struct verdict *verdict)
 {
-    int status = verdict->acquisitions > 0 ? GOOD : COULD_NOT_RUN;
+    int status = verdict->acquisitions > 0 && !run.failed_fast ? GOOD : COULD_NOT_RUN;
     status = verdict_violations(verdict) > 0 ? VIOLATED : status;
     if (settings.demo && status == GOOD) {
         status = show_demo(verdict) || run.crew.interrupted != 0 ? GOOD : COULD_NOT_RUN;
@@ -671,9 +766,10 @@ static int say_verdict(void)
         .faults = &run.fault_tape,
         .changes = run.sightings.changes,
         .setup = setup_of_servers(),
+        .traits = run.work.traits,
         .replicated = run.replicated || run.sightings.replicated,
         .awaits_replicas = settings.replicas > 0 || run.sightings.awaits_replicas,
-        .one_server = run.one_server && !run.sightings.several_masters,
+        .one_server = run.work.one_server && !run.sightings.several_masters,
         .ledger = ledgers[0],
         .fenced_ledger = ledgers[1],
         .lost_acquires = run.history.lost_acquires,

@@ -3,6 +3,7 @@
 #include "stress/mutex/nemesis.h"
 
 #include "stress/mutex/nemesis_lanes.h"
+#include "stress/shared/judge/judge.h"
 #include "stress/shared/servers/detour.h"
 #include "stress/shared/workers/witness.h"
 
@@ -13,16 +14,15 @@
 
 static int lane_of(const struct nemesis *nemesis, int fault)
 {
-    if (nemesis->options.nodes != NULL && need_of(fault) >= NEEDS_SERVER) {
-        return LANE_NODES;
+    if (need_of(fault) >= NEEDS_PRIVATE) {
+        return agenda_lane(nemesis);
     }
     return fault == FAULT_STOP_HOLDER     ? LANE_HOLDERS
            : fault == FAULT_STOP_WAITER   ? LANE_WAITERS
            : fault <= FAULT_KILL_WAITER   ? LANE_KILLS
            : fault <= FAULT_CLIENT_PAUSE  ? LANE_SERVER
            : fault <= FAULT_PROXY_SWALLOW ? LANE_PROXY
-           : fault <= FAULT_DELAY_GRANT   ? LANE_REPLIES
-                                          : LANE_FLEET;
+                                          : LANE_REPLIES;
 }
 
 /* How often a lane chooses this fault, compared with its other faults. */
@@ -73,11 +73,22 @@ static bool is_opening(const struct nemesis *nemesis)
            lasted_ms < nemesis->options.lasts_ms / 3;
 }
 
+/* A stall of all workers would let the holders' leases run out before a staged fault shows. */
+static bool would_spoil(const struct nemesis *nemesis, int kind)
+{
+    const struct lane *own = &nemesis->lanes[agenda_lane(nemesis)];
+    bool stalls_all = kind != agenda_lane(nemesis) && (kind == LANE_SERVER || kind == LANE_PROXY);
+    bool is_first = own->staged && nemesis->turns[own->wanted] == 1;
+    return stalls_all && is_first && now_us() - own->gathered < UNSPOILED_MS * INT64_C(1000);
+}
+
 /* No situation can be provoked during the outage of a master or of several servers, which takes
- * seconds. So those wait during the opening. On a slow machine, any fault can be in the way. */
+ * seconds. So those wait during the opening, except for the brief ones of the agenda. On a slow
+ * machine, any fault can be in the way. */
 static bool is_in_the_way(const struct nemesis *nemesis, int kind)
 {
-    bool is_needed = false;
+    const struct lane *lane = &nemesis->lanes[kind];
+    bool is_needed = lane->staged && lane->wanted != FAULT_KILL_MASTER;
     for (int fault = 0; fault < FAULT_COUNT; fault++) {
         is_needed =
             is_needed || (nemesis->missing.wanted[fault] && lane_of(nemesis, fault) == kind);
@@ -102,6 +113,23 @@ static bool choose_missing(struct nemesis *nemesis, struct lane *lane, int kind)
     return lane->provokes;
 }
 
+static void choose_staged(struct nemesis *nemesis)
+{
+    int kind = agenda_lane(nemesis);
+    struct lane *lane = &nemesis->lanes[kind];
+    if (lane->wanted >= 0 || total_weight(nemesis, kind) == 0) {
+        return;
+    }
+
+    lane->wanted = agenda_next(nemesis);
+    lane->staged = lane->wanted >= 0;
+    if (lane->staged) {
+        nemesis->turns[lane->wanted]++;
+    } else {
+        choose_fault(nemesis, lane, kind);
+    }
+}
+
 static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
 {
     static bool (*const begins[LANES])(struct nemesis *, struct lane *) = {
@@ -110,10 +138,23 @@ static void begin(struct nemesis *nemesis, struct lane *lane, int kind)
     if (lane->wanted < 0 && !choose_missing(nemesis, lane, kind)) {
         choose_fault(nemesis, lane, kind);
     }
-    bool planned = lane->wanted == FAULT_FAILOVER || lane->wanted == FAULT_ROLLING_RESTART;
-    if (!(planned ? maintenance_begins : begins[kind])(nemesis, lane)) {
+    if (kind == agenda_lane(nemesis) && !agenda_aim(nemesis, lane)) {
+        return;
+    }
+
+    bool has_begun;
+    if (is_flaw(lane->wanted)) {
+        has_begun = flaw_begins(nemesis, lane);
+    } else if (lane->wanted == FAULT_FAILOVER || lane->wanted == FAULT_ROLLING_RESTART) {
+        has_begun = maintenance_begins(nemesis, lane);
+    } else {
+        has_begun = begins[kind](nemesis, lane);
+    }
+
+    if (!has_begun) {
         bool asks = kind == LANE_SERVER || kind >= LANE_FLEET;
-        lane->next = now_us() + (asks ? ASK_AGAIN_MS : AGAIN_MS) * 1000;
+        int ask_ms = lane->staged ? STAGED_AGAIN_MS : ASK_AGAIN_MS;
+        lane->next = now_us() + (asks ? ask_ms : AGAIN_MS) * 1000;
     }
 }
 
@@ -123,7 +164,11 @@ static void end(struct nemesis *nemesis, struct lane *lane, int kind)
         stop_ends,  stop_ends,  kill_ends,  server_ends,
         proxy_ends, proxy_ends, fleet_ends, nodes_ends};
     bool planned = kind >= LANE_FLEET && nemesis->maintenance.stage != STAGE_NONE;
-    (planned ? maintenance_ends : ends[kind])(nemesis, lane);
+    if (is_flaw(lane->wanted)) {
+        flaw_ends(nemesis, lane);
+    } else {
+        (planned ? maintenance_ends : ends[kind])(nemesis, lane);
+    }
 }
 
 /* What has ended by itself, and what has come back. */
@@ -171,10 +216,11 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
         struct history history = {.began = nemesis->began};
         nemesis_count(nemesis, &history);
         missing_update(&nemesis->missing, &nemesis->options, history);
+        choose_staged(nemesis);
     }
     for (int kind = 0; kind < LANES; kind++) {
         struct lane *lane = &nemesis->lanes[kind];
-        bool quiet = !busy || is_in_the_way(nemesis, kind);
+        bool quiet = !busy || is_in_the_way(nemesis, kind) || would_spoil(nemesis, kind);
         if (lane->active && now >= lane->until) {
             end(nemesis, lane, kind);
         } else if (!lane->active && !quiet && now >= lane->next &&
@@ -200,6 +246,21 @@ void nemesis_count(const struct nemesis *nemesis, struct history *history)
     history->lost_acquires = proxy_lost(&nemesis->proxy, PROXY_GRANT);
     history->lost_releases = proxy_lost(&nemesis->proxy, PROXY_RELEASE);
     history->stall_state = nemesis->stall.worst;
+}
+
+bool nemesis_may_excuse(const struct nemesis *nemesis, const struct history *history, int64_t since)
+{
+    const struct fault_tape *tape = nemesis->options.tape;
+    for (uint32_t i = 0; i < atomic_load(&tape->count); i++) {
+        if (tape->notes[i].to >= since && fault_outside(history, &tape->notes[i])) {
+            return true;
+        }
+    }
+
+    /* A fault is noted only when it ends. A rolling restart includes a failover. */
+    const struct lane *lane = &nemesis->lanes[agenda_lane(nemesis)];
+    const struct fault_note open = {.fault = lane->wanted};
+    return lane->active && (lane->wanted == FAULT_ROLLING_RESTART || fault_outside(history, &open));
 }
 
 static bool any_active(const struct nemesis *nemesis)
@@ -241,7 +302,8 @@ static bool needs_proxy(const struct nemesis *nemesis)
     bool has_leader =
         nemesis->options.fleet != NULL && (faults[FAULT_FAILOVER] || faults[FAULT_ROLLING_RESTART]);
     bool has_starts = total_weight(nemesis, LANE_KILLS) > 0;
-    return (has_leader && has_starts) ||
+    bool divides = faults[FAULT_HIDE_SERVERS] || faults[FAULT_SPLIT_QUORUM];
+    return (has_leader && has_starts) || divides ||
            total_weight(nemesis, LANE_PROXY) + total_weight(nemesis, LANE_REPLIES) > 0;
 }
 
@@ -256,7 +318,8 @@ struct nemesis *nemesis_open(const struct nemesis_options *options, char *why, s
     nemesis->master = options->fleet != NULL ? fleet_master(options->fleet) : 0;
     for (int kind = 0; kind < LANES; kind++) {
         uint64_t dice = options->seed + (uint64_t)kind;
-        nemesis->lanes[kind] = (struct lane){.wanted = -1, .dice = draw(&dice, UINT64_MAX)};
+        nemesis->lanes[kind] =
+            (struct lane){.wanted = -1, .target = -1, .dice = draw(&dice, UINT64_MAX)};
     }
     nemesis->link_dice = options->seed;
     nemesis->strike =

@@ -7,10 +7,12 @@
  * and the workers get time to run after each. Now and then there is none for a while, so that it
  * can be seen whether all is well then.
  *
- * While a dangerous situation is missing, the lanes prefer the fault that provokes it. */
+ * While a dangerous situation is missing, the lanes prefer the fault that provokes it. The
+ * set-up's own faults come first, and strike while a lock is held and a rival waits. */
 #ifndef NEMESIS_H
 #define NEMESIS_H
 
+#include "stress/mutex/clocks.h"
 #include "stress/mutex/strike.h"
 #include "stress/shared/servers/server.h"
 #include "tests/servers/fleet.h"
@@ -42,6 +44,7 @@ struct nemesis_options {
     struct server *server;       /* ORIGIN_SERVER; else NULL                                   */
     struct fleet *fleet;         /* ORIGIN_FLEET; else NULL                                    */
     struct nodes *nodes;         /* ORIGIN_CLUSTER and ORIGIN_QUORUM; else NULL                */
+    struct clocks *clocks;       /* of the private servers; NULL = they cannot be shifted      */
     const struct work *work;     /* may be NULL without `nodes`: no situation is provoked then */
     bool replicated;             /* as in struct history                                       */
     int64_t lasts_ms;            /* the run: no master is replaced near its end                */
@@ -73,6 +76,11 @@ const char *nemesis_trouble(const struct nemesis *nemesis);
 
 /* Writes the numbers of lost replies, and the state in a stall, into the history. */
 void nemesis_count(const struct nemesis *nemesis, struct history *history);
+
+/* Could a fault, past or present, excuse a lock that was lost since this time? `history` needs
+ * only the set-up. */
+bool nemesis_may_excuse(const struct nemesis *nemesis, const struct history *history,
+                        int64_t since);
 
 /* Ends all faults, and returns when everybody runs again, the server answers and the proxy lets
  * through. Nothing begins any more. */

@@ -25,8 +25,9 @@ bool fleet_is_ready(const struct nemesis *nemesis)
 {
     int64_t lasts_ms = nemesis->options.lasts_ms;
     int64_t last_ms = lasts_ms > 2 * FLEET_MOST_MS ? lasts_ms - FLEET_MOST_MS : lasts_ms / 2;
-    return now_us() <= nemesis->began + last_ms * 1000 &&
-           fleet_settle(nemesis->options.fleet, -1, 0) == nemesis->master;
+    bool is_in_time =
+        nemesis->lanes[LANE_FLEET].staged || now_us() <= nemesis->began + last_ms * 1000;
+    return is_in_time && fleet_settle(nemesis->options.fleet, -1, 0) == nemesis->master;
 }
 
 bool fleet_begins(struct nemesis *nemesis, struct lane *lane)
@@ -42,7 +43,8 @@ bool fleet_begins(struct nemesis *nemesis, struct lane *lane)
     } else {
         member_kill(nemesis->victim);
     }
-    nemesis->mend_at = lane->from + between(lane, 0, FLEET_DOWN_MAX_MS) * 1000;
+    int64_t least_ms = lane->staged ? FLEET_REPLACED_MS : 0;
+    nemesis->mend_at = lane->from + between(lane, least_ms, FLEET_DOWN_MAX_MS) * 1000;
     lane->waits = !is_felt(nemesis, lane->wanted);
     if (lane->waits) {
         put_down(nemesis, lane, -1, lane->from);
@@ -112,6 +114,7 @@ void watch_fleet(struct nemesis *nemesis, int64_t now)
     int master = fleet_master(nemesis->options.fleet);
     if (master >= 0 && master != nemesis->master) {
         lane->wanted = FAULT_KILL_SENTINEL;
+        lane->staged = false;
         lane->active = true;
         is_replaced(nemesis, lane, master);
     }

@@ -44,8 +44,12 @@ void rest_us(long span)
 
 void put_down(struct nemesis *nemesis, const struct lane *lane, int process, int64_t to)
 {
-    const struct fault_note note = {
-        .from = lane->from, .to = to, .fault = lane->wanted, .process = process};
+    const struct fault_note note = {.from = lane->from,
+                                    .to = to,
+                                    .fault = lane->wanted,
+                                    .process = process,
+                                    .unfinished = lane->unfinished,
+                                    .contested = lane->target >= 0};
     if (process != NOT_DONE) {
         fault_tape_append(nemesis->options.tape, &note);
     }
@@ -65,7 +69,7 @@ static int64_t pause_us(const struct nemesis *nemesis, struct lane *lane, int64_
     case LANE_REPLIES:
         return between(lane, PAUSE_MIN_MS, SHORT_PAUSE_MAX_MS) * 1000;
     default:
-        return between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) * 1000;
+        return between(lane, PAUSE_MIN_MS, lane->staged ? SHORT_PAUSE_MAX_MS : PAUSE_MAX_MS) * 1000;
     }
 }
 
@@ -76,4 +80,7 @@ void finish(struct nemesis *nemesis, struct lane *lane, int process)
     lane->active = false;
     lane->wanted = -1;
     lane->next = now + pause_us(nemesis, lane, now - lane->from);
+    lane->staged = lane->unfinished = false;
+    lane->gathered = 0;
+    lane->target = -1;
 }

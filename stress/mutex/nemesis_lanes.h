@@ -8,6 +8,7 @@
 #include "stress/mutex/stall.h"
 #include "stress/shared/servers/link.h"
 #include "stress/shared/servers/proxy.h"
+#include "stress/shared/workers/targets.h"
 
 /* How long things take. What depends on the lease is in hundredths of it. */
 enum {
@@ -26,6 +27,8 @@ enum {
     HAND_OFF_MS = 30,         /* a waiter's turn comes by then                            */
     AGAIN_MS = 4,             /* nobody was where the fault wants him: look again         */
     ASK_AGAIN_MS = 500,       /* the server could not be asked                            */
+    STAGED_AGAIN_MS = 100,    /* the same, for a fault of the agenda                      */
+    UNSPOILED_MS = 2000,      /* no other fault stalls the workers for so long after it   */
     STORM_MS = 8000,
     LULL_MS = 2500,           /* and a lease                                              */
     STOP_MIN = 110,           /* longer than a lease                                      */
@@ -48,6 +51,7 @@ enum {
     CALM_MS = 20000,
     FLEET_LOOK_MS = 20,       /* between two looks at the sentinels                       */
     FLEET_DOWN_MAX_MS = 6000, /* who was struck comes back; a new master takes 2 to 4 s   */
+    FLEET_REPLACED_MS = 4000,
     FLEET_TOLD_MS = 500,      /* behind the sentinels every process knows, too            */
     FLEET_UNSEEN_MS = 6000,   /* a new master that nobody ordered may be so old           */
     FLEET_LEAST_MS = 5000,    /* so soon nobody says that there will be a new one         */
@@ -88,6 +92,10 @@ struct lane {
     pid_t pid;
     bool waits;       /* something is done by now, and has to come to its end by itself   */
     bool provokes;    /* the fault was chosen because its situation is missing            */
+    bool unfinished;  /* as in struct fault_note                                          */
+    bool staged;      /* it is from the agenda                                            */
+    int64_t gathered; /* when the holders were asked to stay for it; 0 = not yet          */
+    int target;       /* the key that was contested when it struck; -1 = none             */
     uint64_t swaps;   /* of the stopped holder's store, when it was stopped               */
     uint64_t struck;  /* by the proxy, before                                             */
     uint64_t dice;
@@ -105,6 +113,7 @@ struct nemesis {
     uint64_t link_dice;
     int deck[FAULT_COUNT];    /* how often each fault may still be chosen in this round */
     int turns[FAULT_COUNT];   /* how often it has been chosen                           */
+    int unstaged;             /* the faults that the agenda has left to the deck    */
     int master;               /* of the fleet, as the sentinels had it last        */
     struct member *victim;    /* of the fleet: killed, or stopped; NULL = all run  */
     int64_t mend_at;          /* when the victim may go on                         */
@@ -119,7 +128,9 @@ struct nemesis {
 enum need {
     NEEDS_NOTHING,
     NEEDS_CONSENT,
+    NEEDS_PRIVATE,
     NEEDS_SERVER,
+    NEEDS_QUORUM,
     NEEDS_REPLICAS,
     NEEDS_FLEET,
     NEEDS_CLUSTER
@@ -152,6 +163,23 @@ void rest_us(long span);
 void put_down(struct nemesis *nemesis, const struct lane *lane, int process, int64_t to);
 void finish(struct nemesis *nemesis, struct lane *lane, int process);
 
+/* --- nemesis_agenda.c */
+
+/* The lane of the set-up's own faults. */
+int agenda_lane(const struct nemesis *nemesis);
+
+/* The fault that this lane should do next, or -1 to draw one. */
+int agenda_next(struct nemesis *nemesis);
+
+/* Finds the lane's target. Returns false while its fault should wait for one. */
+bool agenda_aim(struct nemesis *nemesis, struct lane *lane);
+
+/* --- nemesis_flaws.c */
+
+bool is_flaw(int fault);
+bool flaw_begins(struct nemesis *nemesis, struct lane *lane);
+void flaw_ends(struct nemesis *nemesis, struct lane *lane);
+
 /* --- nemesis_processes.c */
 
 bool stop_begins(struct nemesis *nemesis, struct lane *lane);
@@ -177,7 +205,7 @@ void proxy_ends(struct nemesis *nemesis, struct lane *lane);
 
 /* --- nemesis_fleet.c */
 
-/* No fault begins near the end of the run, or before the sentinels agree. */
+/* No fault begins before the sentinels agree, and only one of the agenda near the run's end. */
 bool fleet_is_ready(const struct nemesis *nemesis);
 
 bool fleet_begins(struct nemesis *nemesis, struct lane *lane);

@@ -10,6 +10,9 @@ static const struct {
 } needs[] = {
     [NEEDS_NOTHING] = {~0, "", NULL},
     [NEEDS_CONSENT] = {~0, "; with --url only if named", NULL},
+    [NEEDS_PRIVATE] = {~(1 << ORIGIN_URL), "; private servers only",
+                       "servers of our own, without --url"},
+    [NEEDS_QUORUM] = {1 << ORIGIN_QUORUM, "; with --quorum only", "--quorum"},
     [NEEDS_SERVER] = {1 << ORIGIN_SERVER | 1 << ORIGIN_QUORUM, "; private server only",
                       "a server of our own, without --url, --sentinel or --cluster"},
     [NEEDS_REPLICAS] = {1 << ORIGIN_FLEET | 1 << ORIGIN_CLUSTER, "; with --sentinel or --cluster",
@@ -40,11 +43,17 @@ enum need need_of(int fault)
     case FAULT_STOP_MASTER:
     case FAULT_KILL_REPLICA:
     case FAULT_ROLLING_RESTART:
+    case FAULT_STOP_REPLICA:
         return NEEDS_REPLICAS;
     case FAULT_KILL_SENTINEL:
         return NEEDS_FLEET;
     case FAULT_MOVE_SLOT:
         return NEEDS_CLUSTER;
+    case FAULT_CLOCK_BACK:
+        return NEEDS_PRIVATE;
+    case FAULT_HIDE_SERVERS:
+    case FAULT_SPLIT_QUORUM:
+        return NEEDS_QUORUM;
     default:
         return NEEDS_NOTHING;
     }

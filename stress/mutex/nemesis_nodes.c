@@ -6,10 +6,13 @@ bool nodes_begins(struct nemesis *nemesis, struct lane *lane)
     if (nemesis->lanes[LANE_SERVER].active) {   /* a paused node would block us */
         return false;
     }
+    nemesis->strike.key = lane->target;
+    nemesis->strike.staged = lane->staged;
     enum strike_state state = strike_begin(&nemesis->strike, lane->wanted);
     if (state == STRIKE_FAILED) {
         give_up(nemesis, "%.200s", nemesis->options.nodes->why);
     }
+    lane->target = nemesis->strike.key;
     lane->from = nemesis->strike.began;
     lane->until = lane->from;
     lane->active = state == STRIKE_LASTS;

@@ -10,6 +10,8 @@ bool maintenance_begins(struct nemesis *nemesis, struct lane *lane)
     }
     drop_link(nemesis);
     nemesis->maintenance.master = nemesis->master;
+    nemesis->maintenance.key = lane->target;
+    nemesis->maintenance.staged = lane->staged;
     maintenance_begin(&nemesis->maintenance, lane->wanted);
     lane->from = now_us();
     lane->until = lane->from;

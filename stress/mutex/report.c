@@ -172,7 +172,9 @@ bool report_write(const struct report *report, const struct verdict *verdict)
     }
     add_changes(verdict);
     for (int i = 0; i < SITUATION_COUNT; i++) {
-        add_situation(verdict, i);
+        if (situation_applies(verdict->traits, i)) {
+            add_situation(verdict, i);
+        }
     }
     add_missed_faults(verdict);
     if (!good) {

@@ -1,6 +1,8 @@
 #include "stress/mutex/strike.h"
 
+#include "stress/shared/servers/link.h"
 #include "stress/shared/servers/proxy.h"
+#include "stress/shared/workers/targets.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -8,6 +10,7 @@
 enum {
     NODE_TIMEOUT_MS = 2000,
     NODE_DOWN_MAX_MS = 7000,      /* a replica takes over after 3 to 5 s        */
+    TAKEOVER_MS = 5000,
     MOVE_MAX_MS = 2000,
     KEY_ONE_IN = 3,               /* of the steps of a move                     */
     SERVER_DOWN_MAX_MS = 3000,
@@ -23,14 +26,16 @@ static bool is_quorum(const struct nodes *nodes)
 
 /* Replicas may take over only during a fault. Otherwise a busy machine could cause a failover, and
  * lose locks, without the judge knowing of it. */
-bool strike_open_nodes(struct nodes *nodes, int servers, int64_t expiry_ms)
+bool strike_open_nodes(struct nodes *nodes, int servers, int64_t expiry_ms,
+                       const struct clocks *clocks)
 {
-    static const struct nodes_plan cluster = {.masters = CLUSTER_MASTERS,
-                                              .replicas = CLUSTER_REPLICAS,
-                                              .durable = true,
-                                              .node_timeout_ms = NODE_TIMEOUT_MS,
-                                              .settings = "cluster-replica-no-failover yes"};
-    const struct nodes_plan quorum = {.servers = servers, .durable = true};
+    const struct nodes_plan cluster = {.masters = CLUSTER_MASTERS,
+                                       .replicas = CLUSTER_REPLICAS,
+                                       .durable = true,
+                                       .node_timeout_ms = NODE_TIMEOUT_MS,
+                                       .settings = "cluster-replica-no-failover yes",
+                                       .under = clocks->under};
+    const struct nodes_plan quorum = {.servers = servers, .durable = true, .under = clocks->under};
     bool good = nodes_open(nodes, servers > 0 ? &quorum : &cluster);
     if (is_quorum(nodes)) {
         size_t length = strlen(nodes->url);
@@ -84,21 +89,25 @@ static bool bring_back(struct nodes *nodes)
 
 /* ------------------------------------------------------------------------------------- a quorum */
 
-/* Mostly hits a minority, which must not stop the locks. A majority must not break them. */
+/* Mostly hits a minority, which must not stop the locks. A majority must not break them.
+ * A staged fault hits a majority, which is back at once, while the holders are still valid. */
 static void begin_in_quorum(struct strike *strike)
 {
     int count = strike->nodes->count;
     int spare = (count - 1) / 2;
-    int victims = spare == 0 || below(strike, MAJORITY_ONE_IN) == 0
+    int victims = strike->staged || spare == 0 || below(strike, MAJORITY_ONE_IN) == 0
                       ? spare + 1 + below(strike, count - spare)
                       : 1 + below(strike, spare);
+    if (victims <= spare) {
+        strike->key = -1;
+    }
     for (int node = 0; node < count; node++) {
         if (below(strike, count - node) < victims) {
             take_down(strike, node);
             victims--;
         }
     }
-    last_for_leases(strike, SERVER_DOWN_MAX_MS);
+    last_for_leases(strike, strike->staged ? 0 : SERVER_DOWN_MAX_MS);
 }
 
 /* ------------------------------------------------------------------------------------ a cluster */
@@ -108,7 +117,8 @@ static bool aim(struct strike *strike)
 {
     struct nodes_move *move = &strike->move;
     char key[WORKER_KEY_MAX];
-    worker_key(strike->work, below(strike, strike->work->keys), key);
+    int chosen = strike->key >= 0 ? strike->key : below(strike, strike->work->keys);
+    worker_key(strike->work, chosen, key);
     move->slot = nodes_slot(strike->nodes, key);
     move->from = nodes_master(strike->nodes, move->slot);
     strike->replica = nodes_replica(strike->nodes, move->from);
@@ -124,13 +134,41 @@ static bool allow_failover(struct strike *strike, bool allowed)
                      "CONFIG SET cluster-replica-no-failover %s", allowed ? "no" : "yes");
 }
 
+/* Parts a held lock from its fence for longer than a lease. The two take turns to move first. */
+static void move_half(struct strike *strike)
+{
+    char name[WORKER_KEY_MAX];
+    char key[LINK_KEY_MAX];
+    worker_key(strike->work, strike->key, name);
+    link_key("", name, strike->staged_moves++ % 2 == 0 ? NULL : "fence", key);
+    (void)nodes_move_key(strike->nodes, &strike->move, key);
+
+    int64_t span_ms = strike->work->expiry_ms * 6 / 5;
+    strike->mend_at = now_us() + (span_ms < MOVE_MAX_MS ? span_ms : MOVE_MAX_MS) * 1000;
+    targets_gather(strike->work);
+}
+
+static enum strike_state begin_move(struct strike *strike)
+{
+    if (!nodes_move_begin(strike->nodes, &strike->move)) {
+        return STRIKE_FAILED;
+    }
+
+    if (strike->staged && strike->key >= 0) {
+        move_half(strike);
+    } else {
+        last_for_leases(strike, MOVE_MAX_MS);
+    }
+    return STRIKE_LASTS;
+}
+
 static enum strike_state begin_in_cluster(struct strike *strike)
 {
-    strike->mend_at = strike->began + below(strike, NODE_DOWN_MAX_MS) * 1000;
+    int64_t down_ms = strike->staged ? TAKEOVER_MS : below(strike, NODE_DOWN_MAX_MS);
+    strike->mend_at = strike->began + down_ms * 1000;
     switch (strike->fault) {
     case FAULT_MOVE_SLOT:
-        last_for_leases(strike, MOVE_MAX_MS);
-        return nodes_move_begin(strike->nodes, &strike->move) ? STRIKE_LASTS : STRIKE_FAILED;
+        return begin_move(strike);
     case FAULT_KILL_REPLICA:
         take_down(strike, strike->replica);
         return STRIKE_LASTS;
@@ -189,7 +227,8 @@ enum strike_state strike_step(struct strike *strike, bool hurry)
         }
     } else if (hurry || now_us() >= strike->mend_at) {
         strike->mended = mend(strike);
-    } else if (strike->fault == FAULT_MOVE_SLOT && below(strike, KEY_ONE_IN) == 0) {
+    } else if (strike->fault == FAULT_MOVE_SLOT && !strike->staged &&
+               below(strike, KEY_ONE_IN) == 0) {
         nodes_move_key(strike->nodes, &strike->move, NULL);
     }
     bool crashed = strike->mended && !strike_all_run(strike->nodes);

@@ -3,13 +3,15 @@
 #ifndef STRIKE_H
 #define STRIKE_H
 
+#include "stress/mutex/clocks.h"
 #include "stress/shared/workers/worker.h"
 #include "tests/servers/nodes.h"
 
 enum { CLUSTER_MASTERS = 3, CLUSTER_REPLICAS = 1 };
 
 /* Starts a cluster if `servers` is 0, and else a quorum. False: nodes->why. */
-bool strike_open_nodes(struct nodes *nodes, int servers, int64_t expiry_ms);
+bool strike_open_nodes(struct nodes *nodes, int servers, int64_t expiry_ms,
+                       const struct clocks *clocks);
 
 /* For how many microseconds a node that has just been started may take no part in locks. */
 int64_t strike_abstain_us(const struct nodes *nodes, int64_t expiry_ms);
@@ -19,11 +21,14 @@ struct strike {
     struct nodes *nodes;
     const struct work *work;   /* the faults aim at its keys */
     uint64_t dice;
+    int key;                   /* a contested key, or -1. A fault that spares it resets this */
+    bool staged;               /* the fault takes its most dangerous form */
 
     int fault;
     int64_t began;             /* microseconds */
     int64_t mend_at;
     bool mended;
+    int staged_moves;
     int replica;               /* of the master that serves the slot */
     struct nodes_move move;    /* `slot` and `from` are set for each fault in a cluster */
 };

@@ -24,6 +24,7 @@ struct fleet_plan {
     const char *password;           /* of the servers, in plain letters; NULL = none              */
     const char *sentinel_password;  /* of the sentinels                                           */
     int down_after_ms;              /* so long silent is dead, for a sentinel; 0 = 2000           */
+    const char *const *under;       /* for the servers, as for redis_start                        */
 };
 
 struct fleet {

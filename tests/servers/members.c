@@ -220,7 +220,7 @@ bool member_start(struct member *member, const char *option, char *why)
     char path[MEMBER_PATH_MAX + 8];
     const char *arguments[] = {path, option, NULL};
     snprintf(path, sizeof path, "%s/conf", member->directory);
-    member->pid = redis_start(member->directory, NULL, arguments);
+    member->pid = redis_start(member->directory, member->under, arguments);
     return member->pid > 0 || site_fail(why, "no process for a server: %s", strerror(errno));
 }
 

@@ -28,6 +28,7 @@ struct member {
     pid_t pid;                          /* 0 = does not run                                       */
     int port;                           /* of 127.0.0.1; TLS only, if the site has certificates   */
     bool frozen;                        /* by member_freeze                                       */
+    const char *const *under;           /* as for redis_start                                     */
     char directory[MEMBER_PATH_MAX];    /* holds its log                                          */
     char socket[MEMBER_PATH_MAX];       /* never TLS                                              */
 };

@@ -23,6 +23,7 @@ struct nodes_plan {
     bool durable;           /* a node that is killed keeps all writes that it acknowledged        */
     int node_timeout_ms;    /* the silence after which a cluster fails over; 0 = 60000            */
     const char *settings;   /* further lines for the configuration file of each node              */
+    const char *const *const *under;   /* for each node, as for redis_start; NULL = for none      */
 };
 
 struct nodes {

@@ -162,8 +162,9 @@ static inline void redis_exec(const char *const *under, const char *program,
 }
 
 /* Starts $DLOCK_TEST_SERVER, or else redis-server or valkey-server, and does not wait for it.
- * `under` is NULL or a command that runs it, such as valgrind. Both lists end with NULL. Its output
- * goes to server.log in the directory. Returns its pid, or 0 with errno set.
+ * `under` is NULL or a command that runs it, such as valgrind. As in a shell, it may begin with
+ * NAME=VALUE. Both lists end with NULL. Its output goes to server.log in the directory.
+ * Returns its pid, or 0 with errno set.
  *
  * The server dies with the calling thread. It has its own session, so that Ctrl-C reaches only the
  * caller, which can then clean up. */
@@ -190,6 +191,9 @@ static inline pid_t redis_start(const char *directory, const char *const *under,
     if (getppid() != parent || open("/dev/null", O_RDONLY) != STDIN_FILENO ||
         open(log, O_WRONLY | O_CREAT | O_APPEND, 0600) != STDOUT_FILENO || dup(STDOUT_FILENO) < 0) {
         _exit(126);
+    }
+    for (; under != NULL && *under != NULL && strchr(*under, '=') != NULL; under++) {
+        putenv((char *)*under);
     }
     if (program != NULL && program[0] != '\0') {
         redis_exec(under, program, arguments);

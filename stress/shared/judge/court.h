@@ -2,7 +2,7 @@
 #ifndef COURT_H
 #define COURT_H
 
-#include "stress/shared/judge/verdict.h"
+#include "stress/shared/judge/judge.h"
 
 #define NEVER INT64_MAX
 
@@ -129,6 +129,11 @@ static inline int64_t larger(int64_t a, int64_t b)
     return a > b ? a : b;
 }
 
+static inline int64_t full_lease_us(const struct court *court, int key)
+{
+    return full_lease_ms(court->history->traits, key, court->history->expiry_ms) * 1000;
+}
+
 #define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
 static inline void find(struct court *court, const struct finding *finding)
@@ -144,7 +149,6 @@ void windows_merge(struct windows *windows);
 /* The first that has an instant in common with these two and what is between. */
 const struct window *windows_meet(const struct windows *windows, int64_t from, int64_t to);
 
-bool fault_outside(const struct history *history, const struct fault_note *note);
 void make_all_windows(struct court *court, int64_t settle);
 bool was_disturbed(const struct court *court, int process, int64_t from, int64_t to);
 
@@ -207,6 +211,7 @@ bool in_line(const struct hold *hold);
 void judge_order(struct court *court, const struct hold *holds, size_t count);
 void judge_wait(struct court *court, const struct hold *hold);
 bool reached_dead_waiter(const struct court *court, const struct hold *dead, size_t solid);
+void count_long_waits(struct court *court, size_t solid);
 
 /* --- measures.c */
 

@@ -61,6 +61,22 @@ bool fault_outside(const struct history *history, const struct fault_note *note)
     return (outside[fault] || unsafe) && !survived;
 }
 
+int fault_situation(const struct fault_note *note)
+{
+    bool is_spoiled =
+        note->unfinished || (note->fault == FAULT_FAILOVER && note->plan != PLAN_KEPT);
+    if (!note->contested || is_spoiled) {
+        return -1;
+    }
+
+    for (int situation = SITUATION_FIRST_STRIKE; situation < SITUATION_COUNT; situation++) {
+        if (situation_fault(situation) == note->fault) {
+            return situation;
+        }
+    }
+    return -1;
+}
+
 static int64_t fault_end(const struct history *history, const struct fault_note *note)
 {
     return note->to >= note->from ? note->to : history->ended;

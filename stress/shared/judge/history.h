@@ -27,6 +27,8 @@ enum note_kind {
     NOTE_LEFT,      /* it answered; code, DLOCK_OK: it was still ours                          */
     NOTE_CLASH,     /* the witness found `other` inside, whose validity ends `until`, later    */
     NOTE_OLD_FENCE, /* valid, and yet the witness had seen fence `before`, not below ours      */
+    NOTE_OVERLONG,  /* its validity ends after `until`, when the server may expire the lock    */
+    NOTE_UNCONFIRMED,   /* its lease began while too few replicas were running                 */
     NOTE_DIED       /* the process ended, or was killed, then; noted by the parent; code: the
                        signal, 0 = none                                                        */
 };
@@ -96,7 +98,12 @@ struct tape {
     X(KILL_REPLICA, "kill-replica", "SIGKILL of a replica; it comes back", false) \
     X(KILL_SENTINEL, "kill-sentinel", "SIGKILL of a sentinel; it comes back", false) \
     X(MOVE_SLOT, "move-slot", "the slot of a lock moves to another master, key by key", false) \
-    X(ROLLING_RESTART, "rolling-restart", "restart each server, a master after its failover", false)
+    X(ROLLING_RESTART, "rolling-restart", "restart each server, a master after its failover", \
+      false) \
+    X(CLOCK_BACK, "clock-back", "the servers' clocks are set back, and differ", false) \
+    X(STOP_REPLICA, "stop-replica", "SIGSTOP of replicas, so that they lag", false) \
+    X(HIDE_SERVERS, "hide-servers", "each process reaches a different majority", false) \
+    X(SPLIT_QUORUM, "split-quorum", "holders reach a minority, and their rivals the rest", false)
 
 #define FAULT(name, text, means, outside) FAULT_##name,
 enum fault {
@@ -152,6 +159,7 @@ struct fault_note {
     int32_t process;   /* whom it struck; -1 = the server, or everybody */
     enum plan plan;    /* FAILOVER */
     bool unfinished;   /* it was aborted or cut short: it disturbs, but is not counted */
+    bool contested;    /* it struck with full force while a lock was held and a rival waited */
     uint64_t spared;   /* bit k: key k cannot have been lost, as on another master */
     int change;        /* 0 = injected; else observed, and its place in history.changes, from 1.
                           `fault` is then the fault with the same effect. */
@@ -181,6 +189,36 @@ enum setup {
     SETUP_QUORUM     /* nor must servers that restart empty; order of arrival is not judged       */
 };
 
+/* What a run has. Some dangerous situations need these. */
+enum trait {
+    TRAIT_NONE = 0,
+    TRAIT_PRIVATE = 1 << 0,     /* the test has started the servers              */
+    TRAIT_RESTARTS = 1 << 1,    /* one private server, or a private quorum       */
+    TRAIT_QUORUM = 1 << 2,      /* a private quorum                              */
+    TRAIT_SPARES = 1 << 3,      /* that survives the loss of a server            */
+    TRAIT_FAILOVERS = 1 << 4,   /* private servers with replicas                 */
+    TRAIT_CONFIRMS = 1 << 5,    /* which must confirm each lock                  */
+    TRAIT_CLUSTER = 1 << 6,     /* a private cluster                             */
+    TRAIT_SHARERS = 1 << 7,
+    TRAIT_SEATS = 1 << 8,       /* fewer than there are processes                */
+    TRAIT_LONG_KEY = 1 << 9     /* LONG_KEY has leases of LONG_LEASE_MS or more  */
+};
+
+/* After a wait of 3 s, dlock hands a lease of more than 4 s over for only 2 s, and the waiter must
+ * extend it. One key has such waits and leases. They also outlast a failover. */
+enum { LONG_KEY = 3, LONG_LEASE_MS = 5000, LONG_WAIT_MS = 3000 };
+
+static inline bool is_long_key(int traits, int key)
+{
+    return (traits & TRAIT_LONG_KEY) != 0 && key == LONG_KEY;
+}
+
+/* No request for this key has a longer lease. */
+static inline int64_t full_lease_ms(int traits, int key, int64_t expiry_ms)
+{
+    return is_long_key(traits, key) && expiry_ms < LONG_LEASE_MS ? LONG_LEASE_MS : expiry_ms;
+}
+
 /* The whole run. */
 struct history {
     int processes;
@@ -192,6 +230,7 @@ struct history {
     const struct fault_tape *faults;
     const struct change *changes;       /* each has one fault note */
     enum setup setup;
+    int traits;                         /* bits of enum trait */
     bool replicated;                    /* a lock was nobody's before all replicas knew it: a new
                                            master is within the promise */
     bool awaits_replicas;               /* no lock is renewed while too few replicas are up */

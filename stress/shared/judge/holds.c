@@ -97,8 +97,8 @@ void settle_holds(struct court *court)
     }
 }
 
-/* The witness found two at once; or the ledger turned away a write of one who held the lock. The
- * noter's own validity may have ended meanwhile, without its knowledge. */
+/* The witness found two at once, or a lease that the servers do not back; or the ledger turned
+ * away a write of one who held the lock. The noter's own validity may have ended meanwhile, without its knowledge. */
 void hear_charge(struct court *court, const struct charge *charge)
 {
     const struct note *note = charge->note;
@@ -116,9 +116,13 @@ void hear_charge(struct court *court, const struct charge *charge)
         finding.b = 0;
         finding.kind = FINDING_CLASH;
         finding.other = note->other;
-        since = smaller(since, note->until - court->history->expiry_ms * 1000);
+        since = smaller(since, note->until - full_lease_us(court, hold->key));
     } else if (note->kind == NOTE_OLD_FENCE) {
         finding.kind = FINDING_OLD_FENCE;
+    } else if (note->kind == NOTE_OVERLONG) {
+        finding.kind = FINDING_OVERLONG;
+    } else if (note->kind == NOTE_UNCONFIRMED) {
+        finding.kind = FINDING_UNCONFIRMED;
     } else {
         finding.to = larger(note->at, note->until);
     }

@@ -18,7 +18,7 @@ static bool court_open(struct court *court)
             int kind = tape->notes[i].kind;
             asked += kind == NOTE_ASKED;
             wrote += kind == NOTE_WROTE || kind == NOTE_FENCED;
-            charged += kind == NOTE_CLASH || kind == NOTE_OLD_FENCE || kind == NOTE_FENCED ||
+            charged += (kind >= NOTE_CLASH && kind <= NOTE_UNCONFIRMED) || kind == NOTE_FENCED ||
                        kind == NOTE_GUARDED;
         }
     }
@@ -75,6 +75,7 @@ static bool court_hear(struct court *court, int64_t settle)
     const struct history *history = court->history;
     *court->verdict = (struct verdict){.processes = history->processes,
                                        .keys = history->keys,
+                                       .traits = history->traits,
                                        .began = history->began,
                                        .lasted = history->ended - history->began,
                                        .expiry_ms = history->expiry_ms};
@@ -104,6 +105,7 @@ static void judge_keys(struct court *court)
             court->verdict->exercised[SITUATION_DEAD_WAITER] +=
                 reached_dead_waiter(court, &holds[i], solid);
         }
+        count_long_waits(court, solid);
         judge_sharing(court, holds, entered);
         judge_fences(court, holds, entered, solid);
         if (court->history->setup != SETUP_QUORUM) {   /* a split grant can change the order */

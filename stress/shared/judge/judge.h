@@ -7,7 +7,7 @@
  *     read before ENTERED is noted;
  *   - a write of a ledger adds one to what was read under the same hold, and both begin at 0; who
  *     is killed leaves at most a write without a note, never a note without a write;
- *   - no lease is longer than `expiry_ms`, but those of MANNER_RENEW, by their renewals. */
+ *   - no lease is longer than full_lease_ms, but those of MANNER_RENEW, by their renewals. */
 #ifndef JUDGE_H
 #define JUDGE_H
 
@@ -22,6 +22,12 @@ bool judge(const struct history *history, struct verdict *verdict);
  * for each of those in line whom a fault struck there, whom the server takes for living. `slack`
  * microseconds are allowed besides, for what slows everybody down all the time. */
 bool judge_idle(const struct history *history, int64_t slack, struct idleness *idleness);
+
+/* May this fault have lost locks, without dlock being able to prevent that? */
+bool fault_outside(const struct history *history, const struct fault_note *note);
+
+/* The situation that this fault has brought about by itself, or -1. */
+int fault_situation(const struct fault_note *note);
 
 /* After a fault everybody has so long to come back, before order and waits are judged again. */
 int64_t judge_settle_us(const struct history *history);

@@ -106,3 +106,17 @@ bool reached_dead_waiter(const struct court *court, const struct hold *dead, siz
            loss_of(court, dead->key, dead->asked, court->solid[next]->entered) == NULL &&
            !lost_a_server(court->history, dead->asked, court->solid[next]->entered);
 }
+
+/* Counts the releases that have handed a long lease to a client that had waited for long. */
+void count_long_waits(struct court *court, size_t solid)
+{
+    for (size_t i = 1; i < solid; i++) {
+        const struct hold *before = court->solid[i - 1];
+        const struct hold *hold = court->solid[i];
+        bool has_waited = before->leaving - hold->asked > LONG_WAIT_MS * INT64_C(1000);
+        if (is_long_key(court->history->traits, hold->key) && before->code == DLOCK_OK &&
+            has_waited) {
+            court->verdict->exercised[SITUATION_LONG_WAIT]++;
+        }
+    }
+}

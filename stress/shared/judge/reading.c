@@ -56,7 +56,7 @@ static void reader_enter(struct reader *reader, const struct note *note)
     hold->seat = note->seat;
     hold->earliest = hold->asked;
     if (!hold->unsure) {
-        int64_t since = note->until - reader->court->history->expiry_ms * 1000;
+        int64_t since = note->until - full_lease_us(reader->court, hold->key);
         hold->earliest = larger(hold->asked, smaller(since, note->at));
     }
     hold->start = larger(hold->earliest, smaller(note->at, hold->until));
@@ -130,7 +130,7 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_FENCED:
         reader_write(reader, note);
         return inside;
-    default:   /* CLASH, OLD_FENCE, GUARDED */
+    default:   /* CLASH, OLD_FENCE, OVERLONG, UNCONFIRMED, GUARDED */
         court->charges[court->charge_count++] =
             (struct charge){note, (size_t)(hold - court->holds)};
         return inside;
@@ -193,6 +193,10 @@ bool read_fault(struct court *court, const struct fault_note *note)
         verdict->changes[note->change - 1] = (struct judged_change){*change, *note, excuses, {0}};
         verdict->change_count = (int)larger(verdict->change_count, note->change);
         fails_over = fails_over || change->kind == CHANGE_FAILOVER;
+    }
+    int situation = fault_situation(note);
+    if (situation >= 0 && situation_applies(verdict->traits, situation)) {
+        verdict->exercised[situation]++;
     }
     verdict->faults[note->fault] += note->change == 0 && !note->unfinished;
     verdict->failovers[note->plan] += fails_over && !note->unfinished;

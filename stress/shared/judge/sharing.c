@@ -34,6 +34,8 @@ static void judge_sharer(struct court *court, const struct hold *hold)
 {
     int64_t together = 1;
     int counted = 1;
+    bool expires_first = false;
+    bool leaves_first = false;
     for (int process = 0; process < court->history->processes; process++) {
         const struct hold *other = court->last[process];
         if (other != NULL && hold->seat >= 0 && other->seat == hold->seat) {
@@ -45,8 +47,14 @@ static void judge_sharer(struct court *court, const struct hold *hold)
         if (overlap(other, hold)) {
             together++;
             counted += counts_against(other, hold);
+            expires_first =
+                expires_first || (other->start < hold->asked && hold->until < other->until);
+            leaves_first = leaves_first || hold->left < other->cut;
         }
     }
+    court->verdict->exercised[SITUATION_SHORTER_SHARER] += expires_first;
+    court->verdict->exercised[SITUATION_SHARER_LEFT] += leaves_first;
+    court->verdict->exercised[SITUATION_LAST_SEAT] += counted == hold->holders;
     if (hold->holders != DLOCK_SHARED && counted > hold->holders) {
         find_in_hold(court, FINDING_CROWDED, hold);
     }

@@ -120,7 +120,7 @@ static double ms(int64_t us)
 }
 
 static const char *const situation_texts[] = {
-#define SITUATION_TEXT(name, text, means, fault) text,
+#define SITUATION_TEXT(name, text, means, fault, trait) text,
     SITUATIONS(SITUATION_TEXT)
 #undef SITUATION_TEXT
 };
@@ -128,8 +128,9 @@ static const char *const situation_texts[] = {
 static const struct {
     const char *means;
     int fault;
+    int trait;
 } situations[] = {
-#define SITUATION_ROW(name, text, means, fault) {means, FAULT_##fault},
+#define SITUATION_ROW(name, text, means, fault, trait) {means, FAULT_##fault, TRAIT_##trait},
     SITUATIONS(SITUATION_ROW)
 #undef SITUATION_ROW
 };
@@ -139,12 +140,24 @@ const char *situation_means(int situation)
     return situations[situation].means;
 }
 
+int situation_fault(int situation)
+{
+    return situations[situation].fault;
+}
+
+bool situation_applies(int traits, int situation)
+{
+    return (situations[situation].trait & ~traits) == 0;
+}
+
 void situation_needs(const struct verdict *verdict, int situation, char *text, size_t room)
 {
     int fault = situations[situation].fault;
     if (verdict->processes < 2 &&
-        (situation == SITUATION_STALE_WRITE || situation == SITUATION_DEAD_WAITER)) {
+        (situation == SITUATION_STALE_WRITE || situation >= SITUATION_DEAD_WAITER)) {
         snprintf(text, room, "needs at least 2 processes");
+    } else if (fault == FAULT_NONE) {
+        snprintf(text, room, "needs a longer run");
     } else {
         snprintf(text, room, "needs %s %s",
                  verdict->chosen[fault] ? "a longer run with" : "the fault", fault_texts[fault]);
@@ -460,7 +473,7 @@ static void print_not_exercised(FILE *out, const struct verdict *verdict)
 {
     const char *title = "NOT exercised, so this run proves nothing about these cases";
     for (int i = 0; i < SITUATION_COUNT; i++) {
-        if (verdict->exercised[i] == 0) {
+        if (verdict->exercised[i] == 0 && situation_applies(verdict->traits, i)) {
             print_title(out, &title);
             char needs[64];
             situation_needs(verdict, i, needs, sizeof needs);

@@ -26,6 +26,8 @@
     X(REJECTED, "rejected_valid", "DLOCK_IF_HELD rejected a valid holder's write", true) \
     X(LEDGER, "ledger", "a counter does not match its writes", true) \
     X(GONE, "gone", "a lock was lost during its lease", true) \
+    X(OVERLONG, "overlong", "a holder relied on more of its lease than is safe", true) \
+    X(UNCONFIRMED, "unconfirmed", "a holder relied on a lease that too few replicas had", true) \
     X(EXPIRED, "expired", "a renewed lock expired during planned maintenance", true) \
     X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
     X(STARVED, "starved", "a waiter was not served in time", true) \
@@ -41,17 +43,36 @@ enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
 #undef FINDING
 
 /* The dangerous situations that a run should provoke. SITUATION_ name, name in the JSON, what it
- * is, and the fault that aims at it. */
+ * is, the fault that aims at it, and the trait that a run needs for it. */
 #define SITUATIONS(X) \
-    X(OVERSTAY, "outlived_lease", "a holder outlived its lease", STOP_HOLDER) \
-    X(STALE_WRITE, "stale_write", "the fence rejected a stale write", STOP_HOLDER) \
-    X(LOST_ACQUIRE, "lost_acquire_reply", "the reply to an acquire was lost", LOSE_ACQUIRE) \
-    X(LOST_RELEASE, "lost_release_reply", "the reply to a release was lost", LOSE_RELEASE) \
-    X(DEAD_WAITER, "dead_waiter", "a hand-off reached a dead waiter", KILL_WAITER)
+    X(OVERSTAY, "outlived_lease", "a holder outlived its lease", STOP_HOLDER, NONE) \
+    X(STALE_WRITE, "stale_write", "the fence rejected a stale write", STOP_HOLDER, NONE) \
+    X(LOST_ACQUIRE, "lost_acquire_reply", "the reply to an acquire was lost", LOSE_ACQUIRE, NONE) \
+    X(LOST_RELEASE, "lost_release_reply", "the reply to a release was lost", LOSE_RELEASE, NONE) \
+    X(DEAD_WAITER, "dead_waiter", "a hand-off reached a dead waiter", KILL_WAITER, NONE) \
+    X(LONG_WAIT, "long_wait", "a hand-off ended a wait of 3 s", NONE, LONG_KEY) \
+    X(SHORTER_SHARER, "shorter_sharer", "a shorter lease joined a longer one", NONE, SHARERS) \
+    X(SHARER_LEFT, "sharer_left", "one sharer left, and another stayed", NONE, SHARERS) \
+    X(LAST_SEAT, "last_seat", "the last seat was taken", NONE, SEATS) \
+    X(CLOCK_BACK, "clock_behind_fence", "a clock fell behind the last fence", CLOCK_BACK, PRIVATE) \
+    X(FORGOTTEN, "forgotten_lock", "a restart erased a held lock", LOSE_SERVER, RESTARTS) \
+    X(MAJORITIES, "different_majorities", "rivals reached different majorities", HIDE_SERVERS, \
+      SPARES) \
+    X(MINORITY, "holder_in_minority", "a holder reached only a minority", SPLIT_QUORUM, QUORUM) \
+    X(LAG, "lagging_replica", "replicas could not confirm a lock", STOP_REPLICA, CONFIRMS) \
+    X(MOVED, "moved_lock", "the slot of a held lock moved", MOVE_SLOT, CLUSTER) \
+    X(PLANNED, "held_in_failover", "a planned failover met a held lock", FAILOVER, FAILOVERS) \
+    X(DEAD_MASTER, "dead_master", "the master of a held lock died", KILL_MASTER, FAILOVERS)
 
-#define SITUATION(name, text, means, fault) SITUATION_##name,
+#define SITUATION(name, text, means, fault, trait) SITUATION_##name,
 enum situation { SITUATIONS(SITUATION) SITUATION_COUNT };
 #undef SITUATION
+
+/* From here on, a situation is its fault, if that strikes while a lock is held and a rival waits. */
+enum { SITUATION_FIRST_STRIKE = SITUATION_CLOCK_BACK };
+
+/* The workers bring a situation with this fault about by themselves. */
+enum { FAULT_NONE = -1 };
 
 /* For the table and for the picture: what, who, when. */
 struct finding {
@@ -112,6 +133,7 @@ struct verdict {
     /* what was looked at */
     int processes;
     int keys;
+    int traits;                 /* as in struct history */
     int64_t began;              /* microseconds, as in the notes */
     int64_t lasted;
     int64_t expiry_ms;
@@ -202,6 +224,10 @@ bool finding_bad(int kind);
 const char *finding_means(int kind);
 
 const char *situation_means(int situation);
+int situation_fault(int situation);
+
+/* Can a run with these traits have this situation? */
+bool situation_applies(int traits, int situation);
 
 /* Says what it would have taken to provoke a situation that did not happen. */
 void situation_needs(const struct verdict *verdict, int situation, char *text, size_t room);

@@ -33,7 +33,9 @@ struct proxy_counts {
     _Atomic uint64_t hits;
     _Atomic uint64_t lost[PROXY_AIMS];
     _Atomic int64_t far_wait_us;
-    _Atomic int far_port;          /* the parent writes this one */
+    _Atomic int far_port;          /* the parent writes this one, and those below */
+    _Atomic int64_t divided_until;
+    struct proxy_partition partition;
 };
 
 uint64_t draw(uint64_t *state, uint64_t below)
@@ -49,8 +51,9 @@ struct line {
     struct exchange exchange;
     struct bridge bridge;
     bool has_asked;
-    bool held;   /* the last reply was delayed by an aimed order */
+    bool held;   /* the last reply was delayed by an aimed order or a partition */
     int port;    /* of the server; -1 = it has none in IPv4      */
+    pid_t client;
     bool opened_far;
     bool has_reply;
     int64_t waits_since;   /* for the first reply; 0 = that was delivered */
@@ -112,6 +115,49 @@ static int port_of(const struct pair *pair)
     return known && address.sin_family == AF_INET ? ntohs(address.sin_port) : -1;
 }
 
+static pid_t client_of(const struct pair *pair)
+{
+    struct ucred peer = {0};
+    socklen_t length = sizeof peer;
+    (void)getsockopt(pair->up.from, SOL_SOCKET, SO_PEERCRED, &peer, &length);
+    return peer.pid;
+}
+
+static bool is_hidden(const struct line *line)
+{
+    const struct proxy_partition *partition = &self.counts->partition;
+    unsigned hidden = 0;
+    for (int i = 0; i < PROXY_CLIENTS_MAX; i++) {
+        if (partition->clients[i].pid == line->client) {
+            hidden = partition->clients[i].hidden;
+        }
+    }
+
+    for (int i = 0; i < PROXY_SERVERS_MAX; i++) {
+        if (partition->ports[i] == line->port) {
+            return (hidden >> i & 1) != 0;
+        }
+    }
+    return false;
+}
+
+/* Returns whether a partition stops the bytes that were just read. */
+static bool meets_partition(struct pair *pair, struct stream *stream)
+{
+    int64_t until = atomic_load(&self.counts->divided_until);
+    if (self.relay.now >= until || !is_hidden(line_of(pair))) {
+        return false;
+    }
+
+    if (self.counts->partition.cuts) {
+        stream->length = 0;
+        pair->cut = true;
+    } else {
+        stream->due = until;
+    }
+    return true;
+}
+
 static bool leads_far(const struct line *line)
 {
     return line->port == atomic_load(&self.counts->far_port);
@@ -144,7 +190,8 @@ static void on_open(void *owner, struct pair *pair)
     (void)owner;
     exchange_close(&line->exchange);
     bridge_close(&line->bridge);
-    *line = (struct line){.port = port_of(pair), .waits_since = self.given_at};
+    *line = (struct line){
+        .port = port_of(pair), .client = client_of(pair), .waits_since = self.given_at};
     line->opened_far = leads_far(line);
     exchange_open(&line->exchange);
     choose(pair);
@@ -163,6 +210,7 @@ static void on_request(void *owner, struct pair *pair)
     } else {
         exchange_request(&line->exchange, pair->up.bytes + pair->up.start, pair->up.length);
     }
+    (void)meets_partition(pair, &pair->up);
 }
 
 /* Has another server of the quorum answered this call already? */
@@ -267,7 +315,9 @@ static void on_reply(void *owner, struct pair *pair)
     if (line->opened_far && leads_far(line)) {
         pair->down.due = self.relay.now + PROXY_FAR_MS * INT64_C(1000);
     }
-    if (is_aimed_at(pair, &exchange->news)) {
+    if (!pair->swallowed && meets_partition(pair, &pair->down)) {
+        line->held = true;
+    } else if (is_aimed_at(pair, &exchange->news)) {
         strike_aimed(pair);
     } else {
         end_is_lost = strike(pair);
@@ -452,6 +502,12 @@ void proxy_set_far(struct proxy *proxy, int port)
 int64_t proxy_far_wait_us(const struct proxy *proxy)
 {
     return proxy->counts != NULL ? atomic_load(&proxy->counts->far_wait_us) : 0;
+}
+
+void proxy_divide(struct proxy *proxy, const struct proxy_partition *partition, int64_t span_us)
+{
+    proxy->counts->partition = *partition;
+    atomic_store(&proxy->counts->divided_until, relay_clock_us() + span_us);
 }
 
 bool proxy_obeys(const struct proxy *proxy)

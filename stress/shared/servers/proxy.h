@@ -1,6 +1,6 @@
 /* A process that stands between clients and their servers, and does to what the servers send
- * whatever it is told. What clients send is passed on as it is, and no order hits a sentinel.
- * detour.h leads a client's connections to it. */
+ * whatever it is told. What clients send is passed on as it is, except in a partition, and no
+ * order hits a sentinel. detour.h leads a client's connections to it. */
 #ifndef PROXY_H
 #define PROXY_H
 
@@ -66,6 +66,21 @@ void proxy_set_far(struct proxy *proxy, int port);
 
 /* The longest time that a connection has waited for the first reply of that server. */
 int64_t proxy_far_wait_us(const struct proxy *proxy);
+
+enum { PROXY_SERVERS_MAX = 9, PROXY_CLIENTS_MAX = 64 };
+
+/* Which process cannot reach which server. */
+struct proxy_partition {
+    bool cuts;   /* a connection ends when it is used; otherwise its bytes wait, in both directions */
+    int ports[PROXY_SERVERS_MAX];
+    struct {
+        pid_t pid;
+        unsigned hidden;   /* bit i: the server on ports[i] */
+    } clients[PROXY_CLIENTS_MAX];
+};
+
+/* Begins a partition, which ends by itself. The previous one must have ended. */
+void proxy_divide(struct proxy *proxy, const struct proxy_partition *partition, int64_t span_us);
 
 /* Has it read all orders? */
 bool proxy_obeys(const struct proxy *proxy);

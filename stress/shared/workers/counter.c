@@ -107,3 +107,24 @@ enum guarded counter_write(const struct work *work, int key, int seat, const cha
     enum guarded failure = starts_with(reply, "LOST") ? GUARDED_REJECTED : GUARDED_FAILED;
     return read_reply(key, reply, replaced) ? GUARDED_WRITTEN : failure;
 }
+
+int64_t counter_lock_ends(const struct work *work, int key)
+{
+    enum { NO_EXPIRY = -1 };
+    char lock[WORKER_KEY_MAX];
+    char stored[LINK_KEY_MAX];
+    worker_key(work, key, lock);
+    link_key(work->url_prefix, lock, NULL, stored);
+
+    redisContext *link = link_for(work, key);
+    redisReply *reply = link != NULL ? redisCommand(link, "PTTL %s", stored) : NULL;
+    int64_t ends = INT64_MAX;
+    if (reply != NULL && reply->type == REDIS_REPLY_INTEGER && reply->integer != NO_EXPIRY) {
+        int64_t left_ms = reply->integer > 0 ? reply->integer : 0;
+        ends = now_us() + (left_ms + 1) * 1000;
+    }
+
+    uint64_t unused;
+    (void)read_reply(key, reply, &unused);
+    return ends;
+}

@@ -24,13 +24,16 @@ struct witness {
     _Atomic int64_t long_hold_at;   /* when the next long hold is due; 0 = not set yet */
     _Atomic bool faulty;            /* faults are being injected                    */
     _Atomic int64_t lure_us;        /* a writer waits so long to be stopped before its write */
+    _Atomic int64_t stay_until;     /* holders of target keys stay until then, for a strike */
+    _Atomic int64_t lag_since;      /* too few replicas run to confirm a lease; 0 = enough do */
+    _Atomic int64_t suspect_since;  /* only a loss after this excuses the latest suspicion */
     struct place places[PROCESSES_MAX];
     _Atomic int64_t inside[KEYS_MAX][PROCESSES_MAX];   /* a packed presence; 0 = not inside */
     _Atomic uint64_t last_fence[KEYS_MAX];   /* doubled, plus 1 if a writer had it */
     _Atomic uint64_t ledger[KEYS_MAX];
     struct store fenced_ledger[KEYS_MAX];
     _Atomic uint64_t acquired[PROCESSES_MAX];
-    _Atomic uint64_t suspicions[PROCESSES_MAX];   /* CLASH and OLD_FENCE */
+    _Atomic uint64_t suspicions[PROCESSES_MAX];   /* the notes CLASH to UNCONFIRMED */
     _Atomic uint64_t connections[PROCESSES_MAX];  /* opened by factories that are closed */
     _Atomic int64_t longest_close[PROCESSES_MAX]; /* microseconds                        */
     struct tape tapes[PROCESSES_MAX];

@@ -3,6 +3,7 @@
 #include "dlock.h"
 #include "stress/shared/program/program.h"
 #include "stress/shared/workers/counter.h"
+#include "stress/shared/workers/targets.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -18,6 +19,14 @@ enum {
     GUARDED_ONE_IN = 4,      /* of the keys: they have counters on the server, too      */
     OWNER_MAX = 64,
     WRITER_ONE_IN = 5,       /* of the requests, if locks are shared                    */
+    SHORT_LEASE_ONE_IN = 4,  /* of the requests that are not renewed                    */
+    SHORT_LEASE_PARTS = 3,   /* of a full lease                                         */
+    LEASE_MIN_MS = 50,
+    EXTEND_ONE_IN = 16,      /* of the holds: they begin with an extend                 */
+    AUDIT_ONE_IN = 8,        /* of the prompt grants: the server is asked for the lease */
+    PROMPT_MS = 10,
+    SLOW_HOLD_LEASES = 2,    /* at most                                                 */
+    LONG_STAY_MS = LONG_WAIT_MS + 300,
     STRUCK_LEAVING_ONE_IN = 8,
     NOTES_MAX = 128,         /* of one round, at most                                   */
     LOOK_MS = 50,            /* at least so often somebody who lingers looks            */
@@ -44,6 +53,7 @@ static struct worker {
     uint64_t random;
     int key;                    /* of this round                         */
     char name[WORKER_KEY_MAX];
+    int64_t lease_ms;
     uint64_t fence;
     int seat;                   /* as in struct presence                 */
     bool guards;                /* it writes its counter on the server   */
@@ -52,7 +62,9 @@ static struct worker {
     pthread_mutex_t asking_mutex;
     bool waited;                /* WAITING has been noted for this ask   */
     bool has_waited;            /* the same, for the lock that it holds  */
+    bool is_unbacked;           /* OVERLONG has been noted for this hold */
     bool slow;                  /* the reply took most of the lease      */
+    bool prompt;                /* the acquire took less than PROMPT_MS  */
     bool patient;               /* it queues for longer than a lease     */
     bool asking;                /* WAITING may be noted                  */
     int64_t asked_at;
@@ -104,9 +116,11 @@ static void note(int kind, int code)
     tape_append(me.tape, &what);
 }
 
-/* A place in line is firm if the inbox stood before it was asked for, as long as it stands. */
-static void note_waiting(bool firm)
+/* A place in line is firm if the inbox stood before it was asked for, as long as it stands. The
+ * judge can tell only for the usual lease whether a waiter has slept through its turn. */
+static void note_waiting(bool has_inbox)
 {
+    bool firm = has_inbox && me.lease_ms == me.work->expiry_ms;
     me.in_line = firm;
     me.waited = true;
     atomic_store(&me.place->exposed, firm && me.patient ? now_us() : 0);
@@ -139,6 +153,7 @@ static void set_asking(bool asking)
     pthread_mutex_lock(&me.asking_mutex);
     me.asking = asking;
     me.slow = !asking && !me.waited && now_us() - me.asked_at > me.work->expiry_ms * 700;
+    me.prompt = now_us() - me.asked_at < PROMPT_MS * INT64_C(1000);
     me.has_waited = me.waited;
     me.waited = false;
     me.asked_at = now_us();
@@ -186,15 +201,37 @@ static enum manner choose_manner(void)
 
 static int choose_holders(void)
 {
-    if (me.work->limit_count == 0 || random_below(WRITER_ONE_IN) == 0) {
+    if (me.work->limit_count == 0 || is_long_key(me.work->traits, me.key) ||
+        random_below(WRITER_ONE_IN) == 0) {
         return 0;
     }
     return me.work->limits[random_below((uint64_t)me.work->limit_count)];
 }
 
+static int64_t short_lease_ms(void)
+{
+    int64_t lease_ms = me.work->expiry_ms / SHORT_LEASE_PARTS;
+    return lease_ms > LEASE_MIN_MS ? lease_ms : LEASE_MIN_MS;
+}
+
+/* A run without faults must lose no update. So a writer then has no lease that a busy machine
+ * could let expire. */
+static int64_t choose_lease(enum manner manner, int holders)
+{
+    bool writes = holders == 0 || holders == 1;
+    bool may_be_short = me.work->mixed && manner != MANNER_RENEW &&
+                        !is_long_key(me.work->traits, me.key) &&
+                        (!writes || atomic_load(&me.witness->faulty));
+    if (may_be_short && random_below(SHORT_LEASE_ONE_IN) == 0) {
+        return short_lease_ms();
+    }
+    return full_lease_ms(me.work->traits, me.key, me.work->expiry_ms);
+}
+
 static dlock_options options_of(enum manner manner)
 {
-    dlock_options options = {.expiry_ms = me.work->expiry_ms, .holders = choose_holders()};
+    dlock_options options = {.holders = choose_holders()};
+    options.expiry_ms = choose_lease(manner, options.holders);
     options.wait_ms = me.work->wait_ms > 0 ? me.work->wait_ms : DLOCK_FOREVER;
     switch (manner) {
     case MANNER_SHORT:
@@ -217,6 +254,7 @@ static dlock_options options_of(enum manner manner)
 static bool ask(dlock_factory *factory, enum manner manner)
 {
     dlock_options options = options_of(manner);
+    me.lease_ms = options.expiry_ms;
     be_at(WAITING);
     note(NOTE_ASKED, manner);
     me.patient = manner == MANNER_QUEUE || manner == MANNER_RENEW;
@@ -232,6 +270,7 @@ static bool ask(dlock_factory *factory, enum manner manner)
     int holders = options.holders == 1 ? 0 : options.holders;
     me.seat = holders == 0 ? SEAT_ALONE : seat;
     me.fence = dlock_fence(&lock);
+    me.is_unbacked = false;
     me.guards =
         me.work->counter_url != NULL && me.seat != SEAT_READER && me.key % GUARDED_ONE_IN == 0;
     snprintf(me.owner, sizeof me.owner, "%s", dlock_owner(&lock));
@@ -266,6 +305,8 @@ static void suspect(struct note what)
 {
     tape_append(me.tape, &what);
     atomic_fetch_add(&me.witness->suspicions[me.self], 1);
+    atomic_store(&me.witness->suspect_since,
+                 me.asked_at - full_lease_ms(me.work->traits, me.key, me.work->expiry_ms) * 1000);
 }
 
 static void show_until(int64_t until)
@@ -302,6 +343,35 @@ static void witness_fence(void)
     }
 }
 
+static void witness_lease_ends(int64_t ends)
+{
+    if (me.until > ends && !me.is_unbacked) {
+        struct note what = note_of(NOTE_OVERLONG);
+        what.until = ends;
+        suspect(what);
+        me.is_unbacked = true;
+    }
+}
+
+/* Checks a new validity. A server's clock may be 1 % fast, and a stopped replica confirms nothing.
+ * Two holders would show a mistake here only in a gap of milliseconds, or after a crash. */
+static void witness_validity(void)
+{
+    int64_t lag_since = atomic_load(&me.witness->lag_since);
+    if (lag_since != 0 && me.until - me.lease_ms * 1000 > lag_since) {
+        suspect(note_of(NOTE_UNCONFIRMED));
+    }
+    witness_lease_ends(now_us() + me.lease_ms * 990);
+}
+
+/* The server must store the lock for as long as the holder relies on it. */
+static void audit(void)
+{
+    if (me.work->mixed && me.work->one_server) {
+        witness_lease_ends(counter_lock_ends(me.work, me.key));
+    }
+}
+
 /* Is it still ours? Notes a validity that has grown, or that it has ended. */
 static bool still_inside(void)
 {
@@ -316,6 +386,7 @@ static bool still_inside(void)
         what.until = until;
         tape_append(me.tape, &what);
         show_until(until);
+        witness_validity();
     }
     return true;
 }
@@ -421,14 +492,18 @@ static bool read_only(int64_t hold_us)
     return true;
 }
 
+static int64_t look_us(void)
+{
+    return me.lease_ms < 10 * LOOK_MS ? me.lease_ms * 100 : LOOK_MS * 1000;
+}
+
 /* Looks again and again whether the renewal keeps its word. */
 static bool linger(int64_t span_us)
 {
     int64_t end = now_us() + span_us;
-    int64_t pause = me.work->expiry_ms < 10 * LOOK_MS ? me.work->expiry_ms * 100 : LOOK_MS * 1000;
     bool inside = true;
     while (inside && now_us() < end && atomic_load(&me.witness->ending) == 0) {
-        sleep_us(pause);
+        sleep_us(look_us());
         inside = still_inside();
     }
     return inside;
@@ -448,46 +523,109 @@ static int64_t choose_stay(enum manner manner)
     return longer ? me.work->expiry_ms * 1200 : me.work->stay_ms * 1000;
 }
 
+/* An extend for less than the rest of the lease must shorten no lease, ours or a sharer's. */
+static bool extend(void)
+{
+    bool is_short = random_below(SHORT_LEASE_ONE_IN) == 0;
+    (void)dlock_extend(&lock, is_short ? short_lease_ms() : 0);
+    return still_inside();
+}
+
+/* Half of a slow key's holds are brief, so that sharers come and go beside a long one. */
+static int64_t choose_occupation(void)
+{
+    if (is_long_key(me.work->traits, me.key)) {
+        return LONG_STAY_MS * INT64_C(1000);
+    }
+    if (!target_is_slow(me.work, me.key) || random_below(2) == 0) {
+        return 0;
+    }
+    return (int64_t)random_below((uint64_t)me.lease_ms * 1000 * SLOW_HOLD_LEASES);
+}
+
+/* Keeps a target key after the work. A holder that does not renew leaves just before its validity
+ * ends, when its release must still find the lock. */
+static void occupy(enum manner manner)
+{
+    int64_t end = now_us() + choose_occupation();
+    bool extends = manner != MANNER_RENEW && random_below(2) == 0;
+    bool inside = true;
+
+    while (inside && (now_us() < end || target_is_gathered(me.work, me.key))) {
+        int64_t left_us = me.until - now_us();
+        bool runs_out = manner != MANNER_RENEW && left_us < 3 * look_us() / 2;
+        if (runs_out || atomic_load(&me.witness->ending) != 0 || tape_left(me.tape) < NOTES_MAX) {
+            return;
+        }
+
+        sleep_us(look_us());
+        audit();
+        inside = extends && left_us < me.lease_ms * 800 ? extend() : still_inside();
+    }
+}
+
 static void work_inside(enum manner manner)
 {
     int64_t hold_us = me.work->hold_us;
     bool several = !me.work->plain && random_below(SEVERAL_ONE_IN) == 0;
     int writes = several ? 1 + (int)random_below(WRITES_MAX) : 1;
     bool inside = linger(choose_stay(manner));
+    if (inside && me.work->mixed && random_below(EXTEND_ONE_IN) == 0) {
+        inside = extend();
+        audit();
+    }
     for (int i = 0; inside && i < writes; i++) {
         int64_t span_us = hold_us / 2 + (int64_t)random_below((uint64_t)hold_us + 1);
         inside = me.seat == SEAT_ALONE ? read_modify_write(span_us) : read_only(span_us);
+    }
+    if (inside && me.work->mixed) {
+        occupy(manner);
     }
 }
 
 /* ---------------------------------------------------------------------------------------- life */
 
-/* The number of processes that a key needs to fill its seats and still have waiters. */
-static int crowd_needed(void)
+/* The number of processes that a key needs to fill its seats and still have waiters. A slow key
+ * keeps its processes for long, so it gets fewer. */
+static int crowd_needed(int key)
 {
     int most = 0;
+    if (is_long_key(me.work->traits, key)) {
+        return 2;
+    }
     for (int i = 0; i < me.work->limit_count; i++) {
         most = me.work->limits[i] > most ? me.work->limits[i] : most;
     }
-    return most + (me.work->processes + me.work->keys - 1) / me.work->keys + 1;
+    int share = (me.work->processes + me.work->keys - 1) / me.work->keys;
+    bool has_rival = share > 1;
+    return most + share + (has_rival && target_is_slow(me.work, key) ? 0 : 1);
 }
 
 /* A fault can block a key for a whole lease. If all processes queued there, nothing else would be
  * tested meanwhile. So during faults a key gets only the processes that it needs. At other times
- * the first keys are preferred, which gives long queues. */
-static int choose_key(void)
+ * the first keys are preferred, which gives long queues. A slow key is always limited.
+ *
+ * A waiter sleeps until the lease ends. So a process that soon gives up may try any key, and finds
+ * a lock that was lost early. */
+static int choose_key(enum manner manner)
 {
     int crowds[KEYS_MAX] = {0};
     int keys = me.work->keys;
     int key = (int)random_below((uint64_t)keys);
     if (!atomic_load(&me.witness->faulty)) {
-        return (int)random_below((uint64_t)key + 1);
+        key = (int)random_below((uint64_t)key + 1);
+        if (!target_is_slow(me.work, key)) {
+            return key;
+        }
+    }
+    if (me.work->mixed && manner == MANNER_SHORT) {
+        return key;
     }
     for (int other = 0; other < me.work->processes; other++) {
         const struct place *place = &me.witness->places[other];
         crowds[atomic_load(&place->key)] += atomic_load(&place->where) != OUTSIDE;
     }
-    while (crowds[key] >= crowd_needed()) {
+    for (int tried = 0; tried < keys && crowds[key] >= crowd_needed(key); tried++) {
         key = (key + 1) % keys;
     }
     return key;
@@ -496,11 +634,15 @@ static int choose_key(void)
 static void one_round(dlock_factory *factory)
 {
     enum manner manner = choose_manner();
-    me.key = choose_key();
+    me.key = choose_key(manner);
     worker_key(me.work, me.key, me.name);
     if (ask(factory, manner)) {
         witness_enter();
         witness_fence();
+        witness_validity();
+        if (!me.prompt || random_below(AUDIT_ONE_IN) == 0) {
+            audit();
+        }
         work_inside(manner);
         show_until(0);
         give_back();
@@ -649,7 +791,8 @@ bool worker_sweep(const struct work *work, int key, bool (*is_interrupted)(void)
     char name[WORKER_KEY_MAX];
     dlock_factory *factory = dlock_open(work->url, NULL, NULL);
     worker_key(work, key, name);
-    bool good = factory != NULL && swept(factory, name, work->expiry_ms, is_interrupted);
+    int64_t lease_ms = full_lease_ms(work->traits, key, work->expiry_ms);
+    bool good = factory != NULL && swept(factory, name, lease_ms, is_interrupted);
     dlock_close(factory);
     return good;
 }

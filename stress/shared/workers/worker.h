@@ -14,6 +14,7 @@ struct work {
     const char *prefix;   /* of the keys; and the name of every connection */
     int processes;
     int keys;
+    int traits;           /* as in struct history */
     int replicas;         /* that have to know of a lock */
     int limit_count;      /* 0 = each process holds a lock alone */
     int limits[LIMITS_MAX];   /* values of options.holders to choose from */
@@ -22,6 +23,8 @@ struct work {
     bool plain;           /* every asking is of one manner: in line, for `wait_ms`, and renewed if
                              `renews` */
     bool renews;
+    bool mixed;           /* leases and holds vary, and are checked against the servers */
+    bool one_server;      /* `counter_url` cannot lead to a former master */
     bool anew;            /* each asking is the first of a factory */
     bool any_certificate; /* the proxy checks those of the servers, and presents its own */
     int64_t wait_ms;      /* 0 = as long as it takes */
