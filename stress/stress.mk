@@ -13,9 +13,10 @@ stress:  ## test many processes under real faults (STRESS_FLAGS)
 	@build/release/mutex $(STRESS_FLAGS)
 
 # The library is in link.o, which each mutant replaces.
+MUTEX_OBJECTS = $(filter-out %/link.o,$(call OBJECTS,release,mutex))
 $(call TARGET,stress-power,build/release/mutex $(NEEDS_redis))
 stress-power:  ## measure how often make stress catches a broken lock (POWER_FLAGS)
-	@sh tools/power.sh $(POWER_FLAGS) $(filter-out %/link.o,$(call OBJECTS,release,mutex))
+	@sh tools/power.sh $(POWER_FLAGS) $(MUTEX_OBJECTS)
 
 $(call PROGRAM,network,$(call C_IN,stress/network),stress-shared $(NEEDS_redis))
 $(call TARGET,stress-network,build/release/network)

@@ -12,6 +12,7 @@
 #         --help          show this text
 #
 # The objects are those of build/release/mutex without link.o, which contains the library.
+# If none is given, they are read from $POWER_OBJECTS.
 # It fails if a bug is caught in less than 90 % of its runs, or if the unchanged library fails.
 
 cd "$(dirname "$0")/.." || exit 2
@@ -47,6 +48,8 @@ while [ $# -gt 0 ]; do
     [ $# -gt 1 ] || die "$1 needs a value"
     shift 2
 done
+# shellcheck disable=SC2086 # words
+[ $# -gt 0 ] || set -- ${POWER_OBJECTS-}
 for number in "$runs" "$jobs"; do
     case $number in '' | *[!0-9]* | 0*) die '--runs and --jobs need a positive number' ;; esac
 done

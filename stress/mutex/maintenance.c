@@ -427,7 +427,7 @@ bool maintenance_step(struct maintenance *maintenance, bool hurry)
 {
     bool good = ms_since(maintenance->since) < GIVEN_UP_MS;
     if (maintenance->staged && maintenance->stage >= STAGE_PREPARING) {
-        targets_gather(maintenance->options->work);
+        targets_gather(maintenance->options->work, false);
     }
 
     if (!good || is_overruled(maintenance)) {

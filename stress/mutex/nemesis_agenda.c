@@ -82,7 +82,7 @@ bool agenda_aim(struct nemesis *nemesis, struct lane *lane)
 
     /* A clock that is behind shows in the next grants, so no holder should stay for it. */
     if (lane->wanted != FAULT_CLOCK_BACK) {
-        targets_gather(work);
+        targets_gather(work, lane->wanted == FAULT_SPLIT_QUORUM || lane->wanted == FAULT_MOVE_SLOT);
     }
     return waited_ms >= GATHER_MS && lane->target >= 0;
 }

@@ -145,7 +145,7 @@ static void move_half(struct strike *strike)
 
     int64_t span_ms = strike->work->expiry_ms * 6 / 5;
     strike->mend_at = now_us() + (span_ms < MOVE_MAX_MS ? span_ms : MOVE_MAX_MS) * 1000;
-    targets_gather(strike->work);
+    targets_gather(strike->work, true);
 }
 
 static enum strike_state begin_move(struct strike *strike)

@@ -15,8 +15,7 @@ CHECK_WAITING := \
     --waiting windows tests/windows/wine.sh \
     --waiting '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(CHECK_PORTS) $(MATRIX_WAITING)) \
     --waiting '$(CHECK_REST)' $(REST_WAITING) \
-    --waiting stress 'faults: build/release/mutex --seconds 20' \
-    'sentinel: build/release/mutex --sentinel --faults all --seconds 20' \
+    --waiting stress 'power: tools/power.sh --check --jobs 3' \
     --waiting cxx build/cxx/test_cxx-gcc-11-asan build/cxx/test_cxx-clang-20-tsan \
     --waiting programs 'asan: build/programs/asan --seeds 60' \
     'tsan: build/programs/tsan --seed 61 --seeds 60' \
@@ -61,12 +60,13 @@ CHECK_COMPUTING := \
 CHECK_QUEUE := $(CHECK_WAITING) $(CHECK_COMPUTING)
 
 # The first of them fetches packages, so it starts while the compilers have other work.
-$(call TARGET,check,build/matrix/ready \
+$(call TARGET,check,build/matrix/ready build/release/mutex \
     $(filter-out build/matrix build/check-fuzz,$(call BUILT_FOR,$(CHECK_QUEUE))) \
     $(call UNNAMED,debug) $(call UNNAMED,check-asan,no examples) $(TARGETS:%=build/check-fuzz/%) \
     $(call MATRIX_USES,$(QUICK_PARSING),$(QUICK_NEWEST),$(CHECK_PORTS)) $(NEEDS_rest) \
     $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint) ld.lld=lld)
 CHECK_BEGAN := $(shell date +%s)
+check: export POWER_OBJECTS = $(MUTEX_OBJECTS)
 check: FATAL := -Werror
 # Full debug information is slow to make, and a report needs only line numbers.
 $(foreach name,debug release asan tsan hiredis,$(eval check: $(name)_FLAGS += -g1))

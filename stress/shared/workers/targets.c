@@ -12,10 +12,11 @@ bool target_is_slow(const struct work *work, int key)
     return work->mixed && (key % SLOW_ONE_IN == 1 || is_long_key(work->traits, key));
 }
 
-void targets_gather(const struct work *work)
+void targets_gather(const struct work *work, bool renews)
 {
     int64_t span_ms = GATHER_LEASES * work->expiry_ms;
     span_ms = span_ms < GATHER_MAX_MS ? span_ms : GATHER_MAX_MS;
+    atomic_store(&work->witness->stay_renews, renews);
     atomic_store(&work->witness->stay_until, now_us() + span_ms * 1000);
 }
 

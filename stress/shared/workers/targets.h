@@ -9,8 +9,9 @@
 /* Are many holds of this key long, all the time? */
 bool target_is_slow(const struct work *work, int key);
 
-/* Makes the holders of all target keys stay, for a fault that is about to strike. */
-void targets_gather(const struct work *work);
+/* Makes the holders of all target keys stay, for a fault that is about to strike. Without
+ * `renews`, only some of them renew. */
+void targets_gather(const struct work *work, bool renews);
 
 /* Has targets_gather asked this key's holders to stay now? */
 bool target_is_gathered(const struct work *work, int key);

@@ -25,6 +25,7 @@ struct witness {
     _Atomic bool faulty;            /* faults are being injected                    */
     _Atomic int64_t lure_us;        /* a writer waits so long to be stopped before its write */
     _Atomic int64_t stay_until;     /* holders of target keys stay until then, for a strike */
+    _Atomic bool stay_renews;       /* and all of them renew meanwhile */
     _Atomic int64_t lag_since;      /* too few replicas run to confirm a lease; 0 = enough do */
     _Atomic int64_t suspect_since;  /* only a loss after this excuses the latest suspicion */
     struct place places[PROCESSES_MAX];

@@ -548,7 +548,7 @@ static int64_t choose_occupation(void)
 static void occupy(enum manner manner)
 {
     int64_t end = now_us() + choose_occupation();
-    bool extends = manner != MANNER_RENEW && random_below(2) == 0;
+    bool renews = random_below(2) == 0;
     bool inside = true;
 
     while (inside && (now_us() < end || target_is_gathered(me.work, me.key))) {
@@ -560,7 +560,9 @@ static void occupy(enum manner manner)
 
         sleep_us(look_us());
         audit();
-        inside = extends && left_us < me.lease_ms * 800 ? extend() : still_inside();
+        renews = renews || (target_is_gathered(me.work, me.key) && atomic_load(&me.witness->stay_renews));
+        bool is_due = renews && manner != MANNER_RENEW && left_us < me.lease_ms * 800;
+        inside = is_due ? extend() : still_inside();
     }
 }
 
