@@ -100,11 +100,13 @@ build() {
 
 # run FILE BUG FLAG...: writes "caught", "alarm", "good" or "trouble" to FILE.result. A bug is
 # caught if exclusion, a fence or a lease was broken. A crash or an unfair queue is only an alarm.
+# The run lasts $seconds, unless a bug makes it hang.
 run() {
     file=$1
     program=$work/$2/mutex
     shift 2
-    "$program" --junit "$file.xml" "$@" >"$file.log" 2>&1 </dev/null &
+    timeout -k 20 $((seconds + 200)) "$program" --seconds "$seconds" --junit "$file.xml" "$@" \
+        >"$file.log" 2>&1 </dev/null &
     wait $!
 
     case $? in
@@ -124,10 +126,10 @@ trial() {
     trap 'kill $! 2>/dev/null; wait; exit 130' TERM
     for seconds in 20 ${check:+40 80}; do
         if [ "$2" = none ]; then
-            run "$@" --seconds "$seconds" ${check:+--require-exercised}
+            run "$@" ${check:+--require-exercised}
             [ "$result" = trouble ] || break
         else
-            run "$@" --seconds "$seconds" --fail-fast
+            run "$@" --fail-fast
             [ "$result" != caught ] || break
         fi
     done

@@ -350,23 +350,6 @@ static void agree(struct maintenance *maintenance)
 
 /* The sentinels let a former master accept writes for 10 s. That would leave a short run no time
  * for other faults, so after a staged failover we do their work earlier. */
-static void demote(struct maintenance *maintenance)
-{
-    struct fleet *fleet = maintenance->options->fleet;
-    const struct member *former = &fleet->members[maintenance->tasks[0].member];
-    char text[TEXT_MAX];
-    if (fleet_master(fleet) != maintenance->master) {
-        return;
-    }
-
-    (void)member_ask(fleet, former, text, sizeof text, "REPLICAOF 127.0.0.1 %d",
-                     fleet->members[maintenance->master].port);
-    (void)member_ask(fleet, former, text, sizeof text, "CONFIG REWRITE");
-    (void)member_ask(fleet, former, text, sizeof text, "CLIENT KILL TYPE normal");
-    (void)member_ask(fleet, former, text, sizeof text, "CLIENT KILL TYPE pubsub");
-    maintenance->staged = false;
-}
-
 static bool is_demotion_due(const struct maintenance *maintenance)
 {
     return maintenance->staged && maintenance->options->fleet != NULL && maintenance->done > 0 &&
@@ -441,7 +424,9 @@ bool maintenance_step(struct maintenance *maintenance, bool hurry)
     } else if (maintenance->stage == STAGE_AGREEING) {
         agree(maintenance);
     } else if (is_demotion_due(maintenance)) {
-        demote(maintenance);
+        (void)fleet_demote(maintenance->options->fleet, maintenance->tasks[0].member,
+                           maintenance->master);
+        maintenance->staged = false;
     } else if (is_settled(maintenance)) {
         begin_task(maintenance, hurry);
     }

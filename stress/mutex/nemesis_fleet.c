@@ -36,6 +36,7 @@ bool fleet_begins(struct nemesis *nemesis, struct lane *lane)
         return false;
     }
     lane->from = now_us();
+    nemesis->former = lane->staged ? nemesis->master : -1;
     nemesis->victim = victim_of(nemesis, lane);
     drop_link(nemesis);
     if (lane->wanted == FAULT_STOP_MASTER) {
@@ -83,6 +84,17 @@ static void is_replaced(struct nemesis *nemesis, struct lane *lane, int master)
     }
 }
 
+/* A master that comes back accepts writes for a moment. The sentinels would take 10 s to end that,
+ * during which no lock can be confirmed by all replicas. */
+static void demote_former(struct nemesis *nemesis, const struct lane *lane)
+{
+    bool is_due = lane->staged && nemesis->former >= 0 && nemesis->former != nemesis->master &&
+                  now_us() >= nemesis->mend_at + FLEET_TOLD_MS * INT64_C(1000);
+    if (is_due && fleet_demote(nemesis->options.fleet, nemesis->former, nemesis->master)) {
+        nemesis->former = -1;
+    }
+}
+
 void fleet_ends(struct nemesis *nemesis, struct lane *lane)
 {
     struct fleet *fleet = nemesis->options.fleet;
@@ -92,6 +104,7 @@ void fleet_ends(struct nemesis *nemesis, struct lane *lane)
     if (nemesis->victim != NULL && (nemesis->calm || now_us() >= nemesis->mend_at)) {
         mend_fleet(nemesis);
     }
+    demote_former(nemesis, lane);
     if (master >= 0 && master != nemesis->master) {
         is_replaced(nemesis, lane, master);
     } else if (nemesis->victim == NULL && lasts_ms >= FLEET_LEAST_MS &&

@@ -116,6 +116,7 @@ struct nemesis {
     int unstaged;             /* the faults that the agenda has left to the deck    */
     int master;               /* of the fleet, as the sentinels had it last        */
     struct member *victim;    /* of the fleet: killed, or stopped; NULL = all run  */
+    int former;               /* the master that a staged fault struck; -1 = none  */
     int64_t mend_at;          /* when the victim may go on                         */
     int64_t began;            /* 0 = not yet */
     bool calm;

@@ -40,6 +40,13 @@ static bool is_target(const struct lane *lane, const struct place *place, int wh
     return atomic_load(&place->where) == where && (exposed || lane->from >= lane->aim_until);
 }
 
+/* A death there would block the key for a quarter of a short run. */
+static bool is_at_long_key(const struct nemesis *nemesis, const struct place *place)
+{
+    const struct work *work = nemesis->options.work;
+    return work != NULL && is_long_key(work->traits, atomic_load(&place->key));
+}
+
 /* Stops the process of this place if it is where the fault wants it, and looks again when it
  * stands: it may have gone on meanwhile, and must be let go then. */
 static bool seize(struct nemesis *nemesis, struct lane *lane, int process, int where)
@@ -47,7 +54,7 @@ static bool seize(struct nemesis *nemesis, struct lane *lane, int process, int w
     struct place *place = &nemesis->options.places[process];
     pid_t pid = atomic_load(&place->pid);
     lane->from = now_us();
-    if (pid <= 0 || is_seized(nemesis, pid) || !is_target(lane, place, where)) {
+    if (pid <= 0 || is_seized(nemesis, pid) || is_at_long_key(nemesis, place) || !is_target(lane, place, where)) {
         return false;
     }
     if (kill(pid, SIGSTOP) == 0 && stands(pid) && is_target(lane, place, where)) {

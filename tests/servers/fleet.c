@@ -181,6 +181,18 @@ bool fleet_failover(struct fleet *fleet)
     return site_fail(fleet->why, "no sentinel runs");
 }
 
+bool fleet_demote(struct fleet *fleet, int former, int master)
+{
+    const struct member *server = &fleet->members[former];
+    char text[MEMBER_WHY_MAX];
+    return fleet_master(fleet) == master &&
+           member_ask(fleet, server, text, sizeof text, "REPLICAOF 127.0.0.1 %d",
+                      fleet->members[master].port) &&
+           member_ask(fleet, server, text, sizeof text, "CONFIG REWRITE") &&
+           member_ask(fleet, server, text, sizeof text, "CLIENT KILL TYPE normal") &&
+           member_ask(fleet, server, text, sizeof text, "CLIENT KILL TYPE pubsub");
+}
+
 static void write_url(struct fleet *fleet)
 {
     const char *password = fleet->plan.password;

@@ -56,6 +56,10 @@ int fleet_settle(struct fleet *fleet, int except, int timeout_ms);
 /* Orders a failover, and does not wait for it. False: the sentinel refused. */
 bool fleet_failover(struct fleet *fleet);
 
+/* Does at once what the sentinels do after 10 s: makes a former master follow `master`, and ends
+ * its clients' connections. False: the sentinels name another master, or it does not obey yet. */
+bool fleet_demote(struct fleet *fleet, int former, int master);
+
 /* Starts a killed member again on the same port, with what it had on disk. */
 bool member_begin(struct fleet *fleet, struct member *member);
 

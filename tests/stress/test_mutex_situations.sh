@@ -1,5 +1,5 @@
 #!/bin/sh
-# A run of 20 s with the default faults provokes all five dangerous situations, on each set-up.
+# A run of 20 s with the default faults provokes all dangerous situations, on each set-up.
 #
 #     sh tests/stress/test_mutex_situations.sh build/mutex
 #

@@ -97,11 +97,52 @@ static void the_report_says_what_was_not_exercised_and_has_no_zero_rows(void **s
     free(text);
 }
 
+static uint64_t planned_failovers(bool contested, enum plan plan)
+{
+    clear(2, 1);
+    paper.history.traits = TRAIT_FAILOVERS;
+    struct fault_note *note = write_fault(FAULT_FAILOVER, -1, 100, 200);
+    note->contested = contested;
+    note->plan = plan;
+    return judged()->exercised[SITUATION_PLANNED];
+}
+
+static void a_failover_counts_only_if_it_must_keep_a_contested_lock(void **state)
+{
+    (void)state;
+    assert_int_equal(planned_failovers(true, PLAN_KEPT), 1);
+    assert_int_equal(planned_failovers(false, PLAN_KEPT), 0);
+    assert_int_equal(planned_failovers(true, PLAN_SLOW), 0);
+}
+
+static void hold_with_note(int kind)
+{
+    clear(1, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    write_note(0, kind, 0, 50);
+    leave(0, 0, 60, 70, DLOCK_OK);
+}
+
+static void a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it(void **state)
+{
+    (void)state;
+    hold_with_note(NOTE_UNCONFIRMED);
+    assert_bad(FINDING_UNCONFIRMED, 1);
+
+    hold_with_note(NOTE_OVERLONG);
+    assert_bad(FINDING_OVERLONG, 1);
+
+    write_fault(FAULT_FLUSHALL, -1, 30, 40);
+    assert_good();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_dead_waiter_counts_only_if_the_queue_has_passed_it),
         cmocka_unit_test(a_rejected_write_is_stale_only_after_the_lease),
+        cmocka_unit_test(a_failover_counts_only_if_it_must_keep_a_contested_lock),
+        cmocka_unit_test(a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it),
         cmocka_unit_test(only_acquisitions_within_a_fault_count_as_during_faults),
         cmocka_unit_test(the_report_says_what_was_not_exercised_and_has_no_zero_rows),
     };

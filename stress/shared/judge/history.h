@@ -180,6 +180,7 @@ struct place {
     _Atomic int32_t pid;      /* 0 = nobody has this place at the moment                    */
     _Atomic int32_t where;    /* enum whereabouts                                           */
     _Atomic int32_t key;      /* WAITING, HOLDING                                           */
+    _Atomic int64_t since;    /* when it came there                                         */
     _Atomic int64_t exposed;  /* since when it is queued, or about to write; 0 = it is not  */
     _Atomic int64_t struck;   /* when the nemesis killed it; 0 = it did not: a death is a crash */
 };

@@ -1,6 +1,11 @@
 #include "stress/shared/workers/targets.h"
 
-enum { SLOW_ONE_IN = 4, GATHER_LEASES = 2, GATHER_MAX_MS = 2000 };
+enum {
+    SLOW_ONE_IN = 4,
+    GATHER_LEASES = 2,
+    GATHER_MAX_MS = 2000,
+    WAIT_MARGIN_MS = 350   /* the server's clock may have been set back during a wait */
+};
 
 static bool is_target(const struct work *work, int key)
 {
@@ -38,6 +43,23 @@ bool target_is_contested(const struct work *work, int key)
         is_held = is_held || witness_conflict(work->witness, key, process, SEAT_ALONE) > soon;
     }
     return is_held && is_wanted;
+}
+
+bool target_is_overdue(const struct work *work, int holder)
+{
+    const struct place *places = work->witness->places;
+    int64_t long_ago = now_us() - (LONG_WAIT_MS + WAIT_MARGIN_MS) * INT64_C(1000);
+
+    for (int process = 0; process < work->processes; process++) {
+        int where = atomic_load(&places[process].where);
+        int64_t since = atomic_load(&places[process].since);
+        bool has_waited = where == WAITING && since < long_ago;
+        bool has_taken_over = where == HOLDING && since > atomic_load(&places[holder].since);
+        if (atomic_load(&places[process].key) == LONG_KEY && (has_waited || has_taken_over)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The lease of the long key outlasts most faults, so its holder alone would prove little. */

@@ -19,6 +19,10 @@ bool target_is_gathered(const struct work *work, int key);
 /* Does a process hold this key with half a lease left, while another waits for it? */
 bool target_is_contested(const struct work *work, int key);
 
+/* May this holder of the long key leave? It may once a rival has waited for long enough, or has
+ * got the lock from a server that lost it. */
+bool target_is_overdue(const struct work *work, int holder);
+
 /* The first contested target key from `first` on, in a circle; -1 if there is none. */
 int targets_find(const struct work *work, int first);
 

@@ -26,7 +26,6 @@ enum {
     AUDIT_ONE_IN = 8,        /* of the prompt grants: the server is asked for the lease */
     PROMPT_MS = 10,
     SLOW_HOLD_LEASES = 2,    /* at most                                                 */
-    LONG_STAY_MS = LONG_WAIT_MS + 300,
     STRUCK_LEAVING_ONE_IN = 8,
     NOTES_MAX = 128,         /* of one round, at most                                   */
     LOOK_MS = 50,            /* at least so often somebody who lingers looks            */
@@ -166,6 +165,7 @@ static void set_asking(bool asking)
 static void be_at(enum whereabouts where)
 {
     atomic_store(&me.place->key, me.key);
+    atomic_store(&me.place->since, now_us());
     atomic_store(&me.place->where, where);
 }
 
@@ -535,7 +535,7 @@ static bool extend(void)
 static int64_t choose_occupation(void)
 {
     if (is_long_key(me.work->traits, me.key)) {
-        return LONG_STAY_MS * INT64_C(1000);
+        return LONG_LEASE_MS * INT64_C(1000);
     }
     if (!target_is_slow(me.work, me.key) || random_below(2) == 0) {
         return 0;
@@ -543,15 +543,23 @@ static int64_t choose_occupation(void)
     return (int64_t)random_below((uint64_t)me.lease_ms * 1000 * SLOW_HOLD_LEASES);
 }
 
+static bool should_stay(int64_t end)
+{
+    if (is_long_key(me.work->traits, me.key)) {
+        return now_us() < end && !target_is_overdue(me.work, me.self);
+    }
+    return now_us() < end || target_is_gathered(me.work, me.key);
+}
+
 /* Keeps a target key after the work. A holder that does not renew leaves just before its validity
  * ends, when its release must still find the lock. */
 static void occupy(enum manner manner)
 {
     int64_t end = now_us() + choose_occupation();
-    bool renews = random_below(2) == 0;
+    bool renews = random_below(2) == 0 && !is_long_key(me.work->traits, me.key);
     bool inside = true;
 
-    while (inside && (now_us() < end || target_is_gathered(me.work, me.key))) {
+    while (inside && should_stay(end)) {
         int64_t left_us = me.until - now_us();
         bool runs_out = manner != MANNER_RENEW && left_us < 3 * look_us() / 2;
         if (runs_out || atomic_load(&me.witness->ending) != 0 || tape_left(me.tape) < NOTES_MAX) {
@@ -560,7 +568,8 @@ static void occupy(enum manner manner)
 
         sleep_us(look_us());
         audit();
-        renews = renews || (target_is_gathered(me.work, me.key) && atomic_load(&me.witness->stay_renews));
+        renews = renews ||
+                 (target_is_gathered(me.work, me.key) && atomic_load(&me.witness->stay_renews));
         bool is_due = renews && manner != MANNER_RENEW && left_us < me.lease_ms * 800;
         inside = is_due ? extend() : still_inside();
     }
@@ -626,6 +635,9 @@ static int choose_key(enum manner manner)
     for (int other = 0; other < me.work->processes; other++) {
         const struct place *place = &me.witness->places[other];
         crowds[atomic_load(&place->key)] += atomic_load(&place->where) != OUTSIDE;
+    }
+    if (is_long_key(me.work->traits, LONG_KEY) && crowds[LONG_KEY] < crowd_needed(LONG_KEY)) {
+        return LONG_KEY;
     }
     for (int tried = 0; tried < keys && crowds[key] >= crowd_needed(key); tried++) {
         key = (key + 1) % keys;

@@ -9,10 +9,12 @@
 
 /* Sets of faults. */
 enum { REFUSED = -1 };
-enum { FLEET = ((1 << FAULT_MOVE_SLOT) - (1 << FAULT_FAILOVER)) | 1 << FAULT_ROLLING_RESTART };
-enum { ALL = (1 << FAULT_FAILOVER) - 1 };
+enum { FLEET = ((1 << FAULT_MOVE_SLOT) - (1 << FAULT_FAILOVER)) | 1 << FAULT_ROLLING_RESTART | 1 << FAULT_STOP_REPLICA };
+enum { ALL = ((1 << FAULT_FAILOVER) - 1) | 1 << FAULT_CLOCK_BACK };
+enum { QUORUM = 1 << FAULT_HIDE_SERVERS | 1 << FAULT_SPLIT_QUORUM };
 enum { CONSENT = 1 << FAULT_SCRIPT_FLUSH | 1 << FAULT_FLUSHALL | 1 << FAULT_CLIENT_PAUSE };
 enum { SERVER = 1 << FAULT_STOP_SERVER | 1 << FAULT_RESTART_SERVER | 1 << FAULT_LOSE_SERVER };
+enum { GUEST = ALL & ~CONSENT & ~SERVER & ~(1 << FAULT_CLOCK_BACK) };
 enum { CLUSTER = (FLEET & ~(1 << FAULT_KILL_SENTINEL)) | 1 << FAULT_MOVE_SLOT };
 
 static void lists_are_read(void **state)
@@ -24,23 +26,26 @@ static void lists_are_read(void **state)
         int chosen;
     } cases[] = {
         {"all", ORIGIN_SERVER, ALL},
-        {"all", ORIGIN_URL, ALL & ~CONSENT & ~SERVER},
+        {"all", ORIGIN_URL, GUEST},
         {"all", ORIGIN_FLEET, (ALL & ~SERVER & ~(1 << FAULT_FLUSHALL)) | FLEET},
         {"all", ORIGIN_CLUSTER, (ALL & ~SERVER & ~(1 << FAULT_FLUSHALL)) | CLUSTER},
-        {"all", ORIGIN_QUORUM, ALL & ~(1 << FAULT_FLUSHALL)},
+        {"all", ORIGIN_QUORUM, (ALL & ~(1 << FAULT_FLUSHALL)) | QUORUM},
+{"clock-back", ORIGIN_URL, REFUSED},
+{"stop-replica", ORIGIN_URL, REFUSED},
+{"split-quorum", ORIGIN_URL, REFUSED},
         {"move-slot", ORIGIN_FLEET, REFUSED},
         {"none", ORIGIN_SERVER, 0},
         {"stop-holder", ORIGIN_SERVER, 1 << FAULT_STOP_HOLDER},
         {"stop-holder,proxy-cut", ORIGIN_SERVER, 1 << FAULT_STOP_HOLDER | 1 << FAULT_PROXY_CUT},
         {"-flushall", ORIGIN_SERVER, ALL & ~(1 << FAULT_FLUSHALL)},
-        {"-kill-clients", ORIGIN_URL, ALL & ~CONSENT & ~SERVER & ~(1 << FAULT_KILL_CLIENTS)},
+        {"-kill-clients", ORIGIN_URL, GUEST & ~(1 << FAULT_KILL_CLIENTS)},
         {"all,-flushall,-lose-server", ORIGIN_SERVER,
          ALL & ~(1 << FAULT_FLUSHALL) & ~(1 << FAULT_LOSE_SERVER)},
-        {"all,flushall", ORIGIN_URL, (ALL & ~CONSENT & ~SERVER) | 1 << FAULT_FLUSHALL},
+        {"all,flushall", ORIGIN_URL, GUEST | 1 << FAULT_FLUSHALL},
         {"flushall", ORIGIN_URL, 1 << FAULT_FLUSHALL},
         {"flushall,kill-master", ORIGIN_FLEET, 1 << FAULT_FLUSHALL | 1 << FAULT_KILL_MASTER},
         {"none,flushall,none", ORIGIN_SERVER, 0},
-        {"-stop-server", ORIGIN_URL, ALL & ~CONSENT & ~SERVER},
+        {"-stop-server", ORIGIN_URL, GUEST},
         {"stop-server", ORIGIN_URL, REFUSED},
         {"lose-server", ORIGIN_URL, REFUSED},
         {"restart-server", ORIGIN_FLEET, REFUSED},
