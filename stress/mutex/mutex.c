@@ -751,6 +751,10 @@ static int print_report(const struct verdict *verdict)
                  run.crew.interrupted != 0 ? "it was interrupted"
                                            : "its memory for events is full");
     }
+    if (run.failed_fast) {
+        (void)snprintf(run.command + used, sizeof run.command - used,
+                       "--fail-fast ended the run after %.1f s.\n", (double)verdict->lasted / 1e6);
+    }
     printf("\n%s", run.command);
     verdict_say(stdout, verdict);
     return lacks_required(verdict) ? COULD_NOT_RUN : status;

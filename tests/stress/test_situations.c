@@ -136,6 +136,19 @@ static void a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it(voi
     assert_good();
 }
 
+static void an_invalid_reply_is_a_violation_only_on_private_servers(void **state)
+{
+    (void)state;
+    clear(1, 1);
+    hold(0, 10, 20, 30, 1);
+    write_note(0, NOTE_ASKED, 0, 100);
+    write_note(0, NOTE_REFUSED, 0, 110)->code = DLOCK_PROTOCOL;
+    assert_good();
+
+    paper.history.traits = TRAIT_PRIVATE;
+    assert_bad(FINDING_GARBLED, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +156,7 @@ int main(void)
         cmocka_unit_test(a_rejected_write_is_stale_only_after_the_lease),
         cmocka_unit_test(a_failover_counts_only_if_it_must_keep_a_contested_lock),
         cmocka_unit_test(a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it),
+        cmocka_unit_test(an_invalid_reply_is_a_violation_only_on_private_servers),
         cmocka_unit_test(only_acquisitions_within_a_fault_count_as_during_faults),
         cmocka_unit_test(the_report_says_what_was_not_exercised_and_has_no_zero_rows),
     };

@@ -1,6 +1,8 @@
 /* Reads the notes of the processes and of the nemesis into holds, writes, charges and losses. */
 #include "stress/shared/judge/court.h"
 
+#include "dlock.h"
+
 /* What one process is at. */
 struct reader {
     struct court *court;
@@ -86,6 +88,20 @@ static void count_code(uint64_t *codes, int code)
     codes[code < VERDICT_CODES - 1 ? code : VERDICT_CODES - 1]++;
 }
 
+/* A private server runs dlock's scripts faithfully. So an invalid reply, such as a seat beyond the
+ * limit, shows a broken script that only the client's own check has stopped. */
+static void judge_refusal(const struct reader *reader, const struct note *note)
+{
+    if (note->code == DLOCK_PROTOCOL && (reader->court->history->traits & TRAIT_PRIVATE) != 0) {
+        find(reader->court, &(struct finding){.kind = FINDING_GARBLED,
+                                              .key = note->key,
+                                              .process = reader->process,
+                                              .other = -1,
+                                              .from = note->at,
+                                              .to = note->at});
+    }
+}
+
 /* What is noted while a call is under way or somebody is inside. False: it cannot be. */
 static bool reader_inside(struct reader *reader, const struct note *note)
 {
@@ -107,6 +123,7 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_REFUSED:
         hold->over = note->at;
         count_code(court->verdict->refused, note->code);
+        judge_refusal(reader, note);
         reader->hold = NULL;
         return asking;
     case NOTE_RENEWED:

@@ -32,6 +32,7 @@
     X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
     X(STARVED, "starved", "a waiter was not served in time", true) \
     X(CRASHED, "crashed", "a process crashed", true) \
+    X(GARBLED, "garbled", "dlock rejected a private server's reply as invalid", true) \
     X(STUCK, "stuck", "a process did not stop when asked", true) \
     X(LITTERED, "littered", "a lock or a waiter was left after the run", true) \
     X(EXCUSED, "excused", "effects of data that the server had lost", false) \
