@@ -113,6 +113,7 @@ static bool choose_missing(struct nemesis *nemesis, struct lane *lane, int kind)
     return lane->provokes;
 }
 
+/* This lane chooses early, because its next fault decides which lanes must wait. */
 static void choose_staged(struct nemesis *nemesis)
 {
     int kind = agenda_lane(nemesis);

@@ -76,15 +76,15 @@ static void freeze(struct member *replica)
 }
 
 /* Leaves one replica fewer than must confirm a lock. */
-static bool stop_in_fleet(struct nemesis *nemesis, int confirming)
+static void stop_in_fleet(struct nemesis *nemesis, int confirming)
 {
     int stopped = confirming > 0 ? FLEET_SERVERS - confirming : 1;
     for (int i = 1; i <= stopped; i++) {
         freeze(&nemesis->options.fleet->members[(nemesis->master + i) % FLEET_SERVERS]);
     }
-    return true;
 }
 
+/* Returns whether every replica was found. */
 static bool stop_in_cluster(struct nodes *nodes)
 {
     static const char replica[] = "slave ";
@@ -103,8 +103,13 @@ static bool stop_in_cluster(struct nodes *nodes)
 static bool stop_replicas(struct nemesis *nemesis, struct lane *lane)
 {
     const struct work *work = nemesis->options.work;
-    bool lags = nemesis->options.fleet != NULL ? stop_in_fleet(nemesis, work->replicas)
-                                               : stop_in_cluster(nemesis->options.nodes);
+    bool lags = true;
+    if (nemesis->options.fleet != NULL) {
+        stop_in_fleet(nemesis, work->replicas);
+    } else {
+        lags = stop_in_cluster(nemesis->options.nodes);
+    }
+
     if (lags && work->replicas > 0) {
         atomic_store(&work->witness->lag_since, now_us());
     }

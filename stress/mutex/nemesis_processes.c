@@ -54,7 +54,8 @@ static bool seize(struct nemesis *nemesis, struct lane *lane, int process, int w
     struct place *place = &nemesis->options.places[process];
     pid_t pid = atomic_load(&place->pid);
     lane->from = now_us();
-    if (pid <= 0 || is_seized(nemesis, pid) || is_at_long_key(nemesis, place) || !is_target(lane, place, where)) {
+    if (pid <= 0 || is_seized(nemesis, pid) || is_at_long_key(nemesis, place) ||
+        !is_target(lane, place, where)) {
         return false;
     }
     if (kill(pid, SIGSTOP) == 0 && stands(pid) && is_target(lane, place, where)) {

@@ -98,7 +98,8 @@ void settle_holds(struct court *court)
 }
 
 /* The witness found two at once, or a lease that the servers do not back; or the ledger turned
- * away a write of one who held the lock. The noter's own validity may have ended meanwhile, without its knowledge. */
+ * away a write of one who held the lock. The noter's own validity may have ended meanwhile,
+ * without its knowledge. */
 void hear_charge(struct court *court, const struct charge *charge)
 {
     const struct note *note = charge->note;

@@ -69,7 +69,7 @@ enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
 enum situation { SITUATIONS(SITUATION) SITUATION_COUNT };
 #undef SITUATION
 
-/* From here on, a situation is its fault, if that strikes while a lock is held and a rival waits. */
+/* From here on, a situation is a fault that strikes while a lock is held and a rival waits. */
 enum { SITUATION_FIRST_STRIKE = SITUATION_CLOCK_BACK };
 
 /* The workers bring a situation with this fault about by themselves. */

@@ -71,7 +71,7 @@ enum { PROXY_SERVERS_MAX = 9, PROXY_CLIENTS_MAX = 64 };
 
 /* Which process cannot reach which server. */
 struct proxy_partition {
-    bool cuts;   /* a connection ends when it is used; otherwise its bytes wait, in both directions */
+    bool cuts;   /* a connection ends when it is used; otherwise its bytes wait, both ways */
     int ports[PROXY_SERVERS_MAX];
     struct {
         pid_t pid;

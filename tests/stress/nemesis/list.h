@@ -9,7 +9,10 @@
 
 /* Sets of faults. */
 enum { REFUSED = -1 };
-enum { FLEET = ((1 << FAULT_MOVE_SLOT) - (1 << FAULT_FAILOVER)) | 1 << FAULT_ROLLING_RESTART | 1 << FAULT_STOP_REPLICA };
+enum {
+    FLEET = ((1 << FAULT_MOVE_SLOT) - (1 << FAULT_FAILOVER)) | 1 << FAULT_ROLLING_RESTART |
+            1 << FAULT_STOP_REPLICA
+};
 enum { ALL = ((1 << FAULT_FAILOVER) - 1) | 1 << FAULT_CLOCK_BACK };
 enum { QUORUM = 1 << FAULT_HIDE_SERVERS | 1 << FAULT_SPLIT_QUORUM };
 enum { CONSENT = 1 << FAULT_SCRIPT_FLUSH | 1 << FAULT_FLUSHALL | 1 << FAULT_CLIENT_PAUSE };
@@ -30,9 +33,9 @@ static void lists_are_read(void **state)
         {"all", ORIGIN_FLEET, (ALL & ~SERVER & ~(1 << FAULT_FLUSHALL)) | FLEET},
         {"all", ORIGIN_CLUSTER, (ALL & ~SERVER & ~(1 << FAULT_FLUSHALL)) | CLUSTER},
         {"all", ORIGIN_QUORUM, (ALL & ~(1 << FAULT_FLUSHALL)) | QUORUM},
-{"clock-back", ORIGIN_URL, REFUSED},
-{"stop-replica", ORIGIN_URL, REFUSED},
-{"split-quorum", ORIGIN_URL, REFUSED},
+        {"clock-back", ORIGIN_URL, REFUSED},
+        {"stop-replica", ORIGIN_URL, REFUSED},
+        {"split-quorum", ORIGIN_URL, REFUSED},
         {"move-slot", ORIGIN_FLEET, REFUSED},
         {"none", ORIGIN_SERVER, 0},
         {"stop-holder", ORIGIN_SERVER, 1 << FAULT_STOP_HOLDER},
