@@ -117,7 +117,7 @@ static int64_t extra_patience(const struct stage *stage)
 {
     int64_t set_back = 0;
     for (int i = 0; i < stage->timeline->servers; i++) {
-        set_back = MAX(set_back, -stage->backends[i].clock_shift);
+        set_back = MAX(set_back, -stage->backends[i].clock.shift_us);
     }
     return set_back + (stage_may_abstain(stage) ? ABSTAIN_MAX : 0);
 }

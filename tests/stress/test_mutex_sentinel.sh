@@ -33,10 +33,10 @@ done
 for seconds in 30 120; do
     run 300 "$mutex" --sentinel --seconds $seconds --processes 6 --keys 3 --hold-us 10000 \
         --faults rolling-restart,kill-holder,stop-holder --json "$work/json"
-    is "$status" 0 && json rolling-restart '0}' || break
+    is "$status" 0 && json rolling-restart 0 || break
 done
 check 'a rolling restart: status 0' is "$status" 0
-check 'a rolling restart: there was one' json rolling-restart '[1-9][0-9]*}'
+check 'a rolling restart: there was one' json rolling-restart '[1-9][0-9]*'
 check 'a rolling restart: with a failover' json failover '[1-9][0-9]*'
 check 'a rolling restart: the report names it' says ' rolling-restart'
 leaves_nothing 'a rolling restart'

@@ -67,7 +67,7 @@ static void test_chosen_faults_that_did_not_happen_are_one_skipped_case(void **s
     paper.verdict.chosen[FAULT_KILL_MASTER] = paper.verdict.chosen[FAULT_STOP_MASTER] = true;
     assert_reported("<skipped message=\"did not happen in this run: kill-master, stop-master\">");
     memset(paper.verdict.chosen, true, sizeof paper.verdict.chosen);
-    assert_reported(", rolling-restart\">");
+    assert_reported(", split-quorum\">");
 }
 
 int main(void)
