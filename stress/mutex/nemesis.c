@@ -200,6 +200,13 @@ static bool is_lull(const struct nemesis *nemesis, int64_t now)
     return (now - nemesis->began) % (storm + lull) >= storm;
 }
 
+/* Several servers take long to recover, so in a short run their agenda has no time for a lull. */
+static bool skips_lull(const struct nemesis *nemesis, int kind)
+{
+    return kind >= LANE_FLEET && nemesis->lanes[kind].staged && !nemesis->calm &&
+           nemesis->trouble[0] == '\0';
+}
+
 bool nemesis_is_busy(const struct nemesis *nemesis, int64_t now)
 {
     return memchr(nemesis->options.faults, true, FAULT_COUNT) != NULL && !nemesis->calm &&
@@ -217,11 +224,12 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
         struct history history = {.began = nemesis->began};
         nemesis_count(nemesis, &history);
         missing_update(&nemesis->missing, &nemesis->options, history);
-        choose_staged(nemesis);
     }
+    choose_staged(nemesis);
     for (int kind = 0; kind < LANES; kind++) {
         struct lane *lane = &nemesis->lanes[kind];
-        bool quiet = !busy || is_in_the_way(nemesis, kind) || would_spoil(nemesis, kind);
+        bool may_begin = busy || skips_lull(nemesis, kind);
+        bool quiet = !may_begin || is_in_the_way(nemesis, kind) || would_spoil(nemesis, kind);
         if (lane->active && now >= lane->until) {
             end(nemesis, lane, kind);
         } else if (!lane->active && !quiet && now >= lane->next &&

@@ -67,7 +67,7 @@ void nemesis_divert(const struct nemesis *nemesis, struct work *work);
 /* Begins what is due, ends what is over; `now` in microseconds. Called every few milliseconds. */
 void nemesis_step(struct nemesis *nemesis, int64_t now);
 
-/* False while no fault will begin: in a lull, near the end, or if none was chosen. */
+/* False in a lull, near the end, or if no fault was chosen. */
 bool nemesis_is_busy(const struct nemesis *nemesis, int64_t now);
 
 /* Why it cannot go on: the server does not come back, the proxy has ended, a command is refused.
