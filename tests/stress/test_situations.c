@@ -149,6 +149,24 @@ static void an_invalid_reply_is_a_violation_only_on_private_servers(void **state
     assert_bad(FINDING_GARBLED, 1);
 }
 
+static void enter_without_fence(int64_t until)
+{
+    clear(2, 1);
+    hold(0, 10, 20, 30, 7);
+    enter(1, 0, 100, 200, until, 0);
+    leave(1, 0, 210, 2 * EXPIRY, DLOCK_LOST);
+}
+
+static void only_a_lock_that_is_lost_already_may_lack_its_fence(void **state)
+{
+    (void)state;
+    enter_without_fence(0);
+    assert_good();
+
+    enter_without_fence(100 + EXPIRY);
+    assert_bad(FINDING_FENCE, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -157,6 +175,7 @@ int main(void)
         cmocka_unit_test(a_failover_counts_only_if_it_must_keep_a_contested_lock),
         cmocka_unit_test(a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it),
         cmocka_unit_test(an_invalid_reply_is_a_violation_only_on_private_servers),
+        cmocka_unit_test(only_a_lock_that_is_lost_already_may_lack_its_fence),
         cmocka_unit_test(only_acquisitions_within_a_fault_count_as_during_faults),
         cmocka_unit_test(the_report_says_what_was_not_exercised_and_has_no_zero_rows),
     };

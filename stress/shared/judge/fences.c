@@ -43,6 +43,23 @@ static void find_fence(struct court *court, const struct grant *first, const str
                                       .b = second->fence});
 }
 
+/* dlock_fence returns 0 once the lock is found lost. In a process that stalls after its acquire,
+ * the thread that renews can find that first. Returns the number of the other grants. */
+static size_t collect_grants(struct court *court, const struct hold *holds, size_t count,
+                             size_t solid)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct grant grant = grant_of(court, &holds[i], solid);
+        bool was_lost_first = holds[i].unsure && holds[i].fence == 0;
+        if (!was_lost_first) {
+            court->by_low[kept] = court->by_high[kept] = grant;
+            kept++;
+        }
+    }
+    return kept;
+}
+
 /* One grant was certainly before another if its latest instant lies before the other's earliest.
  * For each, in order of the earliest, the largest fence of all that were certainly before it. Only
  * sharers may have the same fence. */
@@ -50,10 +67,7 @@ void judge_fences(struct court *court, const struct hold *holds, size_t count, s
 {
     const struct grant *largest[GROUPS] = {NULL};
     size_t passed = 0;
-    for (size_t i = 0; i < count; i++) {
-        court->by_low[i] = grant_of(court, &holds[i], solid);
-        court->by_high[i] = court->by_low[i];
-    }
+    count = collect_grants(court, holds, count, solid);
     qsort(court->by_low, count, sizeof *court->by_low, compare_low);
     qsort(court->by_high, count, sizeof *court->by_high, compare_high);
     for (size_t i = 0; i < count; i++) {
