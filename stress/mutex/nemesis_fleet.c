@@ -25,8 +25,9 @@ bool fleet_is_ready(const struct nemesis *nemesis)
 {
     int64_t lasts_ms = nemesis->options.lasts_ms;
     int64_t last_ms = lasts_ms > 2 * FLEET_MOST_MS ? lasts_ms - FLEET_MOST_MS : lasts_ms / 2;
-    return now_us() <= nemesis->began + last_ms * 1000 &&
-           fleet_settle(nemesis->options.fleet, -1, 0) == nemesis->master;
+    bool is_in_time =
+        nemesis->lanes[LANE_FLEET].staged || now_us() <= nemesis->began + last_ms * 1000;
+    return is_in_time && fleet_settle(nemesis->options.fleet, -1, 0) == nemesis->master;
 }
 
 bool fleet_begins(struct nemesis *nemesis, struct lane *lane)
@@ -35,6 +36,7 @@ bool fleet_begins(struct nemesis *nemesis, struct lane *lane)
         return false;
     }
     lane->from = now_us();
+    nemesis->former = lane->staged ? nemesis->master : -1;
     nemesis->victim = victim_of(nemesis, lane);
     drop_link(nemesis);
     if (lane->wanted == FAULT_STOP_MASTER) {
@@ -42,7 +44,8 @@ bool fleet_begins(struct nemesis *nemesis, struct lane *lane)
     } else {
         member_kill(nemesis->victim);
     }
-    nemesis->mend_at = lane->from + between(lane, 0, FLEET_DOWN_MAX_MS) * 1000;
+    int64_t least_ms = lane->staged ? FLEET_REPLACED_MS : 0;
+    nemesis->mend_at = lane->from + between(lane, least_ms, FLEET_DOWN_MAX_MS) * 1000;
     lane->waits = !is_felt(nemesis, lane->wanted);
     if (lane->waits) {
         put_down(nemesis, lane, -1, lane->from);
@@ -81,6 +84,17 @@ static void is_replaced(struct nemesis *nemesis, struct lane *lane, int master)
     }
 }
 
+/* A master that comes back accepts writes for a moment. The sentinels would take 10 s to end that,
+ * during which no lock can be confirmed by all replicas. */
+static void demote_former(struct nemesis *nemesis, const struct lane *lane)
+{
+    bool is_due = lane->staged && nemesis->former >= 0 && nemesis->former != nemesis->master &&
+                  now_us() >= nemesis->mend_at + FLEET_TOLD_MS * INT64_C(1000);
+    if (is_due && fleet_demote(nemesis->options.fleet, nemesis->former, nemesis->master)) {
+        nemesis->former = -1;
+    }
+}
+
 void fleet_ends(struct nemesis *nemesis, struct lane *lane)
 {
     struct fleet *fleet = nemesis->options.fleet;
@@ -90,6 +104,7 @@ void fleet_ends(struct nemesis *nemesis, struct lane *lane)
     if (nemesis->victim != NULL && (nemesis->calm || now_us() >= nemesis->mend_at)) {
         mend_fleet(nemesis);
     }
+    demote_former(nemesis, lane);
     if (master >= 0 && master != nemesis->master) {
         is_replaced(nemesis, lane, master);
     } else if (nemesis->victim == NULL && lasts_ms >= FLEET_LEAST_MS &&
@@ -112,6 +127,7 @@ void watch_fleet(struct nemesis *nemesis, int64_t now)
     int master = fleet_master(nemesis->options.fleet);
     if (master >= 0 && master != nemesis->master) {
         lane->wanted = FAULT_KILL_SENTINEL;
+        lane->staged = false;
         lane->active = true;
         is_replaced(nemesis, lane, master);
     }

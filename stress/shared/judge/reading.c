@@ -1,6 +1,8 @@
 /* Reads the notes of the processes and of the nemesis into holds, writes, charges and losses. */
 #include "stress/shared/judge/court.h"
 
+#include "dlock.h"
+
 /* What one process is at. */
 struct reader {
     struct court *court;
@@ -56,7 +58,7 @@ static void reader_enter(struct reader *reader, const struct note *note)
     hold->seat = note->seat;
     hold->earliest = hold->asked;
     if (!hold->unsure) {
-        int64_t since = note->until - reader->court->history->expiry_ms * 1000;
+        int64_t since = note->until - full_lease_us(reader->court, hold->key);
         hold->earliest = larger(hold->asked, smaller(since, note->at));
     }
     hold->start = larger(hold->earliest, smaller(note->at, hold->until));
@@ -86,6 +88,20 @@ static void count_code(uint64_t *codes, int code)
     codes[code < VERDICT_CODES - 1 ? code : VERDICT_CODES - 1]++;
 }
 
+/* A private server runs dlock's scripts faithfully. So an invalid reply, such as a seat beyond the
+ * limit, shows a broken script that only the client's own check has stopped. */
+static void judge_refusal(const struct reader *reader, const struct note *note)
+{
+    if (note->code == DLOCK_PROTOCOL && (reader->court->history->traits & TRAIT_PRIVATE) != 0) {
+        find(reader->court, &(struct finding){.kind = FINDING_GARBLED,
+                                              .key = note->key,
+                                              .process = reader->process,
+                                              .other = -1,
+                                              .from = note->at,
+                                              .to = note->at});
+    }
+}
+
 /* What is noted while a call is under way or somebody is inside. False: it cannot be. */
 static bool reader_inside(struct reader *reader, const struct note *note)
 {
@@ -107,6 +123,7 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_REFUSED:
         hold->over = note->at;
         count_code(court->verdict->refused, note->code);
+        judge_refusal(reader, note);
         reader->hold = NULL;
         return asking;
     case NOTE_RENEWED:
@@ -130,7 +147,7 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_FENCED:
         reader_write(reader, note);
         return inside;
-    default:   /* CLASH, OLD_FENCE, GUARDED */
+    default:   /* CLASH, OLD_FENCE, OVERLONG, UNCONFIRMED, GUARDED */
         court->charges[court->charge_count++] =
             (struct charge){note, (size_t)(hold - court->holds)};
         return inside;
@@ -193,6 +210,10 @@ bool read_fault(struct court *court, const struct fault_note *note)
         verdict->changes[note->change - 1] = (struct judged_change){*change, *note, excuses, {0}};
         verdict->change_count = (int)larger(verdict->change_count, note->change);
         fails_over = fails_over || change->kind == CHANGE_FAILOVER;
+    }
+    int situation = fault_situation(note);
+    if (situation >= 0 && situation_applies(verdict->traits, situation)) {
+        verdict->exercised[situation]++;
     }
     verdict->faults[note->fault] += note->change == 0 && !note->unfinished;
     verdict->failovers[note->plan] += fails_over && !note->unfinished;
