@@ -48,6 +48,21 @@ static bool shows_shifted_time(const struct nemesis *nemesis)
     return is_shifted;
 }
 
+/* Only the clock remembers a fence that was just lost, so it must not fall behind that fence. */
+static bool is_loss_recent(const struct nemesis *nemesis)
+{
+    const struct fault_tape *tape = nemesis->options.tape;
+    int64_t since = now_us() - 2 * span_us(nemesis, CLOCK_STEP, CLOCK_STEP_MAX_MS);
+
+    for (uint32_t i = 0; i < atomic_load(&tape->count); i++) {
+        const struct fault_note *note = &tape->notes[i];
+        if (kinds[note->fault].outside && note->to >= since) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The fault lasts until the slowest clock has passed the last fence again. */
 static bool set_clocks_back(struct nemesis *nemesis, struct lane *lane)
 {
@@ -189,7 +204,8 @@ static bool are_servers_ready(const struct nemesis *nemesis)
 bool flaw_begins(struct nemesis *nemesis, struct lane *lane)
 {
     bool is_done;
-    if (!are_servers_ready(nemesis)) {
+    bool is_too_early = lane->wanted == FAULT_CLOCK_BACK && is_loss_recent(nemesis);
+    if (is_too_early || !are_servers_ready(nemesis)) {
         return false;
     }
 

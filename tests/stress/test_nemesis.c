@@ -39,6 +39,7 @@ int main(void)
         WITH_SERVER(a_seed_repeats_the_choices),
         WITH_SERVER(each_fault_comes_before_any_is_repeated),
         WITH_SERVER(an_exposed_holder_is_stopped_first),
+        WITH_SERVER(no_clock_is_set_back_just_after_a_loss),
         WITH_SERVER(a_stall_is_explained_by_the_state_of_the_fleet),
         WITH_SERVER(a_fleet_is_struck_and_recovers),
         WITH_SERVER(a_server_that_refuses_is_trouble),

@@ -53,6 +53,16 @@ static void each_fault_comes_before_any_is_repeated(void **state)
     }
 }
 
+/* A fence would fall otherwise, and dlock cannot prevent that. */
+static void no_clock_is_set_back_just_after_a_loss(void **state)
+{
+    (void)state;
+    const struct fault_note loss = {.to = now_us() + 200000, .fault = FAULT_FLUSHALL};
+    open_nemesis("clock-back", NULL, 1);
+    fault_tape_append(&world.tape, &loss);
+    assert_true(drive(2)->from > loss.to);
+}
+
 static void an_exposed_holder_is_stopped_first(void **state)
 {
     (void)state;
