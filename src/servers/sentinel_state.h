@@ -18,7 +18,7 @@ enum dlocki_absence { DLOCKI_PRESENT, DLOCKI_REFUSES, DLOCKI_SILENT };
 
 /* How writes wait for the first vote on a connection: servers/sentinel_waits.h. */
 typedef struct dlocki_hearing {
-    bool has_voted;            /* on the open connection                                */
+    bool has_voted;            /* on the open connection, and writes need no newer vote */
     bool is_awaited;
     int64_t waited_ms;         /* of DLOCKI_AWAIT_MS                                    */
     int absence;

@@ -203,6 +203,7 @@ static void dlocki_announcement_expire(dlocki_sentinel *witness)
     DLOCKI_EACH_SENTINEL (voter, node) {
         if (voter->epoch < 0 && dlocki_votes_for(voter, &witness->replaced)) {
             dlocki_sentinel_doubt(voter);
+            voter->hearing.has_voted = false;   /* writes wait, because its vote may now win */
         }
     }
 }
