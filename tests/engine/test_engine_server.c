@@ -658,16 +658,15 @@ static void what_stands_behind_a_refused_handshake_lapses_with_the_connection(vo
     }
 }
 
-/* After an outage, fail_open polls before it decides whether to try the server. */
-static void fail_open_does_not_trust_an_abandoned_connection(void **state)
+/* The last call gave up while the connection was being made, and the server has closed it since. */
+static void acquires_after_an_abandoned_connection(bool fail_open)
 {
-    const dlock_options once = {.expiry_ms = 10000};
-    const dlock_options impatient = {.expiry_ms = 10000, .wait_ms = 100};
-    const dlock_options open = {.expiry_ms = 10000, .fail_open = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
+    const dlock_options once = {.expiry_ms = 10000};
+    const dlock_options impatient = {.expiry_ms = 10000, .wait_ms = 100};
+    const dlock_options last = {.expiry_ms = 10000, .fail_open = fail_open};
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
 
     world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_ASK);
     assert_no(dlock_acquire(factory, &lock, "k", &once), &lock, DLOCK_UNREACHABLE);
@@ -680,31 +679,22 @@ static void fail_open_does_not_trust_an_abandoned_connection(void **state)
     server_restarts(world);
     world_sleep(world, 2000);
 
-    assert_yes(dlock_acquire(factory, &lock, "k", &open), &lock);
+    assert_yes(dlock_acquire(factory, &lock, "k", &last), &lock);
     assert_int_not_equal(dlock_fence(&lock), 0);
     world_close_clean(world, factory);
 }
 
-/* The last call gave up while the connection was being made, and the server has closed it since. */
 static void a_connection_that_nobody_waited_for_is_made_anew(void **state)
 {
-    struct world *world = world_begin();
-    dlock_factory *factory = world_open(world, NULL);
-    const dlock_options once = {.expiry_ms = 10000};
-    const dlock_options impatient = {.expiry_ms = 10000, .wait_ms = 100};
-    dlock_lock lock = DLOCK_INIT;
     (void)state;
-    world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_ASK);
-    assert_no(dlock_acquire(factory, &lock, "k", &once), &lock, DLOCK_UNREACHABLE);
-    world->addresses[0].delay_ms = 500;
-    assert_no(dlock_acquire(factory, &lock, "k", &impatient), &lock, DLOCK_UNREACHABLE);
-    assert_int_equal(factory->node.link.state, DLOCKI_LINK_CONNECTING);
-    world->addresses[0].delay_ms = 0;
-    world_sleep(world, 2000);
-    server_restarts(world);
-    world_sleep(world, 2000);
-    assert_yes(dlock_acquire(factory, &lock, "k", &once), &lock);
-    world_close_clean(world, factory);
+    acquires_after_an_abandoned_connection(false);
+}
+
+/* After an outage, fail_open polls before it decides whether to try the server. */
+static void fail_open_does_not_trust_an_abandoned_connection(void **state)
+{
+    (void)state;
+    acquires_after_an_abandoned_connection(true);
 }
 
 int main(void)
