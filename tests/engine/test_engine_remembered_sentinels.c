@@ -276,6 +276,33 @@ static void a_master_with_a_name_is_confirmed_by_its_sentinels(void **state)
     }
 }
 
+/* All sentinels are new processes, and another server has the master's address. */
+static void unconfirmed_sentinels_expose_a_stranger_but_confirm_none(void **state)
+{
+    (void)state;
+    for (int watch_stranger = 0; watch_stranger < 2; watch_stranger++) {
+        sentinels_begin(true);
+        holder_in(0, RENEWED);
+        int acquires = acquires_at(MASTER);
+        int extends = several_seen(MASTER, DLOCKI_COMMAND_EXTEND);
+
+        const char *seen_id = world_switches(on(watch_stranger ? FOREIGN : MASTER))->run_id;
+        pod_moves(FOREIGN, MASTER);
+        server_at(MASTER)->name = "10.0.0.1";
+        for (int i = S3; i <= S5; i++) {
+            goes_to_another_set(i);
+            sentinel_names(i, MASTER, 1);
+            world_switches(on(i))->master_id = seen_id;
+        }
+
+        run(LEASE);
+        assert_mentions(locks_nowhere(), watch_stranger ? "another set" : "sentinels watch");
+        assert_int_equal(acquires_at(MASTER), acquires);
+        assert_int_equal(several_seen(MASTER, DLOCKI_COMMAND_EXTEND) > extends, watch_stranger);
+        pods_end();
+    }
+}
+
 static void a_sentinel_that_denies_its_id_is_not_asked_again(void **state)
 {
     (void)state;
@@ -309,6 +336,7 @@ int main(void)
         cmocka_unit_test(one_remembered_sentinel_keeps_us_from_a_replaced_master),
         cmocka_unit_test(a_program_goes_on_if_its_sentinels_or_its_master_are_the_same),
         cmocka_unit_test(a_master_with_a_name_is_confirmed_by_its_sentinels),
+        cmocka_unit_test(unconfirmed_sentinels_expose_a_stranger_but_confirm_none),
         cmocka_unit_test(a_sentinel_that_denies_its_id_is_not_asked_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
