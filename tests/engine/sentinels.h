@@ -23,6 +23,16 @@ static inline void names(int i, int host, int epoch)
     masters[i] = (struct model_master){"led", the_world.addresses[host].name, PORT, epoch};
 }
 
+/* From now on that host is the master. */
+static inline void move_to(struct world *world, int host)
+{
+    for (int i = 0; i < SENTINELS; i++) {
+        names(i, host, masters[i].epoch + 1);
+    }
+    world->addresses[1 - host].now_errno = ECONNREFUSED;
+    world->addresses[host].now_errno = 0;
+}
+
 static inline struct crowd *begin(void)
 {
     static const char *const hosts[] = {"host0", "host1", "s0", "s1", "s2"};
