@@ -573,7 +573,8 @@ static void quorum_check(const dlock_factory *factory, const dlocki_part *parts,
         FUZZ_CHECK(config->password != NULL || strcmp(node->url->password, url->password) == 0);
         FUZZ_CHECK(url->prefix[0] == 0 || strcmp(url->prefix, factory->url.prefix) == 0);
         for (int j = 0; j < i; j++) {
-            FUZZ_CHECK(!dlocki_is_place(&factory->nodes[j]->place, url->places));
+            FUZZ_CHECK(!dlocki_is_place(dlocki_link_target(&factory->nodes[j]->link),
+                                        dlocki_link_target(&node->link)));
         }
         free(url);
         free(text);
