@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks the text of all pages: their links, the list of their samples, and the command's tables.
+# Checks the text of all pages: links, samples, the README's figures, and the command's tables.
 # It builds nothing, so it is quick to run after each change to a page.
 # shellcheck disable=SC2016 # backticks of Markdown
 
@@ -79,6 +79,37 @@ while read -r page language _ scripts; do
         check "$script reads the $language of $page" grep -qF -e "$page" -e '$pages' "tests/$script"
     done
 done <"$work/listed"
+
+# --- the README's figures
+
+# table TEXT: the rows of the first table after that text in docs/performance.md, without markup.
+table() {
+    sed -n "/$1/,\$p" docs/performance.md | tr -d '*' |
+        sed '1,/^| ---/d; /^$/,$d; s/^| //; s/ |$//; s/ | /|/g'
+}
+cell() { grep "^$1" | cut -d '|' -f "$2"; } # ROW COLUMN
+rounded() { awk '{ printf "%.0f", $1 }'; }
+
+tr '\n' ' ' <README.md >"$work/readme"
+claims() { # WHAT TEXT
+    grep -qF -- "$2" "$work/readme"
+    verdict $? "README.md has the measured $1" "expected: $2"
+}
+
+alone() { table '^## Without contention' | cell "$@"; }
+claims 'cost without contention' \
+    "| $(alone 'dlock|' 2) us, $(alone 'dlock|' 4 | sed 's/^0$/no/') allocation |"
+claims 'baseline' "| $(alone baseline 2) us for \`SET NX PX\`"
+
+libraries() { table 'at a round trip of 1 ms:'; }
+ours() { libraries | cell 'dlock|' "$1" | rounded; }
+rival() { libraries | grep -v '^dlock' | sort -t '|' -k 3rn | sed 1q | cell '' "$1" | rounded; }
+claims 'hand-offs' "1 ms | $(ours 3) a second | $(rival 3) a second for the best"
+claims 'waits' "| $(ours 4) ms | $(rival 4) ms for that library"
+
+server_ratio() { table '^## What the server pays' | cell "$1" 4; }
+claims 'server time for one caller' "needs $(server_ratio 'one caller') times as much"
+claims 'server time in a pipeline' "[$(server_ratio '100 keys') times in a pipeline]"
 
 # --- the command's tables and its man page
 
