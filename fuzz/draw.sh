@@ -11,6 +11,7 @@
 # shellcheck disable=SC2031 # suites.sh has its own $target in a subshell
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
 . "$here/tools/mutants/suites.sh"
+. "$here/fuzz/found.sh"
 . "$here/tests/support/load.sh"
 if [ "$1" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
@@ -57,31 +58,12 @@ note_reach() {
     sed -n "s/^reached \(.*\)/\1 $target/p" "$build/$target.log" >>out/reached
 }
 
-# rerun FAULT: runs the input that was found. A busy machine can cause a timeout too, so only
-# processor time proves an endless loop.
-rerun() (
-    # shellcheck disable=SC3045 # dash, bash and BusyBox have -t
-    ulimit -t 5 && FUZZ_FAULT=$1 "$build/$target" fuzz/findings/* || exit 1
-) >out/again 2>&1
-
-# Succeeds if the last run has found an input that fails only with the fault.
-has_found() {
-    grep -q 'found a bug' out/said || return 1
-    rerun "$number" && return 1
-    rerun 0 && return 0
-
-    cp -R fuzz/findings "$here/fuzz/"
-    echo "fuzz-draw: this input fails without a fault too:" fuzz/findings/* >&2
-    status=1
-    return 1
-}
-
 # search TARGET...: succeeds if one of them finds the fault, and sets `how`.
 search() {
     for target; do
         how="$target, seed"
         fuzz "$number" -runs=0
-        has_found && return 0
+        has_found FUZZ_FAULT "$number" && return 0
     done
     [ "$seconds" -gt 0 ] || return 1
 
@@ -91,7 +73,7 @@ search() {
         how="$target, mutation"
         # shellcheck disable=SC3045 # dash, bash and BusyBox have -t
         (ulimit -t $((seconds > $# ? seconds / $# : 1)) && fuzz "$number" -runs=-1)
-        has_found && return 0
+        has_found FUZZ_FAULT "$number" && return 0
     done
     return 1
 }

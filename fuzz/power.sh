@@ -10,6 +10,7 @@
 # shellcheck disable=SC2031 # suites.sh has its own $file and $target in subshells
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
 . "$here/tools/mutants/suites.sh"
+. "$here/fuzz/found.sh"
 if [ "$1" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
     exit 0
@@ -28,7 +29,7 @@ die() {
 
 # fuzz NUMBER: runs the target with this mutant. Succeeds if it has found nothing.
 fuzz() {
-    rm -rf $build/corpus
+    rm -rf $build/corpus fuzz/findings
     # run.sh gives an input more time on a busy machine, but an endless loop must be found in time.
     DLOCK_MUTANT=$1 FUZZ_FLAGS="-timeout=15 ${FUZZ_FLAGS:-}" \
         sh fuzz/run.sh $build "$target" >out/said
@@ -46,14 +47,18 @@ is_found() {
     prepare
     began=$(date +%s)
     fuzz "$1" && return 1
+    took=$(($(date +%s) - began))
     grep -q 'found a bug' out/said || die "$(cat out/said)"
-    printf '%-30s %-26s %-8s %3d s  %s\n' "$name" "$file" "$target" $(($(date +%s) - began)) \
+    has_found DLOCK_MUTANT "$1" || return 1
+
+    printf '%-30s %-26s %-8s %3d s  %s\n' "$name" "$file" "$target" "$took" \
         "$(grep -q INITED "$build/$target.log" && echo 'by a mutation' || echo 'by a seed')"
 }
 
 place "$work" && cd "$work" && rm fuzz && cp -RL "$here/fuzz" . || exit 1
 read_checks . plant "$(echo "$*" | tr ' ' ,)" >out/listed && sh tools/header.sh || exit 1
 [ -s out/listed ] || die 'fuzz/checks.txt has no such check'
+status=0
 passed=0
 failed=0
 while read -r name file number _ targets <&3; do
@@ -65,4 +70,4 @@ while read -r name file number _ targets <&3; do
     failed=$((failed + 1))
 done 3<out/listed
 echo "$passed passed, $failed failed"
-[ "$failed" -eq 0 ]
+[ "$failed" -eq 0 ] && [ "$status" -eq 0 ]
