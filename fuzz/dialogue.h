@@ -6,14 +6,21 @@
  *     acquire  extend  release  list  describe  query     only the first letter counts
  *     inspect  hold                                       `hold` acquires as many keys as allowed
  *     seat  watch  kill                                   inspect seat 1; `kill` breaks the lock
+ *     glance  observe                                     the _start forms of inspect and watch
+ *     until  postpone                                     acquire with a wait; dlock_release_after
+ *     void  job                                           dlock_break_force; read a job's record
+ *     xacquire  xextend  xrelease  xinspect               start this call, and abandon it
  *     acquire KEY                                         in other calls too; the default is "k"
  *     bID  fID   begin or finish the job with this id
  *     1VALUE   the server sends a reply on connection 1
  *     =HVALUE  from now on, all servers give this reply to each HELLO: see fuzz/exchanges.h
  *     =H       they no longer do; only n and M have such a reply from the start
- *     ?        the next call must succeed, if fuzz/replay.c runs this input unchanged
+ *     ?        the next call must succeed, if this input is an unchanged seed
+ *     > "      what the library must have done by now: see fuzz/transcript.h
+ *     # TEXT   a comment
  *     1!       the server closes that connection
  *     .        time passes, up to the library's next timer or for a second
+ *     .99      between calls, 99 ms pass
  *
  * A VALUE is +status, -error, :integer, _ for nil, [VALUE|VALUE], or else a string, in which ~ is
  * CR LF, ^ is LF and & is +. Lengths are added here, so that a mutation leaves the reply
@@ -22,8 +29,10 @@
 #define FUZZ_DIALOGUE_H
 
 #include "fuzz/fuzz.h"
+#include "fuzz/conduct.h"
 #include "fuzz/exchanges.h"
 #include "fuzz/reports.h"
+#include "fuzz/transcript.h"
 
 enum {
     DIALOGUE_LINKS = 10,
@@ -47,6 +56,8 @@ struct dialogue {
     int reads;   /* since the library has last looked at the clock */
     unsigned char random;
     bool is_open[DIALOGUE_LINKS];
+    struct conduct conduct[DIALOGUE_LINKS];
+    struct transcript transcript;
     int speaker;   /* the connection that gets the unread bytes, or that ends */
     bool ends;
     size_t read;
@@ -65,10 +76,6 @@ struct dialogue {
     size_t key_length;
     char key[DLOCK_KEY_MAX];   /* the last one of this listing */
 };
-
-/* A new command of the library puts a seed's replies out of step, and the seed then tests nothing.
- * The lines with ? notice that. Only fuzz/replay.c defines this. */
-extern bool fuzz_is_unchanged __attribute__((weak));
 
 static char dialogue_said[DIALOGUE_SAID];   /* too large to allocate for each input */
 
@@ -153,6 +160,11 @@ static bool dialogue_is_call(const struct dialogue *world)
     return world->input.left > 0 && *world->input.at >= 'a' && *world->input.at <= 'z';
 }
 
+static bool dialogue_is_statement(const struct dialogue *world)
+{
+    return world->input.left > 0 && (*world->input.at == '>' || *world->input.at == '"');
+}
+
 /* The next reply, or the end of a connection, replaces what has not been read. */
 static void dialogue_speak(struct dialogue *world, int link, struct fuzz_input value)
 {
@@ -200,9 +212,23 @@ static bool dialogue_step(struct dialogue *world)
         const unsigned letter = fuzz_byte(&line);
         world->standing[letter] = line;
     } else if (first == '?') {
-        world->must_succeed = &fuzz_is_unchanged != NULL && fuzz_is_unchanged;
+        /* A new command of the library puts a seed's replies out of step, and the seed then tests
+         * nothing. These lines notice that. */
+        world->must_succeed = world->transcript.is_checked;
     }
     return first == '.';
+}
+
+/* Lets the servers do one thing while a call waits. True: time passes instead. */
+static bool dialogue_is_silent(struct dialogue *world)
+{
+    if (dialogue_stand_in(world)) {
+        return false;
+    }
+
+    const bool awaits_result =
+        world->input.left == 0 || dialogue_is_call(world) || dialogue_is_statement(world);
+    return awaits_result || dialogue_step(world);
 }
 
 static bool dialogue_has_said(const struct dialogue *world, const char *text)
@@ -295,10 +321,12 @@ static int dialogue_resolve(void *context, const char *host, int port, dlocki_ad
 static int dialogue_connect(void *context, const dlocki_address *address)
 {
     struct dialogue *world = (struct dialogue *)context;
-    (void)address;
+    const char *host = strchr((const char *)&address->at + 2, ' ') + 1;   /* see dialogue_resolve */
     for (int i = 0; i < DIALOGUE_LINKS; i++) {
         if (!world->is_open[i]) {
             world->is_open[i] = true;
+            world->conduct[i] = (struct conduct){0};
+            transcript_add(&world->transcript, world->now, " +%d=%s", i, host);
             return DIALOGUE_FD + i;
         }
     }
@@ -316,11 +344,18 @@ static long dialogue_send(void *context, int fd, const void *bytes, size_t count
 {
     struct dialogue *world = (struct dialogue *)context;
     struct fuzz_reply words;
-    FUZZ_CHECK(world->is_open[fd - DIALOGUE_FD]);
+    const int link = fd - DIALOGUE_FD;
+    FUZZ_CHECK(world->is_open[link]);
+    transcript_add(&world->transcript, world->now, " %d:", link);
+
     for (size_t at = 0; at < count;) {
         long used = fuzz_parse((const char *)bytes + at, count - at, &words);
         FUZZ_CHECK(used > 0 && words.type == '*');
-        exchanges_add(world->log, fd - DIALOGUE_FD, &words, world->factory->prefix_length);
+
+        const char letter = exchange_letter(&words);
+        conduct_command_check(&world->conduct[link], world->factory, &words, letter, world->now);
+        transcript_add(&world->transcript, world->now, "%c", letter);
+        exchanges_add(world->log, link, &words, letter, world->factory->prefix_length);
         at += (size_t)used;
     }
     return (long)count;
@@ -341,6 +376,7 @@ static long dialogue_receive(void *context, int fd, void *bytes, size_t count)
     count = count < world->length - world->read ? count : world->length - world->read;
     memcpy(bytes, world->said + world->read, count);
     world->read += count;
+    world->conduct[world->speaker].heard_at = world->now;
     if (count > 0 && world->read == world->length) {
         (void)exchanges_end(world->log, world->speaker, world->said + world->last,
                             world->length - world->last);
@@ -358,6 +394,7 @@ static void dialogue_close(void *context, int fd)
     if (fd != dialogue_wake_fd(world)) {
         FUZZ_CHECK(world->is_open[fd - DIALOGUE_FD]);
         world->is_open[fd - DIALOGUE_FD] = false;
+        transcript_add(&world->transcript, world->now, " -%d", fd - DIALOGUE_FD);
         while (exchanges_end(world->log, fd - DIALOGUE_FD, NULL, 0)) {
         }
     }
@@ -381,10 +418,7 @@ static int dialogue_wait(void *context, struct pollfd *fds, int count, int timeo
     FUZZ_CHECK(timeout_ms >= 0 && world->spins++ < DIALOGUE_SPINS);
     fuzz_buffers_check(world->factory);
     while (dialogue_ready(world, fds, count) == 0 && timeout_ms > 0) {
-        if (dialogue_stand_in(world)) {
-            continue;
-        }
-        if (world->input.left == 0 || dialogue_is_call(world) || dialogue_step(world)) {
+        if (dialogue_is_silent(world)) {
             world->now += timeout_ms;
             break;
         }

@@ -3,6 +3,8 @@
 #define FUZZ_DIALOGUE_CALLS_H
 
 #include "fuzz/dialogue.h"
+#include "fuzz/dialogue_loop.h"
+#include "fuzz/dialogue_texts.h"
 #include "fuzz/listings.h"
 
 static void *dialogue_alloc(size_t size, void *user)
@@ -138,6 +140,26 @@ static void dialogue_acquire(struct dialogue *world, dlock_factory *factory, dlo
                factory->node.debts.count <= most_debts);
 }
 
+/* The lock may come in a message, so no reply has to agree with it. */
+static void dialogue_wait_for(dlock_factory *factory, dlock_lock *lock, const char *key,
+                              size_t length)
+{
+    const dlock_options options = {.expiry_ms = 30000, .wait_ms = 1000, .key_length = length};
+    const bool answer = dlock_acquire(factory, lock, key, &options);
+    FUZZ_CHECK(answer == (dlock_why(lock)->code == DLOCK_OK));
+}
+
+static void dialogue_release_after(struct dialogue *world, dlock_lock *lock)
+{
+    const bool answer = dlock_release_after(lock, 5000);
+    FUZZ_CHECK(answer == (dlock_why(lock)->code == DLOCK_OK));
+    FUZZ_CHECK(!answer || !dlock_is_acquired(lock));
+
+    if (answer && dialogue_is_exact(world)) {
+        FUZZ_CHECK(exchanges_reply(world->log, 'e').numbers[0] != 0);
+    }
+}
+
 /* An attempt, or that the job is done, must be what a server has said. */
 static void dialogue_job(struct dialogue *world, dlock_lock *lock, struct fuzz_input line)
 {
@@ -181,8 +203,10 @@ static void dialogue_inspect(struct dialogue *world, dlock_factory *factory, con
         answer = dlock_inspect(factory, key, length, &info, error);
     } else if (world->call == 's') {
         answer = dlock_inspect_seat(factory, key, length, 1, &info, error);
+    } else if (world->call != 'w') {
+        answer = loop_inspect(world, factory, key, length, &info, error);
     } else {
-        const dlock_options options = {.wait_ms = 1000, .key_length = length};
+        const dlock_options options = {.wait_ms = LOOP_WATCH_MS, .key_length = length};
         dlock_lock watch = DLOCK_INIT;
         answer = dlock_watch(factory, &watch, key, &info, &options);
         *error = *dlock_why(&watch);
@@ -206,7 +230,8 @@ static void dialogue_inspect(struct dialogue *world, dlock_factory *factory, con
 static void dialogue_break(struct dialogue *world, dlock_factory *factory, const char *key,
                            size_t length, dlock_error *error)
 {
-    const bool answer = dlock_break(factory, key, length, error);
+    const bool answer =
+        (world->call == 'k' ? dlock_break : dlock_break_force)(factory, key, length, error);
     FUZZ_CHECK(!answer || error->code == DLOCK_OK);
 
     if (error->code == DLOCK_OK && dialogue_is_exact(world)) {
@@ -246,11 +271,7 @@ static void dialogue_query(struct dialogue *world, dlock_factory *factory, dlock
     FUZZ_CHECK(memchr(reply, 0, answer ? sizeof reply : 1) != NULL);
 
     if (answer && !world->log->is_unsure) {
-        const struct exchange *source = exchanges_last(world->log, 'T', 0);
-        FUZZ_CHECK(source != NULL && source->reply[0] != '-');
-
-        const struct fuzz_input want = exchange_text(source, sizeof reply - 1);
-        FUZZ_CHECK(memcmp(reply, want.at, want.left) == 0 && reply[want.left] == 0);
+        FUZZ_CHECK(texts_is_reply(world, 'T', reply, sizeof reply));
     }
 }
 
@@ -268,7 +289,8 @@ static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_
     if (word.left == 0) {
         word = (struct fuzz_input){(const uint8_t *)"k", 1};
     }
-    char *key = fuzz_copy(word.at, word.left, call == 'd');   /* the others pass its length */
+    const bool is_text = call == 'd' || call == 'j';   /* the others pass the key's length */
+    char *key = fuzz_copy(word.at, word.left, is_text);
 
     dlock_error error = {0};
     if (call == 'a') {
@@ -279,11 +301,19 @@ static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_
         dialogue_job(world, lock, line);
     } else if (call == 'r') {
         (void)dlock_release(lock);
+    } else if (call == 'u') {
+        dialogue_wait_for(factory, lock, key, word.left);
+    } else if (call == 'p') {
+        dialogue_release_after(world, lock);
+    } else if (call == 'x') {
+        loop_abandon(factory, lock, line.left > 1 ? line.at[1] : 0, key, word.left);
+    } else if (call == 'j') {
+        texts_read_job(world, factory, key, &error);
     } else if (call == 'h') {
         dialogue_hold(factory, &error);
-    } else if (call == 'i' || call == 's' || call == 'w') {
+    } else if (strchr("iswgo", call) != NULL) {
         dialogue_inspect(world, factory, key, word.left, &error);
-    } else if (call == 'k') {
+    } else if (call == 'k' || call == 'v') {
         dialogue_break(world, factory, key, word.left, &error);
     } else if (call == 'l' || call == 'd') {
         dialogue_list(world, factory, key, &error);
@@ -292,8 +322,10 @@ static void dialogue_call(struct dialogue *world, dlock_factory *factory, dlock_
     }
     free(key);
 
-    const dlock_error *result = strchr("aebfr", call) != NULL ? dlock_why(lock) : &error;
+    const dlock_error *result = strchr("aebfrup", call) != NULL ? dlock_why(lock) : &error;
     FUZZ_CHECK(!must_succeed || result->code == DLOCK_OK);
+    transcript_add_result(&world->transcript, world->now, result);
+    texts_error_check(world, factory, result);
     reports_cause_check(lock);
     reports_stats_check(&world->reports, factory);
     FUZZ_CHECK(world->reports.stats.pending == 0);
@@ -341,6 +373,17 @@ static void dialogue_begin(struct dialogue *world)
     world->standing['M'] = (struct fuzz_input){(const uint8_t *)"-ERR", 4};
 }
 
+/* Performs a line between two calls. */
+static void dialogue_idle(struct dialogue *world)
+{
+    struct fuzz_input rest = world->input;
+    if (dialogue_step(world)) {
+        (void)fuzz_byte(&rest);
+        const int64_t ms = expected_number(fuzz_until(&rest, '\n'), 99999);
+        world->now += ms >= 0 ? ms : 1000;
+    }
+}
+
 static void dialogue_try(struct fuzz_input input)
 {
     static const char *const urls[] = {
@@ -354,12 +397,17 @@ static void dialogue_try(struct fuzz_input input)
         "redis://user:secret@server/1",
         "redis://many",
         "redis://login",
-        "redis://server?prefix=*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
-        "redis://server?prefix=p*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
+        "redis://h:1?prefix=*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",   /* leaves most room in an error */
+        "redis://h:1?prefix=p*?[*?[*?[*?[*?[*?[*?[*?[*?[*?[*?",
+        "redis+sentinel://s0,s1/main",
+        "redis+sentinel://s0/main?replicas=1",   /* "#M", because "#=" is another mode */
+        "redis://user:secret@many",
+        "redis+cluster://many:7000",
     };
     struct dialogue world = {.input = input, .now = 1000000, .said = dialogue_said};
     dlock_config config = {.alloc = dialogue_alloc, .free = dialogue_free, .user = &world};
     dlock_lock lock = DLOCK_INIT;
+    transcript_begin(&world.transcript, &world.input, world.now);
     struct fuzz_input first = fuzz_until(&world.input, '\n');
     world.url = urls[fuzz_byte(&first) % (sizeof urls / sizeof *urls)];
     config.login = strstr(world.url, "login") != NULL ? dialogue_login : NULL;
@@ -369,23 +417,28 @@ static void dialogue_try(struct fuzz_input input)
     dlock_factory *factory = dlocki_open_in(&dialogue_kernel, &world, world.url, &config, NULL);
     FUZZ_CHECK(factory != NULL);
     world.factory = factory;
-    for (int calls = 0; world.input.left > 0 && calls < DIALOGUE_CALLS;) {
+    for (int calls = 0;
+         world.input.left > 0 && (calls < DIALOGUE_CALLS || dialogue_is_statement(&world));) {
         world.spins = 0;
         if (dialogue_is_call(&world)) {
             dialogue_call(&world, factory, &lock);
             calls++;
-        } else if (*world.input.at == '=' || *world.input.at == '?') {
+        } else if (*world.input.at == '=' || *world.input.at == '?' || *world.input.at == '#') {
             (void)dialogue_step(&world);
             continue;   /* the library has not run */
         } else if (dialogue_stand_in(&world)) {
             dlock_process(factory);
+        } else if (dialogue_is_statement(&world)) {
+            transcript_compare(&world.transcript, fuzz_until(&world.input, '\n'));
+            continue;
         } else {
-            world.now += dialogue_step(&world) ? 1000 : 0;
+            dialogue_idle(&world);
             dlock_process(factory);
         }
         fuzz_buffers_check(factory);
         dialogue_announcements_check(&world);
     }
+    transcript_end(&world.transcript, world.input);
     dlock_close(factory);
     FUZZ_CHECK(world.memory.blocks == 0 && memchr(world.is_open, true, DIALOGUE_LINKS) == NULL);
 }

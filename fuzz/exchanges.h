@@ -4,6 +4,7 @@
  *     a acquire   e extend   r release   i inspect   b break   o once      the scripts
  *     s scan      c clients  h shard     n run_id    x any other script
  *     L CLIENT LIST          N CLIENT NO-TOUCH       M SENTINEL MYID
+ *     u PUBSUB NUMSUB        m SENTINEL MASTER       g SENTINEL GET-MASTER-ADDR-BY-NAME
  *
  * Any other command has its own first letter, such as H for HELLO and C for CLUSTER SLOTS. */
 #ifndef FUZZ_EXCHANGES_H
@@ -53,6 +54,12 @@ static inline char exchange_letter(const struct fuzz_reply *words)
         fuzz_word_is(words, 1, "MYID")) {
         return words->texts[1][0];
     }
+    if (fuzz_word_is(words, 0, "SENTINEL")) {
+        return fuzz_word_is(words, 1, "MASTER") ? 'm' : 'g';
+    }
+    if (fuzz_word_is(words, 0, "PUBSUB")) {
+        return 'u';
+    }
     if (words->texts[0][0] != 'E') {
         return words->texts[0][0];
     }
@@ -65,7 +72,7 @@ static inline char exchange_letter(const struct fuzz_reply *words)
 }
 
 static inline void exchanges_add(struct exchanges *log, int link, const struct fuzz_reply *words,
-                                 size_t prefix_length)
+                                 char letter, size_t prefix_length)
 {
     if (log->count == EXCHANGES_MAX) {
         log->is_unsure = true;
@@ -73,7 +80,7 @@ static inline void exchanges_add(struct exchanges *log, int link, const struct f
     }
 
     struct exchange *added = &log->all[log->count++];
-    *added = (struct exchange){.letter = exchange_letter(words), .link = link};
+    *added = (struct exchange){.letter = letter, .link = link};
     if (words->lengths[3] > prefix_length) {
         added->key =
             exchange_key(words->texts[3] + prefix_length, words->lengths[3] - prefix_length);

@@ -56,6 +56,8 @@
 #define DLOCKI_RELEASED_MAX 2
 #undef DLOCKI_SECRET_MAX
 #define DLOCKI_SECRET_MAX 300
+#undef DLOCKI_TOOL_SECRET_MAX
+#define DLOCKI_TOOL_SECRET_MAX DLOCKI_SECRET_MAX
 
 /* The library calls this before it wipes a block, which would hide an overflow. */
 #undef DLOCKI_UNPOISON
