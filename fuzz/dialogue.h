@@ -28,6 +28,7 @@
 #ifndef FUZZ_DIALOGUE_H
 #define FUZZ_DIALOGUE_H
 
+#define DLOCKI_TOOL   /* dialogues also make calls of the command */
 #include "fuzz/fuzz.h"
 #include "fuzz/conduct.h"
 #include "fuzz/exchanges.h"

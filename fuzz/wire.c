@@ -8,7 +8,6 @@
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
  * stricter rules, and compared. What is written has to be read as the command that was meant. */
 #define DLOCK_DEBT_MAX 4   /* so that a few calls fill the table */
-#define DLOCKI_TOOL
 #include "fuzz/dialogue_calls.h"
 #include "fuzz/fuzz.h"
 #include "fuzz/pieces.h"
