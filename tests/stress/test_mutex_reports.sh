@@ -30,6 +30,12 @@ check 'missed situations: status 2' is "$status" 2
 check 'missed situations: the last line' eval "tail -n 1 '$out' | grep -q 'were not exercised'"
 all_say 'missed situations' 'not.exercised'
 
+export DLOCK_URL="unix://$socket"
+stress --seconds 1
+unset DLOCK_URL
+check 'a complaint: the run has a verdict' says 'verdict: '
+all_say 'a complaint' 'DLOCK_URL is ignored'
+
 stress --url "unix://tester:hunter77@$socket"
 all_say 'a wrong password' password
 check 'a wrong password is in no report' hides_password

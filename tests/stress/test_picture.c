@@ -1,5 +1,6 @@
 /* What the picture shows of dead holders, and of faults that hit one process. */
 #include "stress/shared/judge/picture.h"
+#include "stress/shared/program/program.h"
 #include "tests/stress/paper.h"
 
 #include <stdio.h>
@@ -174,6 +175,23 @@ static void test_an_overlap_of_two_valid_leases_is_preferred(void **state)
     assert_null(strstr(draw(), "returned OK"));
 }
 
+static void test_complaints_are_shown_escaped_and_wrapped(void **state)
+{
+    (void)state;
+    clear(2, 1);
+    hold(0, 10, 20, 6000, 1);
+    keep_complaints();
+    complain("a <server> is gone");
+    complain("%0150d %0150d", 1, 2);
+
+    assert_non_null(strstr(draw(), ">a &#60;server&#62; is gone</text>"));
+    assert_non_null(strstr(draw(), "00001</text>"));
+    assert_non_null(strstr(draw(), "00002</text>"));
+
+    hold(1, 4000, 5000, 7000, 2);   /* a violation has another layout */
+    assert_non_null(strstr(draw(), " is gone</text>"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -187,6 +205,7 @@ int main(void)
         cmocka_unit_test(test_a_holder_after_the_lost_lease_is_not_named),
         cmocka_unit_test(test_two_holders_are_shown_rather_than_an_earlier_lost_lock),
         cmocka_unit_test(test_an_overlap_of_two_valid_leases_is_preferred),
+        cmocka_unit_test(test_complaints_are_shown_escaped_and_wrapped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,8 @@
 #include "stress/shared/judge/picture.h"
 
 #include "stress/shared/judge/painter.h"
+#include "stress/shared/program/program.h"
+#include "stress/shared/program/summary.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -76,10 +78,23 @@ static void paint_changes(struct painter *painter)
     }
 }
 
+static void paint_complaints(struct painter *painter)
+{
+    const char *text = complaints();
+    if (text[0] == '\0') {
+        return;
+    }
+
+    (void)fprintf(painter->out, "<text x='%d' y='%.1f' font-weight='bold'>Error messages</text>\n",
+                  LEFT, painter->y + 10);
+    painter->y = summary_svg_lines(painter->out, text, LEFT, painter->y + LANE) + LANE;
+}
+
 static bool paint(struct painter *painter)
 {
     bool good = true;
     struct finding event = main_event(painter);
+    paint_complaints(painter);
     if (event.kind != NOTHING) {
         show_close_up(painter, &event);
         good = paint_panel(painter, painter->panels);

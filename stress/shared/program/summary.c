@@ -94,9 +94,8 @@ static const char *put_character(FILE *out, const char *text, const char *end)
 
 /* ---------------------------------------------------------------------------------------- JUnit */
 
-static void xml_text(FILE *out, const char *text)
+static void xml_part(FILE *out, const char *text, const char *end)
 {
-    const char *end = text + strlen(text);
     while (text < end) {
         if (strchr("<>&\"\t", *text) != NULL) {
             fprintf(out, "&#%d;", *text++);
@@ -106,6 +105,11 @@ static void xml_text(FILE *out, const char *text)
             text = put_character(out, text, end);
         }
     }
+}
+
+static void xml_text(FILE *out, const char *text)
+{
+    xml_part(out, text, text + strlen(text));
 }
 
 static void xml_attribute(FILE *out, const char *name, const char *value)
@@ -410,6 +414,39 @@ static void json_error(FILE *out, const struct summary *summary)
     (void)fputs("{\n\"error\": ", out);
     summary_json_string(out, summary->details);
     (void)fputs("\n}\n", out);
+}
+
+/* A line that is too long ends at its last blank, if it has one. */
+static const char *svg_line_end(const char *text)
+{
+    enum { COLUMNS = 170 };
+    size_t length = strcspn(text, "\n");
+    if (length <= COLUMNS) {
+        return text + length;
+    }
+
+    for (const char *end = text + COLUMNS; end > text; end--) {
+        if (*end == ' ') {
+            return end;
+        }
+    }
+    return text + COLUMNS;
+}
+
+double summary_svg_lines(FILE *out, const char *text, int left, double top)
+{
+    enum { BASELINE = 10, LINE_HEIGHT = 15 };
+    while (*text != '\0') {
+        const char *end = svg_line_end(text);
+        (void)fprintf(out, "<text x='%d' y='%.1f' font-family='monospace' font-size='12'>", left,
+                      top + BASELINE);
+        xml_part(out, text, end);
+        (void)fputs("</text>\n", out);
+
+        top += LINE_HEIGHT;
+        text = end + strspn(end, " \n");
+    }
+    return top;
 }
 
 static void svg_error(FILE *out, const struct summary *summary)

@@ -58,4 +58,7 @@ void summary_abandon(const struct summary_files *files);
 /* Prints any text as a JSON string, with its quotes. */
 void summary_json_string(FILE *out, const char *text);
 
+/* Prints any text as lines of an SVG, about 1,250 pixels wide. Returns the y below them. */
+double summary_svg_lines(FILE *out, const char *text, int left, double top);
+
 #endif /* SUMMARY_H */
