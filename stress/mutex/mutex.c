@@ -84,7 +84,7 @@ static const char usage[] =
     "                   --sentinel, and 1 with --cluster\n"
     "  --holders LIST   share the locks: a limit from 1 to 64, \"shared\" for readers,\n"
     "                   or up to 8 of these, as in 2,5,shared. One request in five\n"
-    "                   still wants the lock alone.\n"
+    "                   still wants the lock alone, and some accept one seat fewer.\n"
     "  --processes N    number of processes, 1 to 64 (default: 16)\n"
     "  --keys N         number of locks, 1 to 64 (default: 8; 4 with --holders)\n"
     "  --seconds N      length of the run (default: 60)\n"
@@ -461,6 +461,10 @@ static int traits_of_locks(void)
         int limit = run.work.limits[i];
         traits |= limit != 1 ? TRAIT_SHARERS : 0;
         traits |= limit > 1 && limit < settings.processes ? TRAIT_SEATS : 0;
+        traits |= limit > 2 && limit < settings.processes ? TRAIT_LIMITS : 0;
+    }
+    if (!settings.demo && run.origin != ORIGIN_URL) {
+        traits |= TRAIT_AUDITS;
     }
 
     bool has_room = settings.seconds >= LONG_KEY_SECONDS && settings.keys > LONG_KEY &&

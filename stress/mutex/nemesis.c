@@ -31,8 +31,8 @@ static int weight_of(const struct nemesis *nemesis, int kind, int fault)
     if (!nemesis->options.faults[fault] || lane_of(nemesis, fault) != kind) {
         return 0;
     }
-    bool loses = fault == FAULT_LOSE_ACQUIRE || fault == FAULT_LOSE_RELEASE;
-    return fault == FAULT_MOVE_SLOT ? MOVE_WEIGHT : loses ? LOSS_WEIGHT : 1;
+    bool is_brief = kind == LANE_REPLIES && fault != FAULT_DELAY_GRANT;
+    return fault == FAULT_MOVE_SLOT ? MOVE_WEIGHT : is_brief ? LOSS_WEIGHT : 1;
 }
 
 static int total_weight(const struct nemesis *nemesis, int kind)
@@ -213,6 +213,22 @@ bool nemesis_is_busy(const struct nemesis *nemesis, int64_t now)
            nemesis->trouble[0] == '\0' && !is_lull(nemesis, now);
 }
 
+/* Holders must not check their leases while a master may be replaced, or a server restarts empty.
+ * A quorum's holder stays valid after that, for the rest of its lease. Each of these faults takes
+ * effect later than in the step that begins it. */
+static void suspend_audits(const struct nemesis *nemesis)
+{
+    const struct lane *lane = &nemesis->lanes[agenda_lane(nemesis)];
+    _Atomic int64_t *settled_at = &nemesis->options.work->witness->settled_at;
+    bool is_planned = lane->wanted == FAULT_FAILOVER || lane->wanted == FAULT_ROLLING_RESTART;
+
+    if (lane->active && (is_planned || kinds[lane->wanted].outside)) {
+        atomic_store(settled_at, INT64_MAX);
+    } else if (atomic_load(settled_at) == INT64_MAX) {
+        atomic_store(settled_at, now_us() + nemesis->options.expiry_ms * 1000);
+    }
+}
+
 void nemesis_step(struct nemesis *nemesis, int64_t now)
 {
     nemesis->began = nemesis->began != 0 ? nemesis->began : now;
@@ -242,6 +258,7 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
         bool lures = busy && holders->provokes && holders->wanted >= 0 && !holders->active &&
                      now < holders->aim_until;
         atomic_store(&nemesis->options.work->witness->lure_us, lures ? LURE_MS * 1000 : 0);
+        suspend_audits(nemesis);
     }
 }
 

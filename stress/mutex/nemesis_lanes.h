@@ -37,6 +37,8 @@ enum {
     AIMED_STOP_MAX = 130,     /* in a longer stop, another fault would cut the connection */
     GRANT_LATE_MIN = 75,      /* after a whole lease the client would not read the reply  */
     GRANT_LATE_MAX = 90,
+    EXTEND_LATE_MIN = 8,      /* well beyond the allowance for clock drift                */
+    EXTEND_LATE_MAX = 15,
     SERVER_STOP_MAX = 150,
     SERVER_DOWN_MAX_MS = 300,
     SERVER_BACK_MS = 15000,   /* then it is given up                                      */
@@ -59,7 +61,7 @@ enum {
     FLEET_GIVEN_UP_MS = 90000,
     START_ONE_IN = 3,         /* of the steps of a planned Sentinel failover              */
     NODES_STEP_MS = 50,
-    LOSS_WEIGHT = 3,          /* a lost reply blocks no key, but a delayed grant does     */
+    LOSS_WEIGHT = 3,          /* of the faults of replies, only a late grant blocks a key */
     MOVE_WEIGHT = 6,          /* the other faults of a cluster take much longer           */
     STAND_TRIES = 200,        /* of 50 us, until a process stands still                   */
     TEXT_MAX = 256

@@ -31,15 +31,21 @@ bool proxy_begins(struct nemesis *nemesis, struct lane *lane)
     return true;
 }
 
+static struct proxy_order delay_of(enum proxy_aim aim, int64_t late_us)
+{
+    int64_t most_us = late_us < GRANT_MAX_US ? late_us : GRANT_MAX_US;
+    return (struct proxy_order){.fault = PROXY_DELAY, .aim = (int)aim, .most_us = most_us};
+}
+
 bool reply_begins(struct nemesis *nemesis, struct lane *lane)
 {
     struct proxy_order order = {.fault = PROXY_SWALLOW, .aim = PROXY_RELEASE};
     lane->from = now_us();
     lane->until = lane->from + AIM_MS * 1000;
     if (lane->wanted == FAULT_DELAY_GRANT) {
-        int64_t late_us = leases(nemesis, lane, GRANT_LATE_MIN, GRANT_LATE_MAX);
-        order = (struct proxy_order){.fault = PROXY_DELAY, .aim = PROXY_GRANT};
-        order.most_us = late_us < GRANT_MAX_US ? late_us : GRANT_MAX_US;
+        order = delay_of(PROXY_GRANT, leases(nemesis, lane, GRANT_LATE_MIN, GRANT_LATE_MAX));
+    } else if (lane->wanted == FAULT_DELAY_EXTEND) {
+        order = delay_of(PROXY_EXTEND, leases(nemesis, lane, EXTEND_LATE_MIN, EXTEND_LATE_MAX));
     } else if (lane->wanted == FAULT_LOSE_ACQUIRE) {
         order.aim = PROXY_GRANT;
     }

@@ -110,7 +110,7 @@ run 60 "$mutex" --seconds 2 --faults none --seed 7 --json "$work/json" --svg "$w
     --junit "$work/xml" --markdown "$work/md"
 check 'no faults: status 0' is "$status" 0
 check 'no faults: says what was not exercised' says 'NOT exercised'
-check 'no faults: JUnit skips those cases' junit 0 0 '[67]'
+check 'no faults: JUnit skips those cases' junit 0 0 '[78]'
 check 'no faults: Markdown: verdict first' eval "head -n 1 '$work/md' | grep -q 'verdict: good'"
 check 'no faults: says the seed' says 'seed 7'
 check 'no faults: JSON' json_parses "$work/json"
@@ -135,10 +135,10 @@ check 'all faults: SVG: marks what it names' svg_marks_what_it_names
 leaves_nothing 'all faults'
 
 # On a slow machine a short run may miss a situation.
+aimed=stop-holder,kill-waiter,lose-acquire,lose-release,delay-extend,clock-back,lose-server
 for seconds in 3 10 30; do
     run 120 sh -c '"$@" 2>/dev/null' sh "$mutex" --seconds $seconds --expiry-ms 200 \
-        --faults stop-holder,kill-waiter,lose-acquire,lose-release,clock-back,lose-server \
-        --junit "$work/xml"
+        --faults "$aimed" --junit "$work/xml"
     says 'NOT exercised' || break
 done
 check 'aimed faults: provoke each situation' junit 0 0 0
@@ -184,7 +184,7 @@ leaves_nothing '--demo'
 
 in_the_middle() { grep -q 's: [1-9][0-9]* acquisitions' "$out"; }
 ends_early "$mutex" --seconds 20 --json "$work/json" --junit "$work/xml"
-check 'SIGINT: JUnit has an error' junit 0 1 '[0-9]'
+check 'SIGINT: JUnit has an error' junit 0 1 '[0-9]*'
 check 'SIGINT: the report says so' says 'it was interrupted'
 check 'SIGINT: within 20 s' fast 20
 check 'SIGINT: a verdict all the same' json verdict '"good"'

@@ -136,6 +136,47 @@ static void a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it(voi
     assert_good();
 }
 
+static void a_stale_extend_is_a_violation_only_for_a_wrong_owner(void **state)
+{
+    (void)state;
+    hold_with_note(NOTE_STALE_EXTEND);
+    assert_good();
+    assert_int_equal(paper.verdict.exercised[SITUATION_STALE_EXTEND], 1);
+
+    hold_with_note(NOTE_WRONG_OWNER);
+    assert_bad(FINDING_WRONG_OWNER, 1);
+}
+
+static void take_seat(int seat, int limit, int64_t queued, int64_t entered)
+{
+    write_note(seat, NOTE_ASKED, 0, queued - 1);
+    write_note(seat, NOTE_WAITING, 0, queued)->code = 1;
+
+    struct note *note = write_note(seat, NOTE_ENTERED, 0, entered);
+    note->until = queued + EXPIRY;
+    note->fence = 1;
+    note->holders = (int16_t)limit;
+    note->seat = (int16_t)seat;
+    leave(seat, 0, 100, 110, DLOCK_OK);
+}
+
+static uint64_t lower_limits(int second_limit, int64_t third_queued)
+{
+    clear(3, 1);
+    take_seat(0, 3, 10, 20);
+    take_seat(1, second_limit, 30, 50);
+    take_seat(2, 3, third_queued, 60);
+    return judged()->exercised[SITUATION_LOWER_LIMIT];
+}
+
+static void two_limits_count_only_if_they_were_queued_together(void **state)
+{
+    (void)state;
+    assert_int_equal(lower_limits(2, 40), 1);
+    assert_int_equal(lower_limits(3, 40), 0);
+    assert_int_equal(lower_limits(2, 55), 0);
+}
+
 static void an_invalid_reply_is_a_violation_only_on_private_servers(void **state)
 {
     (void)state;
@@ -174,6 +215,8 @@ int main(void)
         cmocka_unit_test(a_rejected_write_is_stale_only_after_the_lease),
         cmocka_unit_test(a_failover_counts_only_if_it_must_keep_a_contested_lock),
         cmocka_unit_test(a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it),
+        cmocka_unit_test(a_stale_extend_is_a_violation_only_for_a_wrong_owner),
+        cmocka_unit_test(two_limits_count_only_if_they_were_queued_together),
         cmocka_unit_test(an_invalid_reply_is_a_violation_only_on_private_servers),
         cmocka_unit_test(only_a_lock_that_is_lost_already_may_lack_its_fence),
         cmocka_unit_test(only_acquisitions_within_a_fault_count_as_during_faults),

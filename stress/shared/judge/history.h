@@ -28,7 +28,9 @@ enum note_kind {
     NOTE_CLASH,     /* the witness found `other` inside, whose validity ends `until`, later    */
     NOTE_OLD_FENCE, /* valid, and yet the witness had seen fence `before`, not below ours      */
     NOTE_OVERLONG,  /* its validity ends after `until`, when the server may expire the lock    */
+    NOTE_WRONG_OWNER,   /* a server has accepted an extend from an owner that holds nothing    */
     NOTE_UNCONFIRMED,   /* its lease began while too few replicas were running                 */
+    NOTE_STALE_EXTEND,  /* a server has run an extend for less than the holder relies on       */
     NOTE_DIED       /* the process ended, or was killed, then; noted by the parent; code: the
                        signal, 0 = none                                                        */
 };
@@ -92,6 +94,7 @@ struct tape {
     X(LOSE_RELEASE, "lose-release", "a release is executed, and its reply is lost", false) \
     X(DELAY_GRANT, "delay-grant", "a grant arrives near the end of its lease, or after 2 s", \
       false) \
+    X(DELAY_EXTEND, "delay-extend", "the reply to an extend or a renewal comes late", false) \
     X(FAILOVER, "failover", "a planned SENTINEL FAILOVER or CLUSTER FAILOVER", false) \
     X(KILL_MASTER, "kill-master", "SIGKILL of the master; it comes back", true) \
     X(STOP_MASTER, "stop-master", "SIGSTOP of the master for a while", true) \
@@ -203,7 +206,9 @@ enum trait {
     TRAIT_CLUSTER = 1 << 6,     /* a private cluster                             */
     TRAIT_SHARERS = 1 << 7,
     TRAIT_SEATS = 1 << 8,       /* fewer than there are processes                */
-    TRAIT_LONG_KEY = 1 << 9     /* LONG_KEY has leases of LONG_LEASE_MS or more  */
+    TRAIT_LONG_KEY = 1 << 9,    /* LONG_KEY has leases of LONG_LEASE_MS or more  */
+    TRAIT_LIMITS = 1 << 10,     /* some requests accept one seat fewer           */
+    TRAIT_AUDITS = 1 << 11      /* holders check their leases on private servers */
 };
 
 /* After a wait of 3 s, dlock hands a lease of more than 4 s over for only 2 s, and the waiter must

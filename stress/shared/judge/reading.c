@@ -133,6 +133,9 @@ static bool reader_inside(struct reader *reader, const struct note *note)
         hold->stale = true;
         hold->stay = smaller(hold->stay, note->at);
         return inside;
+    case NOTE_STALE_EXTEND:
+        court->verdict->exercised[SITUATION_STALE_EXTEND]++;
+        return inside;
     case NOTE_LEAVING:
         hold->leaving = note->at;
         hold->stay = smaller(hold->stay, note->at);
@@ -147,7 +150,7 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_FENCED:
         reader_write(reader, note);
         return inside;
-    default:   /* CLASH, OLD_FENCE, OVERLONG, UNCONFIRMED, GUARDED */
+    default:   /* CLASH, OLD_FENCE, OVERLONG, WRONG_OWNER, UNCONFIRMED, GUARDED */
         court->charges[court->charge_count++] =
             (struct charge){note, (size_t)(hold - court->holds)};
         return inside;

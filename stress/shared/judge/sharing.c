@@ -29,6 +29,14 @@ static bool counts_against(const struct hold *other, const struct hold *hold)
            (other->holders != DLOCK_SHARED && other->holders <= hold->holders);
 }
 
+/* Were both in the queue at once, with different limits? `other` has entered first. */
+static bool queued_with_two_limits(const struct hold *other, const struct hold *hold)
+{
+    bool have_seats = other->seat >= 0 && hold->seat >= 0;
+    return have_seats && other->holders != hold->holders &&
+           larger(other->waiting, hold->waiting) < other->start;
+}
+
 /* Compares a sharer with those that held the key when it entered. */
 static void judge_sharer(struct court *court, const struct hold *hold)
 {
@@ -36,6 +44,7 @@ static void judge_sharer(struct court *court, const struct hold *hold)
     int counted = 1;
     bool expires_first = false;
     bool leaves_first = false;
+    bool has_two_limits = false;
     for (int process = 0; process < court->history->processes; process++) {
         const struct hold *other = court->last[process];
         if (other != NULL && hold->seat >= 0 && other->seat == hold->seat) {
@@ -50,11 +59,13 @@ static void judge_sharer(struct court *court, const struct hold *hold)
             expires_first =
                 expires_first || (other->start < hold->asked && hold->until < other->until);
             leaves_first = leaves_first || hold->left < other->cut;
+            has_two_limits = has_two_limits || queued_with_two_limits(other, hold);
         }
     }
     court->verdict->exercised[SITUATION_SHORTER_SHARER] += expires_first;
     court->verdict->exercised[SITUATION_SHARER_LEFT] += leaves_first;
     court->verdict->exercised[SITUATION_LAST_SEAT] += counted == hold->holders;
+    court->verdict->exercised[SITUATION_LOWER_LIMIT] += has_two_limits && together > 2;
     if (hold->holders != DLOCK_SHARED && counted > hold->holders) {
         find_in_hold(court, FINDING_CROWDED, hold);
     }

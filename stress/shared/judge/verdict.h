@@ -27,6 +27,7 @@
     X(LEDGER, "ledger", "a counter does not match its writes", true) \
     X(GONE, "gone", "a lock was lost during its lease", true) \
     X(OVERLONG, "overlong", "a holder relied on more of its lease than is safe", true) \
+    X(WRONG_OWNER, "wrong_owners", "an extend succeeded for an owner without the lock", true) \
     X(UNCONFIRMED, "unconfirmed", "a holder relied on a lease that too few replicas had", true) \
     X(EXPIRED, "expired", "a renewed lock expired during planned maintenance", true) \
     X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
@@ -50,11 +51,14 @@ enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
     X(STALE_WRITE, "stale_write", "the fence rejected a stale write", STOP_HOLDER, NONE) \
     X(LOST_ACQUIRE, "lost_acquire_reply", "the reply to an acquire was lost", LOSE_ACQUIRE, NONE) \
     X(LOST_RELEASE, "lost_release_reply", "the reply to a release was lost", LOSE_RELEASE, NONE) \
+    X(LATE_EXTEND, "late_extend_reply", "the reply to an extend came late", DELAY_EXTEND, AUDITS) \
+    X(STALE_EXTEND, "stale_extend", "a stale extend met a longer lease", NONE, AUDITS) \
     X(DEAD_WAITER, "dead_waiter", "a hand-off reached a dead waiter", KILL_WAITER, NONE) \
     X(LONG_WAIT, "long_wait", "a hand-off ended a wait of 3 s", NONE, LONG_KEY) \
     X(SHORTER_SHARER, "shorter_sharer", "a shorter lease joined a longer one", NONE, SHARERS) \
     X(SHARER_LEFT, "sharer_left", "one sharer left, and another stayed", NONE, SHARERS) \
     X(LAST_SEAT, "last_seat", "the last seat was taken", NONE, SEATS) \
+    X(LOWER_LIMIT, "lower_limit", "waiters with two limits got seats", NONE, LIMITS) \
     X(CLOCK_BACK, "clock_behind_fence", "a clock fell behind the last fence", CLOCK_BACK, PRIVATE) \
     X(FORGOTTEN, "forgotten_lock", "a restart erased a held lock", LOSE_SERVER, RESTARTS) \
     X(MAJORITIES, "different_majorities", "rivals reached different majorities", HIDE_SERVERS, \

@@ -26,6 +26,17 @@ bool deed_equals(const struct deed *one, const struct deed *other)
     return one->aim == other->aim && memcmp(one->owner, other->owner, EXCHANGE_OWNER) == 0;
 }
 
+static enum proxy_aim aim_of(const redisReply *script)
+{
+    if (link_acquires(script->str, script->len)) {
+        return PROXY_GRANT;
+    }
+    if (link_releases(script->str, script->len)) {
+        return PROXY_RELEASE;
+    }
+    return link_extends(script->str, script->len) ? PROXY_EXTEND : PROXY_ANY;
+}
+
 /* A script's arguments are the number of keys, the keys, and then the owner. */
 static struct deed deed_of(const redisReply *request)
 {
@@ -37,9 +48,7 @@ static struct deed deed_of(const redisReply *request)
     size_t at = 3 + strtoul(words[2]->str, NULL, 10);
     if (at < request->elements && words[at]->len == EXCHANGE_OWNER) {
         memcpy(deed.owner, words[at]->str, EXCHANGE_OWNER);
-        deed.aim = link_acquires(words[1]->str, words[1]->len)   ? PROXY_GRANT
-                   : link_releases(words[1]->str, words[1]->len) ? PROXY_RELEASE
-                                                                 : PROXY_ANY;
+        deed.aim = aim_of(words[1]);
     }
     return deed;
 }

@@ -1,5 +1,5 @@
 /* Matches the replies on one connection to their requests, and finds those that are dangerous to
- * lose: the server has granted or released a lock, and only this reply says so. */
+ * lose: the server has granted, extended or released a lock, and only this reply says so. */
 #ifndef EXCHANGE_H
 #define EXCHANGE_H
 
@@ -9,7 +9,7 @@
 
 enum { EXCHANGE_OWNER = 36, EXCHANGE_REQUESTS = 16 };
 
-/* An acquire or a release, or its reply. */
+/* An acquire, an extend or a release, or its reply. */
 struct deed {
     enum proxy_aim aim;           /* PROXY_ANY: there is none */
     uint64_t number;              /* of the request, on its connection */

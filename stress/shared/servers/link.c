@@ -375,6 +375,17 @@ bool link_acquires(const char *bytes, size_t length)
            link_runs(bytes, length, DLOCKI_SCRIPT_JOIN);
 }
 
+bool link_extends(const char *bytes, size_t length)
+{
+    return link_runs(bytes, length, DLOCKI_SCRIPT_EXTEND) ||
+           link_runs(bytes, length, DLOCKI_SCRIPT_PROLONG);
+}
+
+const char *link_extend_script(bool is_shared)
+{
+    return is_shared ? SCRIPT_TEXT(PROLONG) : SCRIPT_TEXT(EXTEND);
+}
+
 bool link_releases(const char *bytes, size_t length)
 {
     return link_runs(bytes, length, DLOCKI_SCRIPT_RELEASE);

@@ -66,8 +66,12 @@ enum { LINK_KEY_MAX = 2048 };
  * helper key instead, which has the same slot in a cluster. */
 void link_key(const char *prefix, const char *name, const char *part, char key[LINK_KEY_MAX]);
 
-/* Do these bytes of a client run one of the library's acquire scripts, or its release script? */
+/* Do these bytes of a client run one of the library's acquire, extend or release scripts? */
 bool link_acquires(const char *bytes, size_t length);
+bool link_extends(const char *bytes, size_t length);
 bool link_releases(const char *bytes, size_t length);
+
+/* The text of the library's extend script. */
+const char *link_extend_script(bool is_shared);
 
 #endif /* LINK_H */

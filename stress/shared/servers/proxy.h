@@ -23,6 +23,7 @@ enum proxy_aim {
     PROXY_ANY,
     PROXY_GRANT,     /* to an acquire that has granted the lock */
     PROXY_RELEASE,   /* to a release that has released it       */
+    PROXY_EXTEND,    /* to an extend that has found it held     */
     PROXY_AIMS
 };
 

@@ -18,8 +18,4 @@ bool counter_read(const struct work *work, int key, int seat, uint64_t *value);
 enum guarded counter_write(const struct work *work, int key, int seat, const char *owner,
                            uint64_t value, uint64_t *replaced);
 
-/* Asks the server when the lock itself expires. Returns an instant that is not earlier than that,
- * or INT64_MAX if it is unknown. */
-int64_t counter_lock_ends(const struct work *work, int key);
-
 #endif /* COUNTER_H */

@@ -2,6 +2,7 @@
 
 #include "dlock.h"
 #include "stress/shared/program/program.h"
+#include "stress/shared/workers/audit.h"
 #include "stress/shared/workers/counter.h"
 #include "stress/shared/workers/targets.h"
 
@@ -19,10 +20,12 @@ enum {
     GUARDED_ONE_IN = 4,      /* of the keys: they have counters on the server, too      */
     OWNER_MAX = 64,
     WRITER_ONE_IN = 5,       /* of the requests, if locks are shared                    */
+    LOWER_LIMIT_ONE_IN = 4,  /* of the requests for a seat                              */
     SHORT_LEASE_ONE_IN = 4,  /* of the requests that are not renewed                    */
     SHORT_LEASE_PARTS = 3,   /* of a full lease                                         */
     LEASE_MIN_MS = 50,
     EXTEND_ONE_IN = 16,      /* of the holds: they begin with an extend                 */
+    STALE_ONE_IN = 32,       /* of the holds: a stale extend reaches the server         */
     AUDIT_ONE_IN = 8,        /* of the prompt grants: the server is asked for the lease */
     PROMPT_MS = 10,
     SLOW_HOLD_LEASES = 2,    /* at most                                                 */
@@ -62,6 +65,7 @@ static struct worker {
     bool waited;                /* WAITING has been noted for this ask   */
     bool has_waited;            /* the same, for the lock that it holds  */
     bool is_unbacked;           /* OVERLONG has been noted for this hold */
+    bool has_sent_stale;        /* STALE_EXTEND has been noted, ever     */
     bool slow;                  /* the reply took most of the lease      */
     bool prompt;                /* the acquire took less than PROMPT_MS  */
     bool patient;               /* it queues for longer than a lease     */
@@ -205,7 +209,11 @@ static int choose_holders(void)
         random_below(WRITER_ONE_IN) == 0) {
         return 0;
     }
-    return me.work->limits[random_below((uint64_t)me.work->limit_count)];
+
+    /* A waiter with a lower limit keeps a seat empty. The next release then fills two seats. */
+    int limit = me.work->limits[random_below((uint64_t)me.work->limit_count)];
+    bool may_be_lower = (me.work->traits & TRAIT_LIMITS) != 0 && limit > 2;
+    return may_be_lower && random_below(LOWER_LIMIT_ONE_IN) == 0 ? limit - 1 : limit;
 }
 
 static int64_t short_lease_ms(void)
@@ -364,12 +372,35 @@ static void witness_validity(void)
     witness_lease_ends(now_us() + me.lease_ms * 990);
 }
 
+static struct claim own_claim(void)
+{
+    return (struct claim){.key = me.key, .owner = me.owner, .is_shared = me.seat != SEAT_ALONE};
+}
+
 /* The server must store the lock for as long as the holder relies on it. */
 static void audit(void)
 {
-    if (me.work->mixed && me.work->one_server) {
-        witness_lease_ends(counter_lock_ends(me.work, me.key));
+    const struct claim claim = own_claim();
+    witness_lease_ends(audit_lease_ends(me.work, &claim));
+}
+
+/* A stale extend must not shorten our lease, and must fail if its owner holds nothing. Each process
+ * sends both kinds in its first hold, so that even a short run has them. */
+static void provoke_stale_extend(void)
+{
+    struct claim claim = own_claim();
+    bool is_due = !me.has_sent_stale || random_below(STALE_ONE_IN) == 0;
+    if (!is_due || !audit_send_stale_extend(me.work, &claim)) {
+        return;
     }
+    me.has_sent_stale = true;
+    note(NOTE_STALE_EXTEND, 0);
+
+    claim.owner = "dl1-ffffffffffffffffffffffffffffffff";
+    if (audit_send_stale_extend(me.work, &claim)) {
+        suspect(note_of(NOTE_WRONG_OWNER));
+    }
+    audit();
 }
 
 /* Is it still ours? Notes a validity that has grown, or that it has ended. */
@@ -504,6 +535,7 @@ static bool linger(int64_t span_us)
     bool inside = true;
     while (inside && now_us() < end && atomic_load(&me.witness->ending) == 0) {
         sleep_us(look_us());
+        audit();
         inside = still_inside();
     }
     return inside;
@@ -657,6 +689,7 @@ static void one_round(dlock_factory *factory)
         if (!me.prompt || random_below(AUDIT_ONE_IN) == 0) {
             audit();
         }
+        provoke_stale_extend();
         work_inside(manner);
         show_until(0);
         give_back();

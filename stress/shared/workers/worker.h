@@ -10,7 +10,7 @@ enum { LIMITS_MAX = 8 };
 struct work {
     const char *url;
     const char *counter_url;   /* for connections without the library; NULL = no guarded writes */
-    const char *url_prefix;    /* its ?prefix=; needed only with `counter_url` */
+    const char *url_prefix;    /* its ?prefix=; needed only with `counter_url` or `mixed` */
     const char *prefix;   /* of the keys; and the name of every connection */
     int processes;
     int keys;

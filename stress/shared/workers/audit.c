@@ -1,0 +1,196 @@
+#include "stress/shared/workers/audit.h"
+
+#include "stress/shared/workers/routes.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    SERVERS_MAX = 9,
+    TIMEOUT_MS = 50,       /* one stopped server must not stop the holders           */
+    RETRY_MS = 500,
+    FACTORY_LENGTH = 20,   /* of the part of an owner that names its factory         */
+    WHY_MAX = 256,
+    UNKNOWN = -1           /* also the reply of PTTL for a key without an expiry     */
+};
+
+/* Both reply with the milliseconds that are left, and 0 if the lock is not held. */
+static const char exclusive_script[] =
+    "local holder = redis.call('GET', KEYS[1]) or '' "
+    "if string.sub(holder, 1, #ARGV[1]) ~= ARGV[1] then return 0 end "
+    "return redis.call('PTTL', KEYS[1])";
+
+static const char shared_script[] =
+    "local ends, now = -(redis.call('ZSCORE', KEYS[3], ARGV[1]) or 0), redis.call('TIME') "
+    "local left = math.ceil((ends - now[1] * 1000000 - now[2]) / 1000) "
+    "local key_left = redis.call('PTTL', KEYS[1]) "
+    "return math.max(0, key_left == -1 and left or math.min(left, key_left))";
+
+/* Runs a script with the keys and arguments of an extend for 1 ms. An exclusive holder names only
+ * the lock, which works while its slot moves. */
+static redisReply *run_script(redisContext *link, const struct work *work,
+                              const struct claim *claim, const char *script)
+{
+    char name[WORKER_KEY_MAX];
+    char lock[LINK_KEY_MAX];
+    char queue[LINK_KEY_MAX];
+    char fence[LINK_KEY_MAX];
+    if (link == NULL) {
+        return NULL;
+    }
+
+    worker_key(work, claim->key, name);
+    link_key(work->url_prefix, name, NULL, lock);
+    if (!claim->is_shared) {
+        return redisCommand(link, "EVAL %s 1 %s %s 1", script, lock, claim->owner);
+    }
+
+    link_key(work->url_prefix, name, "queue", queue);
+    link_key(work->url_prefix, name, "fence", fence);
+    return redisCommand(link, "EVAL %s 3 %s %s %s %s 1", script, lock, queue, fence, claim->owner);
+}
+
+static int64_t number_in(const redisReply *reply)
+{
+    return reply != NULL && reply->type == REDIS_REPLY_INTEGER ? reply->integer : UNKNOWN;
+}
+
+/* The lock has left its master, ahead of its slot. */
+static int64_t ask_importer(const struct work *work, const struct claim *claim, const char *script,
+                            const char *address)
+{
+    redisContext *link = link_open_at(work->url, address, TIMEOUT_MS);
+    if (link == NULL) {
+        return UNKNOWN;
+    }
+
+    freeReplyObject(redisCommand(link, "ASKING"));
+    redisReply *reply = run_script(link, work, claim, script);
+    int64_t number = number_in(reply);
+
+    freeReplyObject(reply);
+    redisFree(link);
+    return number;
+}
+
+/* Follows one MOVED, and one ASK. */
+static int64_t ask_master(const struct work *work, const struct claim *claim, const char *script)
+{
+    int64_t number = UNKNOWN;
+    bool asks = true;
+    for (int tries = 0; asks && tries < 2; tries++) {
+        uint64_t unused;
+        redisReply *reply = run_script(route_link(work, claim->key), work, claim, script);
+        if (reply_has_code(reply, "ASK ")) {
+            number = ask_importer(work, claim, script, strrchr(reply->str, ' ') + 1);
+            freeReplyObject(reply);
+            break;
+        }
+
+        number = number_in(reply);
+        asks = reply_has_code(reply, "MOVED ");
+        (void)route_read(claim->key, reply, &unused);
+    }
+    return number;
+}
+
+static int64_t ask_in_quorum(const struct work *work, const struct claim *claim, const char *script,
+                             int nth)
+{
+    static redisContext *links[SERVERS_MAX];
+    static int64_t retry_at[SERVERS_MAX];
+    char why[WHY_MAX];
+    if (now_us() < retry_at[nth]) {
+        return UNKNOWN;
+    }
+
+    if (links[nth] == NULL) {
+        links[nth] = link_open_nth(work->url, nth, TIMEOUT_MS, why, sizeof why);
+    }
+    redisReply *reply = run_script(links[nth], work, claim, script);
+    if (reply == NULL) {
+        redisFree(links[nth]);
+        links[nth] = NULL;
+        retry_at[nth] = now_us() + RETRY_MS * INT64_C(1000);
+    }
+
+    int64_t number = number_in(reply);
+    freeReplyObject(reply);
+    return number;
+}
+
+static int64_t end_after(int64_t left_ms)
+{
+    return left_ms == UNKNOWN ? INT64_MAX : now_us() + (left_ms + 1) * 1000;
+}
+
+/* Each server may store another owner of the holder's factory. */
+static int64_t majority_ends(const struct work *work, const struct claim *claim)
+{
+    char factory[FACTORY_LENGTH + 1];
+    (void)snprintf(factory, sizeof factory, "%.*s", FACTORY_LENGTH, claim->owner);
+    const struct claim any_owner = {.key = claim->key, .owner = factory};
+
+    int64_t ends[SERVERS_MAX] = {0};   /* the latest first */
+    int count = link_servers(work->url);
+    for (int nth = 0; nth < count; nth++) {
+        int64_t end = end_after(ask_in_quorum(work, &any_owner, exclusive_script, nth));
+        int at = nth;
+        for (; at > 0 && ends[at - 1] < end; at--) {
+            ends[at] = ends[at - 1];
+        }
+        ends[at] = end;
+    }
+    return ends[count / 2];
+}
+
+/* Do our connections lead to the servers that must store the lock? Among the user's servers, the
+ * master can change at any time. */
+static bool can_ask(const struct work *work, int64_t settled_at)
+{
+    static int64_t known;
+    if (settled_at != known) {
+        known = settled_at;
+        routes_forget();
+    }
+
+    bool knows_servers = (work->traits & TRAIT_AUDITS) != 0 || (work->mixed && work->one_server);
+    return knows_servers && now_us() >= settled_at;
+}
+
+int64_t audit_lease_ends(const struct work *work, const struct claim *claim)
+{
+    int64_t settled_at = atomic_load(&work->witness->settled_at);
+    if (!can_ask(work, settled_at)) {
+        return INT64_MAX;
+    }
+
+    int64_t ends;
+    if ((work->traits & TRAIT_QUORUM) != 0) {
+        ends = majority_ends(work, claim);
+    } else {
+        const char *script = claim->is_shared ? shared_script : exclusive_script;
+        ends = end_after(ask_master(work, claim, script));
+    }
+
+    bool has_stayed_settled = atomic_load(&work->witness->settled_at) == settled_at;
+    return has_stayed_settled ? ends : INT64_MAX;
+}
+
+bool audit_send_stale_extend(const struct work *work, const struct claim *claim)
+{
+    const char *script = link_extend_script(claim->is_shared);
+    bool is_wanted = (work->traits & TRAIT_AUDITS) != 0;
+    if (!is_wanted || !can_ask(work, atomic_load(&work->witness->settled_at))) {
+        return false;
+    }
+    if ((work->traits & TRAIT_QUORUM) == 0) {
+        return ask_master(work, claim, script) == 1;
+    }
+
+    int accepted = 0;
+    for (int nth = 0; nth < link_servers(work->url); nth++) {
+        accepted += ask_in_quorum(work, claim, script, nth) == 1;
+    }
+    return accepted > 0;
+}

@@ -1,0 +1,22 @@
+/* Compares what a holder relies on with what the servers store. A lease that is stored too short
+ * gives two holders only if a rival asks in the gap, but it shows here every time. */
+#ifndef AUDIT_H
+#define AUDIT_H
+
+#include "stress/shared/workers/worker.h"
+
+struct claim {
+    int key;
+    const char *owner;
+    bool is_shared;
+};
+
+/* Asks when this holder's lease expires on its master, or on a majority of a quorum. Returns an
+ * instant that is not earlier than that, or INT64_MAX if it is unknown. */
+int64_t audit_lease_ends(const struct work *work, const struct claim *claim);
+
+/* Runs the library's extend script with a very short lease, as if an earlier request had been
+ * delayed in the network. True: a server has accepted it. */
+bool audit_send_stale_extend(const struct work *work, const struct claim *claim);
+
+#endif /* AUDIT_H */
