@@ -192,9 +192,20 @@ static void spelling_check(const char *option)
     free(url);
 }
 
+/* A refusal may end with the URL's prefix, which is no secret, whatever it is called. */
+static void spelling_remove(dlock_error *error)
+{
+    FUZZ_CHECK(fuzz_is_printable(error->text, sizeof error->text));
+
+    char *spelling = strstr(error->text, "\"prefix=");
+    if (spelling != NULL) {
+        spelling_check(spelling + 1);
+        *spelling = 0;
+    }
+}
+
 /* Does the text repeat 16 bytes, or more, of the URL? The only words of the library that are so
- * long are examples of URLs and the name of an option. A refusal may end with a name from it, or
- * with its prefix. */
+ * long are examples of URLs and the name of an option. A refusal may end with a name from it. */
 static void repeats_check(const char *says, const char *url)
 {
     static const char *const words[] = {
@@ -224,11 +235,6 @@ static void repeats_check(const char *says, const char *url)
     char *name = strstr(text, " The option is \"");
     if (name != NULL) {
         *name = 0;
-    }
-    char *spelling = strstr(text, "\"prefix=");
-    if (spelling != NULL) {
-        spelling_check(spelling + 1);
-        *spelling = 0;
     }
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         char *word = strstr(text, words[i]);
@@ -366,6 +372,7 @@ static dlocki_url *url_try(const char *text)
         return url;
     }
     FUZZ_CHECK(error.code == DLOCK_ARGUMENT);
+    spelling_remove(&error);
     fuzz_text_check(&error);
     repeats_check(error.text, text != NULL ? text : "");
     memset(url, 0, sizeof *url);
@@ -702,6 +709,7 @@ static void lines_try(struct fuzz_input input)
         options.key_length = input.left;
     }
     factory = dlocki_open_in(&nowhere_kernel, &world, url_text, &config, &error);
+    spelling_remove(&error);
     dlocki_part parts[DLOCKI_QUORUM_MAX + 1];
     int count = dlocki_urls_split(url_text, parts);
     if (count == 0) {
