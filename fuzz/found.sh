@@ -1,4 +1,5 @@
-# shellcheck shell=sh disable=SC2154,SC2034 # the variables are those of the script that reads this
+#!/bin/sh
+# shellcheck disable=SC2154,SC2034 # the variables are those of the script that reads this
 # For power.sh and draw.sh: decides whether a run of $build/$target has found a planted fault.
 
 # rerun VARIABLE=NUMBER: runs the input that was found. A busy machine can cause a timeout too, so

@@ -125,9 +125,9 @@ static void xml_output(FILE *out, const char *line, const char *details)
 {
     if (has_text(line) || has_text(details)) {
         fputs("<system-out>", out);
-        xml_text(out, has_text(line) ? line : "");
+        xml_text(out, line != NULL ? line : "");
         fputs(has_text(line) && has_text(details) ? "\n" : "", out);
-        xml_text(out, has_text(details) ? details : "");
+        xml_text(out, details != NULL ? details : "");
         fputs("</system-out>", out);
     }
 }
@@ -145,7 +145,7 @@ static void junit_case(FILE *out, const struct summary_case *each)
         fprintf(out, "<%s", element);
         xml_attribute(out, "message", each->message);
         fputc('>', out);
-        xml_text(out, has_text(each->details) ? each->details : "");
+        xml_text(out, each->details != NULL ? each->details : "");
         fprintf(out, "</%s>", element);
     }
     fputs("</testcase>\n", out);
