@@ -70,7 +70,7 @@ static void hinder_vouched(struct world *world, int64_t until)
 void fleet_lag(struct world *world, int host, int64_t until)
 {
     struct copy *copy = &world->fleet.copies[host];
-    copy->lags_until = until;
+    copy->lags_until = most(copy->lags_until, until);
     hinder_vouched(world, until);
     copy->due_at = copy->due_at < NEVER ? most(copy->due_at, until) : NEVER;
 }
@@ -155,7 +155,8 @@ void fleet_replied(struct world *world, struct socket *socket, const struct requ
     if (word_is(request, 0, "SENTINEL") && leader_warns(world, socket->server - SENTINEL)) {
         warning_send(world, socket);
     }
-    if (word_is(request, 1, "MASTER")) {
+    socket->lacks_address = word_is(request, 1, "MASTER");
+    if (socket->lacks_address) {
         socket->epoch = sentinel->master.epoch;
         socket->warnings.has_given_flags = true;
     } else if (word_is(request, 1, "GET-MASTER-ADDR-BY-NAME")) {
@@ -220,6 +221,9 @@ static void sentinel_learn(struct world *world, int number)
         return;
     }
     sentinel->learns_at = NEVER;
+    if (was < 0 || model_switches(server->model)->master == NULL) {
+        sentinel->lies_until = world->now;   /* a missed failover may have made the lie longer */
+    }
     leader_learn(world, number);
     model_switches(server->model)->master = &sentinel->master;
     sentinel_name(&world->fleet, sentinel, world->fleet.master);
@@ -342,6 +346,18 @@ bool fleet_restart(struct world *world, int host, int64_t until)
 
 /* --------------------------------------------------------------------------------------- faults */
 
+/* A running sentinel never goes back to an older master. So no question gets the new epoch with the
+ * old address. */
+static void half_answered_questions_end(struct world *world, const struct server *server)
+{
+    for (int i = 0; i < world->socket_count; i++) {
+        struct socket *socket = &world->sockets[i];
+        if (socket->served && socket->server == server->number && socket->lacks_address) {
+            net_hang_up(world, socket, false);
+        }
+    }
+}
+
 static void strike_sentinel(struct world *world, int fault, int64_t until)
 {
     int number = (int)pick(world, SENTINELS);
@@ -351,6 +367,7 @@ static void strike_sentinel(struct world *world, int fault, int64_t until)
          number, (long long)(until / MS));
     hinder(world, ALL, server->number, until);
     if (fault == FAULT_LIE) {
+        half_answered_questions_end(world, server);
         sentinel->tells_at = NEVER;
         sentinel->lies_until = until;
         hinder(world, ALL, 0, until);
@@ -411,8 +428,8 @@ void fleet_heal(struct world *world)
         struct copy *copy = &fleet->copies[i];
         copy->lags_until = 0;
         copy->down_until = 0;
-        copy->due_at = copy->due_at < NEVER ? least(copy->due_at, soon) : NEVER;
         copy->joins_at = copy->joins_at < NEVER ? least(copy->joins_at, soon) : NEVER;
+        copy->due_at = copy->due_at < NEVER ? most(copy->joins_at, world->now) : NEVER;
     }
     for (int i = OLD_MASTER; i < MACHINES; i++) {
         world->servers[i].down_until = 0;

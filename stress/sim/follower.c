@@ -72,6 +72,21 @@ static int64_t misled_until(const struct client *client)
     return until;
 }
 
+/* Has the same sentinel named another master since, on a second connection? Only an epoch would
+ * show that this later vote is the wrong one. */
+static bool is_retracted(const struct client *client, const struct socket *voter)
+{
+    const struct world *world = client->world;
+    for (int i = 0; i < world->socket_count && client->no_epoch; i++) {
+        const struct socket *twin = &world->sockets[i];
+        if (twin->open && twin->client == voter->client && twin->server == voter->server &&
+            twin->vote.read_at > voter->vote.read_at && twin->vote.host != voter->vote.host) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* While a sentinel is asked again, its last vote binds only a client that has followed it. A vote
  * from a remembered address binds from the time when a lookup vouches for that address. */
 int64_t knows_master_since(const struct client *client)
@@ -86,7 +101,8 @@ int64_t knows_master_since(const struct client *client)
         const struct socket *socket = &world->sockets[i];
         int64_t known_at = most(socket->vote.read_at, socket->route.vouched_at);
         if (informer(client, socket) != NULL && socket->vote.read_at > 0 && known_at < NEVER &&
-            socket->vote.epoch == world->fleet.epoch && (followed || !socket->asked_again)) {
+            socket->vote.epoch == world->fleet.epoch && (followed || !socket->asked_again) &&
+            !is_retracted(client, socket)) {
             first = least(first, known_at + COUNTED_US);
             last = most(last, known_at + COUNTED_US);
             votes += !has_voted[socket->server - SENTINEL];
@@ -144,13 +160,14 @@ static int64_t announced_at(const struct client *client, const struct socket *so
 
 /* ------------------------------------------------------------------- what it could have learned */
 
+/* A sentinel at a remembered address cannot be told from one of another set. */
 static bool can_ask(const struct client *client, int server)
 {
     const struct world *world = client->world;
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
         if (socket->open && socket->client == client->number && socket->server == server &&
-            !net_is_sound(socket)) {
+            (!net_is_sound(socket) || socket->route.vouched_at == NEVER)) {
             return false;
         }
     }
@@ -193,14 +210,18 @@ static bool uses_the_old_master(const struct client *client)
 
 /* ---------------------------------------------------------------------------------------- rules */
 
-/* A connection may be so old that its host is the master again, or a replica. */
-void judge_sender(struct world *world, struct socket *socket)
+/* A connection may be so old that its host is the master again, or a replica. A client greets a
+ * server while it waits for further votes, so that alone is not yet a choice. */
+void judge_sender(struct world *world, struct socket *socket, bool is_greeting)
 {
     const struct client *client = &world->clients[socket->client];
     if (socket->server != OLD_MASTER || socket->host != world->fleet.old) {
         return;
     }
     if (!uses_the_old_master(client) && is_outvoted(client, socket->dialled_at)) {
+        socket->is_misled = true;
+    }
+    if (socket->is_misled && !is_greeting) {
         socket->astray = "only an outvoted sentinel names it";
     }
     if (knows_master_since(client) <= world->now) {

@@ -12,7 +12,7 @@ void news_read(struct world *world, struct socket *socket, size_t count);
 int64_t knows_master_since(const struct client *client);
 
 /* A client sends something; its turn has ended. */
-void judge_sender(struct world *world, struct socket *socket);
+void judge_sender(struct world *world, struct socket *socket, bool is_greeting);
 void judge_follower(const struct client *client);
 
 #endif /* SIM_FOLLOWER_H */

@@ -101,7 +101,7 @@ static void leader_warn(struct world *world)
 static void replicas_lag(struct world *world, int64_t until)
 {
     for (int i = 0; i < HOSTS; i++) {
-        fleet_lag(world, i, most(until, world->fleet.copies[i].lags_until));
+        fleet_lag(world, i, until);
     }
 }
 

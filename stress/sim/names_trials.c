@@ -111,6 +111,13 @@ static bool has_two_votes(struct world *world, bool excuse)
     return knows_master_since(&world->clients[0]) < NEVER;
 }
 
+static bool has_a_third_vote(struct world *world, bool excuse)
+{
+    int64_t read_at = excuse ? 2 * SECOND : SECOND / 2;
+    socket_to(world, HOSTS)->vote = (struct news){.host = 1, .read_at = read_at};
+    return has_two_votes(world, false);
+}
+
 static bool holds_back_writes(struct world *world, bool excuse)
 {
     struct socket *socket = socket_to(world, excuse ? HOSTS : 0);
@@ -135,5 +142,6 @@ const struct trial sentinel_names_trials[] = {
     {misses_a_sentinel, "the sentinel that it does not hear is down"},
     {holds_back_writes, "the connection whose end delays its writes led to a sentinel"},
     {has_two_votes, "the two votes that it does not follow are those of one sentinel"},
+    {has_a_third_vote, "one of the two sentinels has named another master since"},
     {NULL, NULL},
 };

@@ -116,9 +116,20 @@ int net_connect(struct client *client, int server, bool counts)
     return i;
 }
 
+static bool names_a_lock(const char *bytes, size_t count)
+{
+    static const char key[] = "\r\nlock";
+    for (size_t i = 0; i + strlen(key) <= count; i++) {
+        if (memcmp(bytes + i, key, strlen(key)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 long net_send(struct world *world, struct socket *socket, const void *bytes, size_t count)
 {
-    judge_sender(world, socket);
+    judge_sender(world, socket, !socket->used && !names_a_lock(bytes, count));
     socket->used = socket->used || count > 0;
     socket->warnings.has_given_flags = false;
     if (socket->server >= SENTINEL && count > strlen(PING)) {

@@ -127,7 +127,7 @@ static struct socket *read_an_announcement(struct world *world)
 
 static bool sends(struct world *world, struct socket *socket)
 {
-    judge_sender(world, socket);
+    judge_sender(world, socket, false);
     judge_follower(&world->clients[0]);
     return world->broken;
 }
@@ -182,6 +182,25 @@ static bool believes_an_outvoted_sentinel(struct world *world, bool excuse)
         hinder(world, 0, SENTINEL + i, world->now);
     }
     return sends(world, dial(world, 0));
+}
+
+static bool greets_an_outvoted_master(struct world *world, bool excuse)
+{
+    announce_a_failover(world);
+    world->now += SECOND;
+
+    const char *command = excuse ? PING : "*2\r\n$3\r\nDEL\r\n$5\r\nlock0\r\n";
+    (void)net_send(world, dial(world, 0), command, strlen(command));
+    judge_follower(&world->clients[0]);
+    return world->broken;
+}
+
+static bool doubts_the_other_sentinels(struct world *world, bool excuse)
+{
+    for (int i = 1; i < SENTINELS; i++) {
+        dial(world, HOSTS + i)->route.vouched_at = excuse ? NEVER : 0;
+    }
+    return believes_an_outvoted_sentinel(world, false);
 }
 
 static bool opens_a_second_connection(struct world *world, bool excuse)
@@ -434,6 +453,8 @@ static const struct trial fleet_trials[] = {
     {ignores_an_announcement, "the sentinel took its announcement back"},
     {ignores_a_vote, "it has asked that sentinel again, and has no reply"},
     {believes_an_outvoted_sentinel, "it can reach only the outvoted sentinel"},
+    {greets_an_outvoted_master, "it only greets the master of an outvoted sentinel"},
+    {doubts_the_other_sentinels, "the sentinels that know better are at remembered addresses"},
     {opens_a_second_connection, "it has used the old master since before the failover"},
     {misses_a_loss, "another fault than the failover may have ended its lock"},
     {misses_a_loss_after_a_repair, "the promoted replica lacks the repair of an earlier fault"},

@@ -222,6 +222,8 @@ struct socket {
     int host;                                     /* of a fleet or a cluster; -1 = none        */
     int stranger_at;                              /* its client's, when dialled; -1 = none     */
     size_t heard;                                 /* bytes that the client has read            */
+    bool lacks_address;                           /* a sentinel has just given it the epoch    */
+    bool is_misled;                               /* only outvoted sentinels name its server   */
     const char *astray;                           /* why the client should not have used it    */
     struct news vote;                             /* the last ones that the client has read    */
     struct news announcement;
