@@ -38,7 +38,9 @@ static void dlocki_sentinels_answered(dlocki_node *node, const dlocki_flight *fl
 {
     dlocki_sentinels *sentinels = node->sentinels;
     dlocki_debt *debt = flight->debt;
-    if (verdict->kind == DLOCKI_VERDICT_FLAGS && flight->kind == DLOCKI_COMMAND_RELEASE) {
+    bool is_final =
+        verdict->kind == DLOCKI_VERDICT_FLAGS || verdict->kind == DLOCKI_VERDICT_REFUSED;
+    if (is_final && flight->kind == DLOCKI_COMMAND_RELEASE) {
         sentinels->released[sentinels->release_count++ % DLOCKI_RELEASED_MAX] =
             dlocki_owner_number(debt != NULL ? debt->owner : flight->lock->_owner);
     } else if (verdict->kind == DLOCKI_VERDICT_HELD && sentinels->moved_at != 0 &&

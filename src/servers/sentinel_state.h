@@ -66,6 +66,7 @@ typedef struct dlocki_sentinels {
     uint64_t search_for;       /* calls up to this number waited when the search began */
     int64_t search_at;         /* when the last search began                           */
     int64_t voted_at;          /* when its first vote came                             */
+    int64_t chosen_at;         /* when `is_found` was last set                         */
     int64_t retry_at;          /* no new search before                                 */
     int64_t count_at;          /* when the votes are counted next                      */
     int64_t read_at;           /* when all connections were last read                  */

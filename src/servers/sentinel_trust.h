@@ -98,6 +98,9 @@ static bool dlocki_twin_precedes(const dlocki_sentinel *one, const dlocki_sentin
     if (has_voted != (other->state == DLOCKI_SENTINEL_VOTED)) {
         return has_voted;
     }
+    if (one->epoch != other->epoch) {
+        return one->epoch > other->epoch;
+    }
     if (one->asked_at != other->asked_at) {
         return one->asked_at > other->asked_at;
     }
@@ -112,7 +115,9 @@ static bool dlocki_may_have_moved_to(const dlocki_sentinel *sentinel, const dloc
     bool is_anonymous = link->id[0] == 0 && sentinel->epoch < 0;
     bool is_gained = other->link.place == link->place && other->link.missing_until == 0 &&
                      !dlocki_address_is_in(link->addresses, link->address_count, &other->link.pin);
-    bool has_news = link->node->factory->now < sentinel->witness_until;
+    bool agrees =
+        other->state == DLOCKI_SENTINEL_VOTED && dlocki_is_place(&other->master, &sentinel->master);
+    bool has_news = link->node->factory->now < sentinel->witness_until && !agrees;
     return link->missing_until != 0 && is_gained && is_anonymous && !has_news;
 }
 
@@ -131,7 +136,8 @@ static bool dlocki_sentinel_is_twin(const dlocki_sentinel *sentinel)
 static void dlocki_announcement_share(dlocki_sentinel *sentinel)
 {
     DLOCKI_EACH_SENTINEL (each, sentinel->link.node) {
-        if (dlocki_are_twins(each, sentinel) && each->witness_until > sentinel->witness_until) {
+        bool is_same = dlocki_are_twins(each, sentinel) || dlocki_may_have_moved_to(each, sentinel);
+        if (is_same && each->witness_until > sentinel->witness_until) {
             sentinel->witness_until = each->witness_until;
             sentinel->replaced = each->replaced;
         }
@@ -190,6 +196,33 @@ static void dlocki_sentinels_review(dlocki_node *node)
     node->sentinels->count_at = node->factory->now;
 }
 
+/* A server was replaced, so earlier announcements no longer speak for it. */
+static void dlocki_announcements_overtake(dlocki_node *node, const dlocki_place *replaced)
+{
+    DLOCKI_EACH_SENTINEL (each, node) {
+        if (each->state == DLOCKI_SENTINEL_VOTED && dlocki_is_place(&each->master, replaced)) {
+            each->witness_until = 0;
+        }
+    }
+}
+
+/* A vote without an epoch cannot show that it is out of date. So writes wait for the next one. */
+static void dlocki_vote_renew(dlocki_sentinel *voter)
+{
+    if (voter->state == DLOCKI_SENTINEL_VOTED && voter->epoch < 0) {
+        dlocki_sentinel_doubt(voter);
+        voter->hearing.has_voted = false;
+    }
+}
+
+/* Has the name lost this address since its vote? A pod can vanish without closing a connection. */
+static bool dlocki_may_have_vanished(const dlocki_sentinel *sentinel)
+{
+    const dlocki_link *link = &sentinel->link;
+    return link->state == DLOCKI_LINK_UP && link->missing_until != 0 &&
+           sentinel->asked_at < link->missing_until - DLOCKI_MISSING_MS;
+}
+
 /* An announcement outweighs the votes for the replaced server only for a while. Those voters are
  * asked again then: their own announcements may have come while we were not subscribed. */
 static void dlocki_announcement_expire(dlocki_sentinel *witness)
@@ -201,9 +234,8 @@ static void dlocki_announcement_expire(dlocki_sentinel *witness)
 
     witness->witness_until = 0;
     DLOCKI_EACH_SENTINEL (voter, node) {
-        if (voter->epoch < 0 && dlocki_votes_for(voter, &witness->replaced)) {
-            dlocki_sentinel_doubt(voter);
-            voter->hearing.has_voted = false;   /* writes wait, because its vote may now win */
+        if (dlocki_votes_for(voter, &witness->replaced)) {
+            dlocki_vote_renew(voter);
         }
     }
 }
@@ -215,6 +247,9 @@ static void dlocki_votes_sift(dlocki_node *node)
     dlocki_ids_ask(node);
     DLOCKI_EACH_SENTINEL (each, node) {
         dlocki_announcement_expire(each);
+        if (dlocki_may_have_vanished(each)) {
+            dlocki_vote_renew(each);
+        }
     }
 
     node->sentinels->count = 0;

@@ -141,17 +141,33 @@ static void dlocki_absence_review(dlocki_sentinel *sentinel)
     }
 }
 
-/* Counts the time that writes have waited for the sentinel. Returns how much is left. */
-static int64_t dlocki_sentinel_await(dlocki_sentinel *sentinel, int64_t passed_ms)
+/* Counts the time that writes have waited. That is done in steps, because a connection makes no
+ * progress while the program is stopped, or between two calls. */
+static void dlocki_step_end(dlocki_node *node)
 {
-    dlocki_hearing *hearing = &sentinel->hearing;
-    if (hearing->is_awaited && hearing->waited_ms < DLOCKI_AWAIT_MS && !hearing->has_voted) {
-        hearing->waited_ms += passed_ms;
-        if (hearing->waited_ms >= DLOCKI_AWAIT_MS) {
-            dlocki_hearing_give_up(sentinel);
-        }
+    dlocki_sentinels *sentinels = node->sentinels;
+    int64_t now = node->factory->now;
+    if (sentinels->step_ends == DLOCKI_NEVER) {
+        return;
     }
 
+    int64_t passed_ms = dlocki_least(now, sentinels->step_ends) - sentinels->step_began;
+    DLOCKI_EACH_SENTINEL (each, node) {
+        dlocki_hearing *hearing = &each->hearing;
+        if (hearing->is_awaited && hearing->waited_ms < DLOCKI_AWAIT_MS && !hearing->has_voted) {
+            hearing->waited_ms += passed_ms;
+            if (hearing->waited_ms >= DLOCKI_AWAIT_MS) {
+                dlocki_hearing_give_up(each);
+                sentinels->count_at = now;   /* see dlocki_is_passed_over */
+            }
+        }
+    }
+}
+
+/* Decides whether writes wait for the sentinel. Returns how much of its time is left. */
+static int64_t dlocki_sentinel_await(dlocki_sentinel *sentinel)
+{
+    dlocki_hearing *hearing = &sentinel->hearing;
     bool is_unheard = !hearing->has_voted && dlocki_vote_is_pending(sentinel);
     if (is_unheard && hearing->absence != DLOCKI_PRESENT) {
         dlocki_absence_review(sentinel);
@@ -180,23 +196,20 @@ static bool dlocki_lookup_may_add_sentinel(const dlocki_node *node)
 }
 
 /* Begins, keeps or ends the wait. Its time runs from the first vote, so that it does not depend on
- * the distance that all sentinels share. It is counted in steps, because a connection makes no
- * progress while the program is stopped, or between two calls. */
+ * the distance that all sentinels share. */
 static void dlocki_sentinels_await(dlocki_node *node)
 {
     dlocki_sentinels *sentinels = node->sentinels;
     int64_t now = node->factory->now;
-    int64_t passed_ms = 0;
-    if (sentinels->step_ends != DLOCKI_NEVER) {
-        passed_ms = dlocki_least(now, sentinels->step_ends) - sentinels->step_began;
-    }
+    int64_t lookup_ends =
+        dlocki_most(sentinels->resumes_until, dlocki_plus(sentinels->search_at, DLOCKI_AWAIT_MS));
 
     int64_t left_ms = 0;
-    if (now < sentinels->resumes_until && dlocki_lookup_may_add_sentinel(node)) {
-        left_ms = sentinels->resumes_until - now;
+    if (now < lookup_ends && dlocki_lookup_may_add_sentinel(node)) {
+        left_ms = lookup_ends - now;
     }
     DLOCKI_EACH_SENTINEL (each, node) {
-        left_ms = dlocki_most(left_ms, dlocki_sentinel_await(each, passed_ms));
+        left_ms = dlocki_most(left_ms, dlocki_sentinel_await(each));
     }
 
     bool has_votes = node->is_found || (sentinels->searching && sentinels->voted_at <= now);

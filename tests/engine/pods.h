@@ -126,6 +126,13 @@ static inline void sentinels_build(int sentinels, const char *name)
     }
 }
 
+static inline void forbid_epochs(void)
+{
+    for (int i = FIRST_SENTINEL; i < the_world.server_count; i++) {
+        world_switches(on(i))->no_epoch = true;
+    }
+}
+
 /* This sentinel has just made PROMOTED the master, with the data of MASTER. */
 static inline void sentinel_announces(int sentinel)
 {

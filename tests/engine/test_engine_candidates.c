@@ -7,13 +7,6 @@ enum { S3 = FIRST_SENTINEL, S4, S5, S6, HELLO = 2200 };
 
 /* ------------------------------------------------------------------ one name, several sentinels */
 
-static void forbid_epochs(void)
-{
-    for (int i = S3; i < the_world.server_count; i++) {
-        world_switches(on(i))->no_epoch = true;
-    }
-}
-
 /* Any one of them has missed the failover. */
 static void each_sentinel_of_a_name_has_a_vote(void **state)
 {
