@@ -280,7 +280,9 @@ static void a_doubted_master_is_left_at_the_first_higher_epoch(void **state)
     sentinel(1)->delay_ms = sentinel(2)->delay_ms = DLOCKI_NEVER;
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_EPOCH)->times = SENTINELS;
     world_answer(world, DLOCKI_COMMAND_ASK, "-READONLY You can't write.\r\n");
-    crowd_acquire(crowd, 0, "k", &waits);
+    dlock_options without_inbox = waits;
+    without_inbox.no_queue = true;
+    crowd_acquire(crowd, 0, "k", &without_inbox);
 
     crowd_run(crowd, FAR);
     assert_false(node->is_found);
