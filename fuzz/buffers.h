@@ -225,6 +225,7 @@ static inline void fuzz_link_check(dlocki_link *link)
     if (reader != NULL && link->state == DLOCKI_LINK_UP) {
         bool is_query = link->flights[link->flight_first].kind == DLOCKI_COMMAND_QUERY;
         FUZZ_CHECK(reader->len - reader->pos <= (is_query ? DLOCKI_QUERY_MAX : DLOCKI_REPLY_MAX));
+        FUZZ_CHECK(reader->err == 0);
         FUZZ_CHECK(reader->pos <= 1024);   /* hiredis then drops what it has parsed */
     }
 }

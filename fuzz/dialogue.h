@@ -19,6 +19,10 @@
  *     > "      what the library must have done by now: see fuzz/transcript.h
  *     # TEXT   a comment
  *     1!       the server closes that connection
+ *     !silent  !refused  !full  !unknown  !broken         the network fails: see dialogue_outage
+ *     !        it works again
+ *     *3       the third allocation from now fails
+ *     *        an unchanged seed runs again for each of its allocations, which then fails
  *     .        time passes, up to the library's next timer or for a second
  *     .99      between calls, 99 ms pass
  *
@@ -29,6 +33,7 @@
 #define FUZZ_DIALOGUE_H
 
 #define DLOCKI_TOOL   /* dialogues also make calls of the command */
+#include "fuzz/shortage.h"
 #include "fuzz/fuzz.h"
 #include "fuzz/conduct.h"
 #include "fuzz/exchanges.h"
@@ -42,14 +47,26 @@ enum {
     DIALOGUE_INPUT = 8192,
     DIALOGUE_SAID = 16 * DIALOGUE_INPUT,   /* a byte of input never takes more in RESP */
     DIALOGUE_STANDING = 128,               /* the most replies that come from lines with = */
+    DIALOGUE_ALLOCATIONS = 200,            /* of a seed that repeats; it may have no "*3" */
     DIALOGUE_DEPTH = 6,
     DIALOGUE_READS = 8 * DLOCKI_READS_MAX,   /* one turn may read a connection several times */
     DIALOGUE_SPINS = 20000
 };
 
+/* The letter after a "!". */
+enum dialogue_outage {
+    DIALOGUE_SILENT = 's',    /* no server accepts a connection */
+    DIALOGUE_REFUSED = 'r',   /* each server refuses it         */
+    DIALOGUE_FULL = 'f',      /* no descriptor is left          */
+    DIALOGUE_UNKNOWN = 'u',   /* no name has an address         */
+    DIALOGUE_BROKEN = 'b'     /* sending fails                  */
+};
+
 struct dialogue {
     struct fuzz_input input;
     struct fuzz_memory memory;
+    bool repeats;   /* for each allocation */
+    int outage;
     const char *url;
     const dlock_factory *factory;
     int64_t now;
@@ -212,6 +229,12 @@ static bool dialogue_step(struct dialogue *world)
     } else if (first == '=' && line.left > 0 && *line.at <= 'z') {
         const unsigned letter = fuzz_byte(&line);
         world->standing[letter] = line;
+    } else if (first == '!') {
+        world->outage = (int)fuzz_byte(&line);
+    } else if (first == '*' && line.left == 0) {
+        world->repeats = world->transcript.is_checked;
+    } else if (first == '*') {
+        world->memory.fails_at = (int)(fuzz_byte(&line) % 16);
     } else if (first == '?') {
         /* A new command of the library puts a seed's replies out of step, and the seed then tests
          * nothing. These lines notice that. */
@@ -309,6 +332,10 @@ static int dialogue_resolve(void *context, const char *host, int port, dlocki_ad
         FUZZ_CHECK(strstr(world->url, "sentinel") != NULL ? dialogue_has_named(world, host, port)
                                                           : dialogue_has_said(world, host));
     }
+    if (world->outage == DIALOGUE_UNKNOWN) {
+        return -ENOENT;
+    }
+
     int count = strcmp(host, "many") == 0 ? room : 1;
     memset(found, 0, (size_t)room * sizeof *found);
     for (int i = 0; i < count; i++) {
@@ -323,7 +350,7 @@ static int dialogue_connect(void *context, const dlocki_address *address)
 {
     struct dialogue *world = (struct dialogue *)context;
     const char *host = strchr((const char *)&address->at + 2, ' ') + 1;   /* see dialogue_resolve */
-    for (int i = 0; i < DIALOGUE_LINKS; i++) {
+    for (int i = 0; i < DIALOGUE_LINKS && world->outage != DIALOGUE_FULL; i++) {
         if (!world->is_open[i]) {
             world->is_open[i] = true;
             world->conduct[i] = (struct conduct){0};
@@ -336,8 +363,9 @@ static int dialogue_connect(void *context, const dlocki_address *address)
 
 static int dialogue_connected(void *context, int fd)
 {
-    FUZZ_CHECK(((struct dialogue *)context)->is_open[fd - DIALOGUE_FD]);
-    return 0;
+    const struct dialogue *world = (const struct dialogue *)context;
+    FUZZ_CHECK(world->is_open[fd - DIALOGUE_FD]);
+    return world->outage == DIALOGUE_REFUSED ? ECONNREFUSED : 0;
 }
 
 /* Nothing that a server has said may break the form of a later command. */
@@ -348,6 +376,9 @@ static long dialogue_send(void *context, int fd, const void *bytes, size_t count
     const int link = fd - DIALOGUE_FD;
     FUZZ_CHECK(world->is_open[link]);
     transcript_add(&world->transcript, world->now, " %d:", link);
+    if (world->outage == DIALOGUE_BROKEN) {
+        return -EPIPE;
+    }
 
     for (size_t at = 0; at < count;) {
         long used = fuzz_parse((const char *)bytes + at, count - at, &words);
@@ -403,9 +434,10 @@ static void dialogue_close(void *context, int fd)
 
 static int dialogue_ready(const struct dialogue *world, struct pollfd *fds, int count)
 {
+    const int writable = world->outage == DIALOGUE_SILENT ? 0 : POLLOUT;
     int ready = 0;
     for (int i = 0; i < count; i++) {
-        int events = dialogue_is_readable(world, fds[i].fd) ? POLLIN | POLLOUT : POLLOUT;
+        int events = dialogue_is_readable(world, fds[i].fd) ? POLLIN | writable : writable;
         fds[i].revents = (short)(fds[i].fd >= 0 ? fds[i].events & events : 0);
         ready += fds[i].revents != 0;
     }

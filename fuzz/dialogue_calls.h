@@ -384,7 +384,7 @@ static void dialogue_idle(struct dialogue *world)
     }
 }
 
-static void dialogue_try(struct fuzz_input input)
+static const char *dialogue_url(unsigned number)
 {
     static const char *const urls[] = {
         "redis://server",
@@ -404,43 +404,77 @@ static void dialogue_try(struct fuzz_input input)
         "redis://user:secret@many",
         "redis+cluster://many:7000",
     };
-    struct dialogue world = {.input = input, .now = 1000000, .said = dialogue_said};
-    dlock_config config = {.alloc = dialogue_alloc, .free = dialogue_free, .user = &world};
+    return urls[number % (sizeof urls / sizeof *urls)];
+}
+
+/* Performs all lines after the first, and closes the factory. */
+static void dialogue_perform(struct dialogue *world, dlock_factory *factory)
+{
     dlock_lock lock = DLOCK_INIT;
-    transcript_begin(&world.transcript, &world.input, world.now);
-    struct fuzz_input first = fuzz_until(&world.input, '\n');
-    world.url = urls[fuzz_byte(&first) % (sizeof urls / sizeof *urls)];
-    config.login = strstr(world.url, "login") != NULL ? dialogue_login : NULL;
-    config.on_event = dialogue_event;
-    dialogue_begin(&world);
-    dialogue_name_check(first);
-    dlock_factory *factory = dlocki_open_in(&dialogue_kernel, &world, world.url, &config, NULL);
-    FUZZ_CHECK(factory != NULL);
-    world.factory = factory;
+    world->factory = factory;
+
     for (int calls = 0;
-         world.input.left > 0 && (calls < DIALOGUE_CALLS || dialogue_is_statement(&world));) {
-        world.spins = 0;
-        if (dialogue_is_call(&world)) {
-            dialogue_call(&world, factory, &lock);
+         world->input.left > 0 && (calls < DIALOGUE_CALLS || dialogue_is_statement(world));) {
+        world->spins = 0;
+        if (dialogue_is_call(world)) {
+            dialogue_call(world, factory, &lock);
             calls++;
-        } else if (*world.input.at == '=' || *world.input.at == '?' || *world.input.at == '#') {
-            (void)dialogue_step(&world);
+        } else if (*world->input.at != 0 && strchr("=?#!*", *world->input.at) != NULL) {
+            (void)dialogue_step(world);
             continue;   /* the library has not run */
-        } else if (dialogue_stand_in(&world)) {
+        } else if (dialogue_stand_in(world)) {
             dlock_process(factory);
-        } else if (dialogue_is_statement(&world)) {
-            transcript_compare(&world.transcript, fuzz_until(&world.input, '\n'));
+        } else if (dialogue_is_statement(world)) {
+            transcript_compare(&world->transcript, fuzz_until(&world->input, '\n'));
             continue;
         } else {
-            dialogue_idle(&world);
+            dialogue_idle(world);
             dlock_process(factory);
         }
         fuzz_buffers_check(factory);
-        dialogue_announcements_check(&world);
+        dialogue_announcements_check(world);
     }
-    transcript_end(&world.transcript, world.input);
+
+    transcript_end(&world->transcript, world->input);
     dlock_close(factory);
+}
+
+/* `failing` is the number of the allocation that fails, or 0. True: the next number is due. */
+static bool dialogue_run(struct fuzz_input input, int failing)
+{
+    struct dialogue world = {.input = input, .now = 1000000, .said = dialogue_said};
+    transcript_begin(&world.transcript, &world.input, world.now);
+    world.transcript.is_checked &= failing == 0;
+    world.memory.fails_at = failing;
+    dialogue_begin(&world);
+
+    struct fuzz_input first = fuzz_until(&world.input, '\n');
+    world.url = dialogue_url(fuzz_byte(&first));
+    dialogue_name_check(first);
+
+    dlock_config config = {.alloc = dialogue_alloc, .free = dialogue_free, .user = &world};
+    config.login = strstr(world.url, "login") != NULL ? dialogue_login : NULL;
+    config.on_event = dialogue_event;
+
+    dlock_error error;
+    dlock_factory *factory = dlocki_open_in(&dialogue_kernel, &world, world.url, &config, &error);
+    if (factory != NULL) {
+        shortage_countdown = &world.memory.fails_at;
+        dialogue_perform(&world, factory);
+        shortage_countdown = NULL;
+    } else {
+        FUZZ_CHECK(world.memory.failed > 0 && error.code == DLOCK_MEMORY);
+    }
+
     FUZZ_CHECK(world.memory.blocks == 0 && memchr(world.is_open, true, DIALOGUE_LINKS) == NULL);
+    return failing == 0 ? world.repeats : world.memory.fails_at == 0;
+}
+
+static void dialogue_try(struct fuzz_input input)
+{
+    for (int failing = 0; dialogue_run(input, failing); failing++) {
+        FUZZ_CHECK(failing < DIALOGUE_ALLOCATIONS);
+    }
 }
 
 #endif /* FUZZ_DIALOGUE_CALLS_H */
