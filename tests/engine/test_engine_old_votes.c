@@ -168,6 +168,24 @@ static void a_later_announcement_ends_an_earlier_one_for_good(void **state)
     pods_end();
 }
 
+/* Two failovers have led to FOREIGN and on to PROMOTED. S3 knows only of the first. */
+static void a_higher_epoch_does_not_lead_to_a_master_whose_end_was_announced(void **state)
+{
+    (void)state;
+    sentinels_build(3, NULL);
+    holder_joins(THREE_NAMES);
+
+    several_fault(S4, FAULT_DELAY, SEEK)->delay_ms = PAUSE;
+    sentinel_names(S4, PROMOTED, 3);
+    model_publish(server_at(S4)->model, "+switch-master", "led 10.0.0.3 6379 10.0.0.2 6379");
+    sentinel_names(S3, FOREIGN, 2);
+    several_cut(S3, ANY_SIDE);
+    run(SETTLE);
+
+    locks_at(PROMOTED);
+    pods_end();
+}
+
 static void an_announcement_outlives_the_connection_that_has_brought_it(void **state)
 {
     (void)state;
@@ -270,6 +288,7 @@ int main(void)
         cmocka_unit_test(a_search_looks_for_sentinels_that_the_name_had_lacked),
         cmocka_unit_test(the_newer_vote_of_one_process_counts),
         cmocka_unit_test(a_later_announcement_ends_an_earlier_one_for_good),
+        cmocka_unit_test(a_higher_epoch_does_not_lead_to_a_master_whose_end_was_announced),
         cmocka_unit_test(an_announcement_outlives_the_connection_that_has_brought_it),
         cmocka_unit_test(sentinels_are_asked_again_after_a_long_backoff),
         cmocka_unit_test(an_inbox_is_closed_at_the_first_higher_epoch),

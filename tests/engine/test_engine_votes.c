@@ -261,7 +261,8 @@ static void a_silent_witness_does_not_keep_us_on_a_lower_epoch(void **state)
     names(1, 1, 1);
     model_publish(sentinel(1)->model, "+switch-master", "led host9 6379 host1 6379");
     crowd_run(crowd, 10 * LATENCY);
-    assert_string_equal(crowd->factories[0]->node.place.host, "host1");
+    assert_int_equal(crowd->factories[0]->node.link.state, DLOCKI_LINK_DOWN);
+    assert_int_equal(granting_host(crowd), 1);
     crowd_close(crowd);
 }
 
@@ -287,6 +288,7 @@ static void a_doubted_master_is_left_at_the_first_higher_epoch(void **state)
     crowd_run(crowd, FAR);
     assert_false(node->is_found);
     assert_int_equal(node->link.state, DLOCKI_LINK_UP);
+    world_cut(world, ON_INBOX, NULL);
 
     crowd_run(crowd, FAR / 2);
     assert_string_equal(node->place.host, "host1");
