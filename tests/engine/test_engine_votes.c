@@ -328,13 +328,13 @@ static void a_witness_is_awaited_only_while_its_announcement_counts(void **state
     (void)state;
     works_again(crowd->factories[0], "j");
     model_publish(sentinel(0)->model, "+switch-master", "led host1 6379 host0 6379");
-    crowd_run(crowd, 2 * DLOCKI_HELLO_MS - 200);
+    crowd_run(crowd, 2 * DLOCKI_HELLO_MS - 400);
     sentinel(0)->delay_ms = DLOCKI_NEVER;
     move_to(crowd->world, 1);
     world_cut(crowd->world, ANY_SIDE, NULL);
     crowd_run(crowd, 2 * LATENCY);
     struct call *call = crowd_acquire(crowd, 0, "k", &waits);
-    crowd_run(crowd, 100);
+    crowd_run(crowd, 300);
     assert_int_equal(call->told, 0);
     crowd_run(crowd, 200);
     assert_int_equal(call->told, 1);
