@@ -25,6 +25,10 @@ static void dialogue_event(const dlock_event *event, void *user)
     if (event->kind == DLOCK_EVENT_ACQUIRED) {
         world->acquired = *event;
         world->acquired_key = exchange_key(event->key, event->key_length);
+    } else if (event->kind == DLOCK_EVENT_WAITING) {
+        transcript_add(&world->transcript, world->now, " waiting");
+    } else if (event->kind == DLOCK_EVENT_MUTE) {
+        transcript_add(&world->transcript, world->now, " mute");
     }
 }
 

@@ -200,6 +200,17 @@ static void block_case(void)
     free(text);
 }
 
+static bool is_refused(const char *bytes, size_t size, bool is_key, const char *words)
+{
+    const BUF_MEM content = {.length = size, .data = (char *)bytes};
+    dlocki_file file = {0};
+    const void *parsed =
+        dlocki_file_parse(&file, &content, is_key ? dlocki_key_parse : dlocki_certificates_parse);
+
+    ERR_clear_error();
+    return parsed == NULL && strstr(file.cause, words) != NULL;
+}
+
 /* The error says what a file holds in place of a certificate or a key. */
 static void label_case(void)
 {
@@ -217,12 +228,34 @@ static void label_case(void)
     draft_add(&text, dice_one_in(2) && label[0][0] == 'O' ? "%s" : "-----BEGIN %s-----\n",
               label[0]);
 
-    const BUF_MEM content = {.length = text.length, .data = text.text};
-    dlocki_file file = {0};
-    DRAFT_CHECK(&text, !dlocki_file_parse(&file, &content,
-                                          is_key ? dlocki_key_parse : dlocki_certificates_parse));
-    DRAFT_CHECK(&text, strstr(file.cause, label[1 + is_key]) != NULL);
-    ERR_clear_error();
+    DRAFT_CHECK(&text, is_refused(text.text, text.length, is_key, label[1 + is_key]));
+}
+
+/* DER has no labels, so the error goes by its structure. These files have only required fields. */
+static void der_case(void)
+{
+#define DER_TYPE "300306012a"
+#define DER_TIME "170d3236303130313030303030305a"
+#define DER_ONES "01010101010101010101010101010101"
+    static const struct {
+        bool is_key;
+        const char *words;
+        const char *hex;
+    } files[] = {
+        {false, "PKCS#7", DER_TYPE},
+        {true, "PKCS#12", "3008020103" DER_TYPE},
+        {true, "pass phrase", "3008" DER_TYPE "040101"},
+        {false, "but no certificate", "302e020100300506032b657004220420" DER_ONES DER_ONES},
+        {true, "but no private key",
+         "30403036020101" DER_TYPE "3000301e" DER_TIME DER_TIME "30003008" DER_TYPE
+         "030100" DER_TYPE "030100"},
+    };
+    const int i = dice(sizeof files / sizeof *files);
+
+    long size = 0;
+    char *bytes = (char *)OPENSSL_hexstr2buf(files[i].hex, &size);
+    FUZZ_CHECK(bytes != NULL && is_refused(bytes, (size_t)size, files[i].is_key, files[i].words));
+    OPENSSL_free(bytes);
 }
 
 /* The error has the cause, and the end of a path that does not look like base64. */
@@ -260,6 +293,7 @@ static void any_case(void)
     errno_case();
     if (dice_one_in(16)) {   /* OpenSSL is slow */
         label_case();
+        der_case();
     }
 }
 

@@ -10,6 +10,7 @@
  *     -1        it closes that connection
  *     200ms     this time passes before the next word
  *     OK        a call ends with this code
+ *     waiting   on_event gets this event, or `mute`; the statistics check the other events
  *     (ERR x)   it has kept this error for the command to show
  *
  * A mutation makes such statements false. So they, and the lines with ?, count only if the last
