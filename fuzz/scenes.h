@@ -59,6 +59,16 @@ static inline void scene_of_waiter(struct scene *scene)
     FUZZ_CHECK(!scene_acquire(scene) && scene->factory->node.subscription != 0);
 }
 
+static inline void scene_of_seat(struct scene *scene)
+{
+    const bool exists = dice_one_in(2);
+    scene->options.holders = exists ? 3 : 2;
+    scene_reply(scene, "x[:1|:1700000000000000|:30000|:1700000000000000|:2]");
+
+    FUZZ_CHECK(scene_acquire(scene) == exists);
+    FUZZ_CHECK(!exists || dlock_seat(&scene->lock) == 2);
+}
+
 /* With a reply too many, the first one may belong to another command. */
 static inline void scene_of_surplus(struct scene *scene)
 {
@@ -131,8 +141,9 @@ static inline void scene_case(void)
                                           "nnone",  "hshard",       "a:1700000000000000",
                                           "e:1",    "r:1"};
     static void (*const scenes[])(struct scene *) = {
-        scene_of_holder,        scene_of_waiter, scene_of_surplus,      scene_of_denial,
-        scene_of_strange_error, scene_of_login,  scene_without_scripts, scene_of_listing};
+        scene_of_holder,       scene_of_waiter,        scene_of_surplus,
+        scene_of_denial,       scene_of_strange_error, scene_of_login,
+        scene_without_scripts, scene_of_listing,       scene_of_seat};
     static struct exchanges log;
     memset(&log, 0, offsetof(struct exchanges, all));
 
