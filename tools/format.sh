@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compares source files with what clang-format makes of them.
+# Compares C and C++ files with what clang-format makes of them.
 #
 #     format.sh check FILE...     shows the differences; fails if there are any
 #     format.sh fix FILE...       makes them as they should be
@@ -14,6 +14,17 @@ trap 'rm -rf "$work"' EXIT
 command=$1
 shift
 different=0
+
+# clang-format would read any other file as C++, and garble it.
+for file; do
+    case $file in
+    *.c | *.cc | *.h) ;;
+    *)
+        echo "format.sh: $file is not C or C++ (.c, .cc or .h); no file was changed" >&2
+        exit 2
+        ;;
+    esac
+done
 
 squeeze() {
     sed -i 's|\([^[:blank:]]\)[[:blank:]]\{1,\}\(/[*/]\)|\1 \2|' "$@"
