@@ -71,8 +71,8 @@ SELF_BUILT := tests/cli/test_command_layers.sh tests/cli/test_command_portable.s
 # The programs that scripts use without naming them. The second argument leaves out the examples.
 UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 
-# What the scripts in tests/cli need, and what those of test-rest need besides. The last two lines
-# are for the samples in the docs.
+# What the scripts in tests/cli need, and what those of test-rest need besides. The last three
+# lines are for the samples in the docs.
 NEEDS_cli := promtool=prometheus tmux=tmux python3=python3 zsh=zsh fish=fish \
     systemd-analyze=systemd $(NEEDS_certificates)
 NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(NEEDS_linters) \
@@ -80,7 +80,8 @@ NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(N
     ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base $(NEEDS_python_tests) $(NEEDS_abi) luajit=luajit \
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
     lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
-    glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev yaml.py=python3-yaml
+    glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev yaml.py=python3-yaml \
+    qt6/QtCore/qglobal.h=qt6-base-dev
 
 # make test. Two slow engine suites are left to test-rest.
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \

@@ -1,5 +1,48 @@
 #!/bin/sh
-# Sets `pages` to all pages of the manual. Read with ".".
+# Sets `pages` to all pages of the manual, and helps to run their commands. Read with "." after
+# tests/support/checks.sh.
 
 # shellcheck disable=SC2034 # the scripts that read this file use it
 pages="README.md CHANGELOG.md CONTRIBUTING.md $(find docs -name '*.md' | sort | xargs)"
+top=$PWD
+borrowed=
+
+# block PAGE START: prints the page's indented block that begins with this text. If there is none,
+# it prints a command that fails, so that no test passes by running nothing.
+block() { block_in_input "$2" <"$top/$1"; }
+block_in_input() {
+    awk -v RS= -v start="    $1" '
+        index($0, start) == 1 { print; is_found = 1; exit }
+        END { if (!is_found) print "echo the page has no such block; exit 99" }' | sed 's/^    //'
+}
+
+# man_block START: the same for the man page.
+man_block() {
+    sed "s/\\\\-/-/g; s/\\\\(aq/'/g; /^\\.nf/,/^\\.fi/!d; s/^\\..*//; s/^./    &/" \
+        "$top/cli/share/dlock.1" | block_in_input "$1"
+}
+
+# Copies the sources to $checkout, where a page's commands cannot disturb other suites.
+check_out() {
+    checkout=${work:?}/dlock
+    mkdir "$checkout"
+    tar -c -C "$top" --exclude=./build --exclude=./.git . | tar -x -C "$checkout"
+}
+
+# borrow PLACE PROGRAM [OPTIONS]: puts a program that is already built into the checkout, where make
+# does not build it again. The options follow those of the page, to shorten a run.
+borrow() {
+    mkdir -p "$checkout/${1%/*}"
+    printf '#!/bin/sh\nexec "%s" "$@" %s\n' "$(realpath "$2")" "${3-}" >"$checkout/$1"
+    chmod +x "$checkout/$1"
+    borrowed="$borrowed --old-file=$1"
+}
+
+# typed COMMANDS: runs them in the checkout, until one fails. They install nothing on this machine:
+# the home is $work/home, and with sudo, make installs below $work/root.
+typed() {
+    run 600 env -C "$checkout" -u MAKELEVEL MAKEFLAGS= NO_INSTALL=1 HOME="$work/home" sh -ec "
+        make() { command make $borrowed \"\$@\"; }
+        sudo() (export DESTDIR='$work/root' && \"\$@\")
+        $1"
+}

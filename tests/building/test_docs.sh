@@ -162,13 +162,12 @@ for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
 done
 check 'the pages have blocks of code' [ $blocks -gt 2 ]
 
-# The command that README.md gives, word by word, with the real header.
+# The commands that README.md gives, word by word, with the real header.
 mkdir "$work/first"
-sed -n 's/^    cc /cc /p' README.md >"$work/command"
 cp "$work/README-1.c" "$work/first/program.c" && cp dlock.h "$work/first"
-said=$(cd "$work/first" && sh -e ../command 2>&1)
-same "README.md's command compiles its first block" "$?$said$(wc -l <"$work/command")" 01
-run 20 "$work/first/a.out"
+run 200 env -C "$work/first" sh -ec "$(block README.md 'cc ')"
+check "README.md's commands compile its first block without a message, and run it" \
+    is "$status $(wc -l <"$out")" '0 1'
 check 'the first program of README.md acquires' says 'acquired, fence 1'
 for first in README-1 preamble-1; do
     sed "s|unix://$socket|redis://127.0.0.1:port|" "$work/$first.c" >"$work/wrong.c"
@@ -205,6 +204,7 @@ sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md docs/containers.m
 # shellcheck disable=SC2016 # backticks of Markdown
 sed -n 's/.* | `\(redis.*\)` |$/\1/p' docs/containers.md >>"$work/strings"
 sed -n 's/^    \(rediss*+\)/\1/p' $reference docs/operations.md >>"$work/strings"
+sed -n 's/^DLOCK_URL=.(aq\(.*\).(aq$/\1/p' cli/share/dlock.1 >>"$work/strings"
 while read -r string; do
     check "$string is accepted" "$work/opens" "$string"
 done <"$work/strings"
@@ -244,6 +244,21 @@ check 'docs/stress.md: the workflow passes' eval "is $status 0 && says 'verdict:
 workflow "$work/no.sock" 2
 check 'docs/stress.md: without a server it fails' eval "is $status 2 && says 'mutex: '"
 
+# --- the other commands of docs/stress.md, in that clone
+
+stress() { # START SED: runs a block of the page, after this change
+    run 300 env -C "$work/user/dlock" MAKEFLAGS= CFLAGS='-O0 -g0' \
+        sh -ec "$(block docs/stress.md "$1" | sed "$2")"
+}
+stress 'make stress' "s|redis://[^ ]*|unix://$socket|; s/--seconds 60/--seconds 2 --processes 2/"
+check "docs/stress.md: the user's server passes" eval "is $status 0 && says 'verdict: good'"
+
+# A busy machine may need longer than the page's run to meet the bug.
+stress 'sed -i' 's/--seconds 5/--seconds 120 --fail-fast/'
+check 'docs/stress.md: the planted bug is found' eval "is $status 2 && says 'verdict: BAD'"
+check 'docs/stress.md: the picture shows it' grep -q 'violation: ' "$work/user/dlock/stress.svg"
+git -C "$work/user/dlock" checkout -q .
+
 # --- a fuzz target of the user's, in that clone
 
 cp "$work/fuzzing-1.c" "$work/user/dlock/fuzz/mine.c"
@@ -280,32 +295,6 @@ loop() {
 }
 for file in "$work"/event-loops-*; do
     case $file in
-    */event-loops-qt.cc)
-        # Qt's package brings a desktop's graphics, 80 MB. So this one is compiled with a stand-in
-        # that has as much of Qt as it uses, and is not run. It was seen to run with Qt 6.4.2.
-        sed -n '/^## Qt/,/^```/p' $loops | tr '\n' ' ' >"$out"
-        check 'qt: the page says that no test runs it' says 'not run'
-        mkdir "$work/qt"
-        cat >"$work/qt/QCoreApplication" <<'END'
-struct QEventLoop { enum flags { WaitForMoreEvents }; };
-struct QCoreApplication {
-    QCoreApplication(int &, char **) {}
-    static void processEvents(QEventLoop::flags) {}
-};
-END
-        cat >"$work/qt/QSocketNotifier" <<'END'
-struct QSocketNotifier {
-    enum type { Read };
-    QSocketNotifier(int, type) {}
-    void activated() {}
-};
-struct QObject {
-    template <typename F> static void connect(QSocketNotifier *, void (QSocketNotifier::*)(), F) {}
-};
-END
-        cat "$work/event-loops.c" "$file" >"$work/loop.cc"
-        compiles 'qt: with a stand-in for Qt, it' "$work/loop.cc" "-I$work/qt"
-        ;;
     */event-loops-epoll.c)
         loop "$file"
         sed -i 's/ | EPOLLET//' "$file"

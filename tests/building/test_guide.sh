@@ -1,10 +1,11 @@
 #!/bin/sh
 # Runs the samples of docs/guide.md and docs/renewal.md, against a real Redis and a real SQLite.
 # alternatives.sh runs the guide's last two, 4.sql and 8.sh. The samples of docs/command.md that
-# need a second client run here too.
+# need a second client run here too, and most of the man page's.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/building/samples.sh
+. tests/building/pages.sh
 provide_command
 start_server
 extract README.md
@@ -243,8 +244,9 @@ script backup <<'END'
 echo "$NAME" >>"$work/steps"
 [ "$NAME" != failing ]
 END
-sed -n '/^\*\*In a crontab/,/^\*\*/s/^    //p' README.md | here >"$work/README-1.crontab"
-for page in guide README; do
+block README.md DLOCK_URL= | here >"$work/README-1.crontab"
+man_block PATH= | here >"$work/man-1.crontab"
+for page in guide README man; do
     # What cron does: it exports the variables, and runs the text after the five fields.
     sed -E "/^PATH=/d; s/^[A-Z_]+=/export &/; s/^([0-9*][^ ]* +){5}//
         s|/usr/local/bin/dlock|dlock|; s|/usr/local/bin/|$work/|" \
@@ -321,13 +323,27 @@ rm "$work/one.busy"
 # --- several steps of a script
 
 hold_during() { run 60 bash -c "$(sed "s/^echo .*/&; $1/" "$work/command-1.bash")"; }
-same 'hold: the man page has the same sample' "$(cat "$work/command-1.bash")" \
-    "$(sed -n '/^coproc /,/^wait /p' cli/share/dlock.1 | sed 's/\\-/-/g')"
+same 'hold: the man page has the same sample' "$(cat "$work/command-1.bash")" "$(man_block coproc)"
 hold_during 'dlock status lock:deploy || exit'
 check 'hold: the steps have the lock and its fence' eval "is $status 0 && says 'with fence 1'"
 check 'hold: the lock is released' is_free lock:deploy
 hold_during 'dlock break lock:deploy'
 check 'hold: a loss fails the script' is "$status" 75
+
+# --- the single lines of cli/share/dlock.1
+
+run_from_man() { run 60 env -C "$work" NAME=man SHELL=/bin/sh sh -c "$(man_block "$1")"; }
+new_scene
+run_from_man 'dlock -w 10'
+same 'man: the deployment runs' "$(workers)$(cat "$out")" man
+
+echo 'printenv CUDA_VISIBLE_DEVICES' | script train
+run_from_man 'dlock --holders'
+same 'man: the job gets the first GPU' "$status $(cat "$out")" '0 0'
+
+printf 'b\na\n' >"$work/new.txt"
+run_from_man 'dlock report'
+same 'man: the line of shell runs' "$status $(xargs <"$work/all.txt")" '0 a b'
 
 # --- a leader
 

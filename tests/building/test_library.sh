@@ -5,6 +5,7 @@
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/support/checks.sh
+. tests/building/pages.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS
 export CFLAGS='-O0 -g0'
 user=$work/user
@@ -78,8 +79,14 @@ check 'another DLOCK_KEY_MAX is refused' eval "is $status 1 && says 'DLOCK_KEY_M
 does 'make uninstall' "make -C '$copy' uninstall PREFIX='$work/prefix'"
 check 'make uninstall: leaves no file and no link' is "$(find "$work/prefix" ! -type d)" ''
 
-locks 'make library, not installed' "make -C '$copy' library
-    cc -I'$copy' program.c -L'$copy/build' -ldlock; LD_LIBRARY_PATH='$copy/build' ./a.out"
+# With -n, ldconfig reads only that folder, and leaves the machine's cache alone.
+checkout=$copy
+typed "ldconfig() { /sbin/ldconfig -nv '$work/root/usr/local/lib'; }
+    $(block docs/shared-library.md 'make library')"
+check "the page's commands install the library" eval "is $status 0 && says 'libdlock.so.0 ->'"
+
+locks 'make library, not installed' "cc -I'$copy' program.c -L'$copy/build' -ldlock
+    LD_LIBRARY_PATH='$copy/build' ./a.out"
 check 'make library: libdlock.so can be copied alone' [ ! -h "$copy/build/libdlock.so" ]
 
 root="$work/a root"

@@ -56,22 +56,32 @@ done
 
 # --- samples
 
-# Prints PAGE LANGUAGE COUNT. An indented fence counts as no language, because no test extracts it.
-count_samples() {
-    # shellcheck disable=SC2086 # words
-    awk '
-        FNR == 1 { is_inside = 0 }
-        /^ *```/ {
-            is_inside = !is_inside
-            language = /^```./ ? substr($0, 4) : "none"
-            if (is_inside && language !~ /^(c|c\+\+)$/) count[FILENAME " " language]++
-        }
-        END { for (kind in count) print kind, count[kind] }' $pages
+# languages PAGE: prints the language of each block of code. GitHub's own parser finds the blocks.
+languages() {
+    case $1 in
+    *.1) sed -nE 's/^\.(nf|EX)$/plain/p' "$1" ;;
+    *)
+        cmark-gfm --unsafe --github-pre-lang "$1" | grep -o '<pre\>[^>]*' |
+            sed 's/^<pre lang="\([^"]*\).*/\1/; s/^<pre.*/plain/'
+        ;;
+    esac
 }
 
+printf '%b\n\n' '    indented' '```c\n```' '\ttab' '~~~sh\n~~~' '- item' '      in a list' \
+    '>     quoted' '<pre>HTML</pre>' '- item\n    that continues' >"$work/forms.md"
+check 'a block is found in each form' \
+    is "$(languages "$work/forms.md" | xargs)" 'plain c plain sh plain plain plain'
+
+# Adds up lines of the form PAGE LANGUAGE COUNT.
+totals() { awk '{ sum[$1 " " $2] += $3 } END { for (kind in sum) print kind, sum[kind] }'; }
+
+for page in $pages $(find src cli -name '*.md' -o -name '*.1'); do
+    languages "$page" | sed "s|.*|$page & 1|"
+done >"$work/found"
+
 list=tests/building/samples.txt
-grep '^[^#]' $list | tr -s ' ' >"$work/listed"
-same_set "$list lists each sample" "$(count_samples)" "$(cut -d ' ' -f 1-3 "$work/listed")"
+grep '^[^#]' $list >"$work/listed"
+same_set "$list lists each block of code" "$(totals <"$work/found")" "$(totals <"$work/listed")"
 
 while read -r page language _ scripts; do
     [ "$scripts" != - ] || continue
@@ -79,6 +89,18 @@ while read -r page language _ scripts; do
         check "$script reads the $language of $page" grep -qF -e "$page" -e '$pages' "tests/$script"
     done
 done <"$work/listed"
+
+# quotes PAGE START TEXT: the text contains the page's block.
+quotes() {
+    case $3 in
+    *"$(block "$1" "$2")"*) true ;;
+    *) false ;;
+    esac
+}
+check 'the sample dialogue is part of a seed' quotes docs/contributing/fuzzing.md extend \
+    "$(grep -v '^=' fuzz/corpus/wire/conduct-replica)"
+check 'the sample mutant exists' quotes docs/contributing/testing.md default-expiry-shorter \
+    "$(sed '/^[a-z]/s/:.*//' tests/mutants/public.txt)"
 
 # --- the README's figures
 

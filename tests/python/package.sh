@@ -6,7 +6,9 @@ python=/usr/bin/python3 # Debian's modules are installed for this interpreter
 export PYTHONDONTWRITEBYTECODE=1 PIP_ROOT_USER_ACTION=ignore PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
 export PYTHONPATH="$work/installed"
 
-pip() { run 400 $python -m pip "$@" --quiet --no-index --no-cache-dir --no-build-isolation; }
+offline='--no-index --no-cache-dir --no-build-isolation'
+# shellcheck disable=SC2086 # words
+pip() { run 400 $python -m pip "$@" --quiet $offline; }
 
 # run_pytest COMMAND...: counts each of its tests.
 run_pytest() {

@@ -6,6 +6,8 @@
 . "$(dirname "$0")/../stress/any.sh"
 # shellcheck source=tests/python/package.sh
 . tests/python/package.sh
+# shellcheck source=tests/building/pages.sh
+. tests/building/pages.sh
 export CFLAGS='-O0 -g0'
 version=$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
 
@@ -13,7 +15,32 @@ imports() { # FOLDER
     is "$(PYTHONPATH=$1 "$python" -c 'import dlock; print(dlock.__version__)')" "$version"
 }
 
-# --- installing
+# --- the commands of the page
+
+check_out
+borrow build/release/any "$any" '--lease-ms 400 --attempts 8 --scenario calm,stop-holder,cut-reply'
+# Debian's pip and setuptools stay visible in this environment, so nothing is downloaded.
+"$python" -m venv --without-pip --system-site-packages "$work/venv"
+activate=". '$work/venv/bin/activate'"
+
+typed "$activate; $(block docs/python.md 'make python')"
+check 'its worker passes some scenarios of make stress-any' ends 0 'no violation in 3 runs'
+check 'make python installs the package' imports "$checkout/build/python"
+
+# With these objects pip does not compile again. It does for the git URL below.
+cp -R "$checkout/build/python-source/build" "$checkout/python"
+typed "$activate; apt() { echo \"\$*\" >'$work/apt'; }
+    pip() { python3 -m pip \"\$@\" $offline; }
+    $(block docs/python.md 'sudo apt install')"
+check 'pip installs from a checkout' imports "$work"/venv/lib/*/site-packages
+
+typed 'make -n deps DEPS_FOR=python'
+# build-essential brings the compiler and libc6-dev.
+check 'the page installs the headers that the Makefile does' is \
+    "$(sed 's/^install //; s/build-essential/libc6-dev/; s/ /\n/g' "$work/apt" | sort)" \
+    "$(grep -o '[^=]*-dev\>' "$out" | sort -u)"
+
+# --- other ways to install
 
 mkdir "$work/repository"
 cp -RP .gitignore LICENSE dlock.h cli python "$work/repository"
@@ -46,8 +73,5 @@ run 200 env -C "$work" mypy --strict --cache-dir=/dev/null "$PWD/tests/python/ty
 check 'mypy checks a program against the installed package' is "$status" 0
 
 run_pytest "$python" -m pytest
-
-judge "$python $workers/dlock_py.py" --scenario calm,stop-holder,cut-reply
-check 'its worker passes some scenarios of make stress-any' ends 0 'no violation in 3 runs'
 
 conclude

@@ -3,6 +3,7 @@
 #
 #     sh tests/stress/test_any_usage.sh build/debug/any
 . "$(dirname "$0")/any.sh"
+. tests/building/pages.sh
 
 # refuses TEXT WORKER OPTION...
 refuses() {
@@ -146,24 +147,40 @@ check 'a test that does not start replaces the old reports' reported 0 1
 # --- the page ---
 
 page=docs/any-lock.md
-story "$(grep -A 1 '^    server 1 is killed' $page)"
+story "$(block $page 'server 1 is killed')"
 judge "$control none" --quorum 5 "$roomy" --scenario "$work/story"
 check "the page's story for a quorum passes" counts 0 '1 passed'
 
-story "$(grep -A 3 '^    # A lock survives' $page)"
+story "$(block $page '# A lock survives')"
 judge "$control none" --scenario "$work/story"
 check "the page's story for one server passes" counts 0 '1 passed'
 
-# shown_defect DEFECT SCENARIO VIOLATION: runs a scenario with the variables of the page's command.
+check_out
+only() { borrow build/release/any "$any" "$roomy --attempts 8 --scenario $*"; } # SCENARIO OPTION...
+cp $workers/flock.sh "$checkout/my-worker"
+first_commands=$(block $page "make stress-any LOCK='./my-worker'")
+
+only calm
+typed "$(echo "$first_commands" | sed 1q)"
+check "the page's command tests the user's worker" counts 0 '1 passed'
+
+mv "$checkout/my-worker" "$work"
+typed "cd ..; GITHUB_STEP_SUMMARY='$markdown'
+    $(sed -n '/- run: >$/,/- uses:/p' $page | sed '1d; $d' | tr -d '\n')"
+check "the step of the page's workflow passes" counts 0 '1 passed'
+check 'its reports are where the next step expects them' cp "$checkout/report.xml" "$junit"
+check 'they have its result' reported 0 0
+
+# shown_defect COMMAND SCENARIO VIOLATION
 shown_defect() {
-    LOCK='' STRESS_FLAGS=''
-    eval "$(sed -n "/control.sh $1/s/^    make stress-any //p" $page)"
-    # shellcheck disable=SC2086 # words
-    judge "$LOCK" $STRESS_FLAGS "$roomy" --scenario "$2" --patience-ms 200
-    check "the page's command catches the $1 worker" caught "$2" "$3"
+    only "$2" --patience-ms 200
+    typed "export LC_ALL=C; $1"
+    # make exits with 2 after any failure, but prints the program's status.
+    status=$(sed -n 's/^make.* Error //p' "$out")
+    check "the page's command finds the violation $3" caught "$2" "$3"
 }
-shown_defect trusting late-reply expired
-shown_defect forgetful restart-bare empty-vote
+shown_defect "$(echo "$first_commands" | sed 1d)" late-reply expired
+shown_defect "$(block $page "make stress-any LOCK='$control forgetful'")" restart-bare empty-vote
 
 # shellcheck disable=SC2016 # backticks of Markdown
 check 'the page describes each scenario as --list does' is \
