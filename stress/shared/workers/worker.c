@@ -61,6 +61,7 @@ static struct worker {
     bool guards;                /* it writes its counter on the server   */
     char owner[OWNER_MAX];      /* a copy: only the server may reject it */
     int64_t until;              /* the end of the validity, as last seen */
+    int64_t promised;           /* the same, by the last extend's result */
     pthread_mutex_t asking_mutex;
     bool waited;                /* WAITING has been noted for this ask   */
     bool has_waited;            /* the same, for the lock that it holds  */
@@ -279,6 +280,7 @@ static bool ask(dlock_factory *factory, enum manner manner)
     me.seat = holders == 0 ? SEAT_ALONE : seat;
     me.fence = dlock_fence(&lock);
     me.is_unbacked = false;
+    me.promised = 0;
     me.guards =
         me.work->counter_url != NULL && me.seat != SEAT_READER && me.key % GUARDED_ONE_IN == 0;
     snprintf(me.owner, sizeof me.owner, "%s", dlock_owner(&lock));
@@ -353,7 +355,8 @@ static void witness_fence(void)
 
 static void witness_lease_ends(int64_t ends)
 {
-    if (me.until > ends && !me.is_unbacked) {
+    bool relies_on_more = me.until > ends || me.promised > ends;
+    if (relies_on_more && !me.is_unbacked) {
         struct note what = note_of(NOTE_OVERLONG);
         what.until = ends;
         suspect(what);
@@ -555,12 +558,20 @@ static int64_t choose_stay(enum manner manner)
     return longer ? me.work->expiry_ms * 1200 : me.work->stay_ms * 1000;
 }
 
-/* An extend for less than the rest of the lease must shorten no lease, ours or a sharer's. */
+/* An extend for less than the rest of the lease must shorten no lease, ours or a sharer's.
+ * After a success, a program may rely on the new lease without reading the validity. */
 static bool extend(void)
 {
     bool is_short = random_below(SHORT_LEASE_ONE_IN) == 0;
-    (void)dlock_extend(&lock, is_short ? short_lease_ms() : 0);
-    return still_inside();
+    int64_t lease_ms = is_short ? short_lease_ms() : me.lease_ms;
+    int64_t called_at = now_us();
+    if (dlock_extend(&lock, is_short ? lease_ms : 0)) {
+        me.promised = called_at + lease_ms * 900;
+    }
+
+    bool inside = still_inside();
+    audit();
+    return inside;
 }
 
 /* Half of a slow key's holds are brief, so that sharers come and go beside a long one. */
@@ -615,7 +626,6 @@ static void work_inside(enum manner manner)
     bool inside = linger(choose_stay(manner));
     if (inside && me.work->mixed && random_below(EXTEND_ONE_IN) == 0) {
         inside = extend();
-        audit();
     }
     for (int i = 0; inside && i < writes; i++) {
         int64_t span_us = hold_us / 2 + (int64_t)random_below((uint64_t)hold_us + 1);
