@@ -193,6 +193,18 @@ static void look_after(struct nemesis *nemesis)
     }
 }
 
+/* A lag has only a few hand-offs. So the lane of replies drops its other faults and its pauses. */
+static void lose_next_hand_off(struct nemesis *nemesis)
+{
+    struct lane *lane = &nemesis->lanes[LANE_REPLIES];
+    if (!lane->active) {
+        lane->wanted = FAULT_LOSE_HAND_OFF;
+        begin(nemesis, lane, LANE_REPLIES);
+    } else if (lane->wanted != FAULT_LOSE_HAND_OFF) {
+        lane->until = 0;
+    }
+}
+
 static bool is_lull(const struct nemesis *nemesis, int64_t now)
 {
     int64_t lull = (LULL_MS + nemesis->options.expiry_ms) * 1000;
@@ -252,6 +264,9 @@ void nemesis_step(struct nemesis *nemesis, int64_t now)
                    total_weight(nemesis, kind) > 0) {
             begin(nemesis, lane, kind);
         }
+    }
+    if (lag_loses_hand_offs(nemesis)) {
+        lose_next_hand_off(nemesis);
     }
     if (nemesis->options.work != NULL) {
         const struct lane *holders = &nemesis->lanes[LANE_HOLDERS];

@@ -133,6 +133,15 @@ static bool stop_replicas(struct nemesis *nemesis, struct lane *lane)
     return lags;
 }
 
+/* Replicas must confirm a hand-off whether its message arrives or not, so lags take turns. */
+bool lag_loses_hand_offs(const struct nemesis *nemesis)
+{
+    const struct work *work = nemesis->options.work;
+    bool lags = work != NULL && atomic_load(&work->witness->lag_since) != 0;
+    return lags && nemesis->options.faults[FAULT_LOSE_HAND_OFF] &&
+           nemesis->turns[FAULT_STOP_REPLICA] % 2 == 0;
+}
+
 static void resume_replicas(const struct nemesis_options *options)
 {
     struct member *all = options->fleet != NULL ? options->fleet->members : options->nodes->members;

@@ -37,8 +37,8 @@ enum {
     AIMED_STOP_MAX = 130,     /* in a longer stop, another fault would cut the connection */
     GRANT_LATE_MIN = 75,      /* after a whole lease the client would not read the reply  */
     GRANT_LATE_MAX = 90,
-    EXTEND_LATE_MIN = 8,      /* well beyond the allowance for clock drift                */
-    EXTEND_LATE_MAX = 15,
+    BRIEF_LATE_MIN = 8,       /* well beyond the allowance for clock drift                */
+    BRIEF_LATE_MAX = 15,
     SERVER_STOP_MAX = 150,
     SERVER_DOWN_MAX_MS = 300,
     SERVER_BACK_MS = 15000,   /* then it is given up                                      */
@@ -182,6 +182,9 @@ bool agenda_aim(struct nemesis *nemesis, struct lane *lane);
 bool is_flaw(int fault);
 bool flaw_begins(struct nemesis *nemesis, struct lane *lane);
 void flaw_ends(struct nemesis *nemesis, struct lane *lane);
+
+/* Do replicas lag now, and should the messages of hand-offs be lost meanwhile? */
+bool lag_loses_hand_offs(const struct nemesis *nemesis);
 
 /* --- nemesis_processes.c */
 

@@ -45,7 +45,11 @@ bool reply_begins(struct nemesis *nemesis, struct lane *lane)
     if (lane->wanted == FAULT_DELAY_GRANT) {
         order = delay_of(PROXY_GRANT, leases(nemesis, lane, GRANT_LATE_MIN, GRANT_LATE_MAX));
     } else if (lane->wanted == FAULT_DELAY_EXTEND) {
-        order = delay_of(PROXY_EXTEND, leases(nemesis, lane, EXTEND_LATE_MIN, EXTEND_LATE_MAX));
+        order = delay_of(PROXY_EXTEND, leases(nemesis, lane, BRIEF_LATE_MIN, BRIEF_LATE_MAX));
+    } else if (lane->wanted == FAULT_LOSE_HAND_OFF) {
+        /* The cut makes the waiter ask again. By then, a part of its lease has passed. */
+        order = delay_of(PROXY_HAND_OFF, leases(nemesis, lane, BRIEF_LATE_MIN, BRIEF_LATE_MAX));
+        order.fault = PROXY_CUT;
     } else if (lane->wanted == FAULT_LOSE_ACQUIRE) {
         order.aim = PROXY_GRANT;
     }

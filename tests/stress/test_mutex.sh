@@ -33,7 +33,9 @@ lost() { json "$1\": \{\"writes\": [0-9]*, \"lost" "$2"; }
 number() { sed -n "s/.*\"$1\": \([0-9]*\).*/\1/p" "$work/json"; }
 
 # junit FAILURES ERRORS SKIPPED, of the last --junit; patterns
-junit() { xml_closes "$work/xml" && grep -q "failures=.$1. errors=.$2. skipped=.$3." "$work/xml"; }
+junit() {
+    xml_closes "$work/xml" && grep -qE "failures=.$1. errors=.$2. skipped=\"($3)\"" "$work/xml"
+}
 
 # xml_closes FILE: every tag that opens is closed, in order; no bare ampersand.
 xml_closes() {
@@ -110,7 +112,7 @@ run 60 "$mutex" --seconds 2 --faults none --seed 7 --json "$work/json" --svg "$w
     --junit "$work/xml" --markdown "$work/md"
 check 'no faults: status 0' is "$status" 0
 check 'no faults: says what was not exercised' says 'NOT exercised'
-check 'no faults: JUnit skips those cases' junit 0 0 '[78]'
+check 'no faults: JUnit skips those cases' junit 0 0 '[89]'
 check 'no faults: Markdown: verdict first' eval "head -n 1 '$work/md' | grep -q 'verdict: good'"
 check 'no faults: says the seed' says 'seed 7'
 check 'no faults: JSON' json_parses "$work/json"
@@ -135,7 +137,8 @@ check 'all faults: SVG: marks what it names' svg_marks_what_it_names
 leaves_nothing 'all faults'
 
 # On a slow machine a short run may miss a situation.
-aimed=stop-holder,kill-waiter,lose-acquire,lose-release,delay-extend,clock-back,lose-server
+aimed=stop-holder,kill-waiter,lose-acquire,lose-release,lose-hand-off,delay-extend
+aimed=$aimed,clock-back,lose-server
 for seconds in 3 10 30; do
     run 120 sh -c '"$@" 2>/dev/null' sh "$mutex" --seconds $seconds --expiry-ms 200 \
         --faults "$aimed" --junit "$work/xml"
@@ -184,7 +187,9 @@ leaves_nothing '--demo'
 
 in_the_middle() { grep -q 's: [1-9][0-9]* acquisitions' "$out"; }
 ends_early "$mutex" --seconds 20 --json "$work/json" --junit "$work/xml"
-check 'SIGINT: JUnit has an error' junit 0 1 '[0-9]*'
+# JUnit skips one case for each missed situation, and one more if a chosen fault did not happen.
+missed=$(sed -n 's/.*"not_exercised": \[\([^]]*\)\].*/\1/p' "$work/json" | tr , ' ' | wc -w)
+check 'SIGINT: JUnit has an error' junit 0 1 "$missed|$((missed + 1))"
 check 'SIGINT: the report says so' says 'it was interrupted'
 check 'SIGINT: within 20 s' fast 20
 check 'SIGINT: a verdict all the same' json verdict '"good"'

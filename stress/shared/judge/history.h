@@ -92,6 +92,7 @@ struct tape {
     X(PROXY_SWALLOW, "proxy-swallow", "requests are executed, replies vanish", false) \
     X(LOSE_ACQUIRE, "lose-acquire", "an acquire is executed, and its reply is lost", false) \
     X(LOSE_RELEASE, "lose-release", "a release is executed, and its reply is lost", false) \
+    X(LOSE_HAND_OFF, "lose-hand-off", "a waiter gets the lock, and the message is lost", false) \
     X(DELAY_GRANT, "delay-grant", "a grant arrives near the end of its lease, or after 2 s", \
       false) \
     X(DELAY_EXTEND, "delay-extend", "the reply to an extend or a renewal comes late", false) \

@@ -51,6 +51,7 @@ enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
     X(STALE_WRITE, "stale_write", "the fence rejected a stale write", STOP_HOLDER, NONE) \
     X(LOST_ACQUIRE, "lost_acquire_reply", "the reply to an acquire was lost", LOSE_ACQUIRE, NONE) \
     X(LOST_RELEASE, "lost_release_reply", "the reply to a release was lost", LOSE_RELEASE, NONE) \
+    X(LOST_HAND_OFF, "lost_hand_off", "a hand-off message was lost", LOSE_HAND_OFF, AUDITS) \
     X(LATE_EXTEND, "late_extend_reply", "the reply to an extend came late", DELAY_EXTEND, AUDITS) \
     X(STALE_EXTEND, "stale_extend", "a stale extend met a longer lease", NONE, AUDITS) \
     X(DEAD_WAITER, "dead_waiter", "a hand-off reached a dead waiter", KILL_WAITER, NONE) \

@@ -53,7 +53,6 @@ static struct deed deed_of(const redisReply *request)
     return deed;
 }
 
-/* A subscriber gets messages that are no replies, and runs no scripts. */
 static bool note_request(struct exchange *exchange, const redisReply *request)
 {
     const char *command = request->elements > 0 ? request->element[0]->str : NULL;
@@ -64,7 +63,8 @@ static bool note_request(struct exchange *exchange, const redisReply *request)
     deed.number = ++exchange->asked;
     exchange->awaited[deed.number % EXCHANGE_REQUESTS] = deed;
     exchange->is_sentinel = strcmp(command, "SENTINEL") == 0;
-    return !exchange->is_sentinel && strcmp(command, "SUBSCRIBE") != 0;
+    exchange->is_subscriber = exchange->is_subscriber || strcmp(command, "SUBSCRIBE") == 0;
+    return !exchange->is_sentinel;
 }
 
 /* The usual grant is a bare number, its fence. */
@@ -85,6 +85,20 @@ static bool note_reply(struct exchange *exchange, const redisReply *reply)
         if (has_effect(deed->aim, reply)) {
             exchange->news = *deed;
         }
+    }
+    return true;
+}
+
+/* The payload of a hand-off begins with "g", a blank and the owner. */
+static bool note_message(struct exchange *exchange, const redisReply *message)
+{
+    const redisReply *payload = message->elements == 3 ? message->element[2] : NULL;
+    bool has_owner = payload != NULL && payload->len > 2 + EXCHANGE_OWNER;
+
+    if (has_owner && strncmp(payload->str, "g ", 2) == 0) {
+        exchange->news = (struct deed){.aim = PROXY_HAND_OFF};
+        memcpy(exchange->news.owner, payload->str + 2, EXCHANGE_OWNER);
+        exchange->last = exchange->news;
     }
     return true;
 }
@@ -110,7 +124,8 @@ void exchange_request(struct exchange *exchange, const char *bytes, size_t lengt
 
 void exchange_reply(struct exchange *exchange, const char *bytes, size_t length)
 {
-    follow(exchange, exchange->replies, bytes, length, note_reply);
+    follow(exchange, exchange->replies, bytes, length,
+           exchange->is_subscriber ? note_message : note_reply);
 }
 
 bool exchange_ends_with_news(const struct exchange *exchange)

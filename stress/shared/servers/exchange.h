@@ -1,5 +1,6 @@
 /* Matches the replies on one connection to their requests, and finds those that are dangerous to
- * lose: the server has granted, extended or released a lock, and only this reply says so. */
+ * lose: the server has granted, extended or released a lock, and only this reply says so. On a
+ * subscriber's connection, it finds the messages of hand-offs. */
 #ifndef EXCHANGE_H
 #define EXCHANGE_H
 
@@ -9,7 +10,7 @@
 
 enum { EXCHANGE_OWNER = 36, EXCHANGE_REQUESTS = 16 };
 
-/* An acquire, an extend or a release, or its reply. */
+/* An acquire, an extend or a release, or its reply; or the message of a hand-off. */
 struct deed {
     enum proxy_aim aim;           /* PROXY_ANY: there is none */
     uint64_t number;              /* of the request, on its connection */
@@ -25,6 +26,7 @@ struct exchange {
     struct deed last;             /* the latest one that the server has answered */
     struct deed news;             /* the latest reply that did something; the caller clears it */
     bool is_sentinel;
+    bool is_subscriber;           /* it gets messages that are no replies, and runs no scripts */
 };
 
 void exchange_open(struct exchange *exchange);

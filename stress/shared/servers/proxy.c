@@ -246,11 +246,16 @@ static bool is_aimed_at(const struct pair *pair, const struct deed *deed)
 
 static void strike_aimed(struct pair *pair)
 {
-    if (self.hit.order.fault == PROXY_DELAY) {
-        pair->down.due = self.relay.now + self.hit.order.most_us;
-        line_of(pair)->held = true;
-    } else {
+    if (self.hit.order.fault == PROXY_SWALLOW) {
         pair->down.length = 0;
+        pair->cut = true;
+        return;
+    }
+
+    pair->down.due = self.relay.now + self.hit.order.most_us;
+    line_of(pair)->held = true;
+    if (self.hit.order.fault == PROXY_CUT) {
+        pair->down.length = 1;
         pair->cut = true;
     }
 }

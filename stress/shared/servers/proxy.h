@@ -24,13 +24,14 @@ enum proxy_aim {
     PROXY_GRANT,     /* to an acquire that has granted the lock */
     PROXY_RELEASE,   /* to a release that has released it       */
     PROXY_EXTEND,    /* to an extend that has found it held     */
+    PROXY_HAND_OFF,  /* the message that gives a waiter the lock */
     PROXY_AIMS
 };
 
 /* An order with an aim hits only the next such reply, and in a quorum that of each server.
  * PROXY_SWALLOW drops that reply and closes its connection. PROXY_DELAY holds it back for
- * `most_us`, whatever is ordered later. Orders with and without an aim do not replace each
- * other. */
+ * `most_us`, whatever is ordered later. PROXY_CUT does the same, but then delivers only one byte,
+ * and closes the connection. Orders with and without an aim do not replace each other. */
 struct proxy_order {
     int fault;          /* enum proxy_fault                                  */
     int aim;            /* enum proxy_aim                                    */

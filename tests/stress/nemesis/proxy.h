@@ -478,6 +478,32 @@ static void a_held_grant_outlasts_other_orders(void **state)
     dlock_close(factory);
 }
 
+static void a_lost_hand_off_ends_its_connection_late(void **state)
+{
+    static const char hand_off[] = "g dl1-0123456789abcdef0123456789abcdef 7 8";
+    static const char hint[] = "h a-key-whose-name-is-longer-than-any-owner";
+    redisContext *inbox = join_proxy();
+    redisContext *sender = join_proxy();
+    void *message = NULL;
+    (void)state;
+    freeReplyObject(redisCommand(inbox, "SUBSCRIBE inbox"));
+    give((struct proxy_order){.fault = PROXY_CUT, .aim = PROXY_HAND_OFF, .most_us = 50000});
+
+    freeReplyObject(redisCommand(sender, "PUBLISH inbox %s", hint));
+    assert_int_equal(redisGetReply(inbox, &message), REDIS_OK);
+    freeReplyObject(message);
+
+    int64_t began = now_us();
+    freeReplyObject(redisCommand(sender, "PUBLISH inbox %s", hand_off));
+    assert_int_equal(redisGetReply(inbox, &message), REDIS_ERR);
+    assert_int_equal(inbox->err, REDIS_ERR_EOF);
+    assert_true(now_us() - began >= 50000);
+    assert_int_equal(proxy_hits(&proxy), 1);
+
+    redisFree(inbox);
+    redisFree(sender);
+}
+
 static long resident_kb(pid_t pid)
 {
     char path[64];
