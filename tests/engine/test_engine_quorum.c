@@ -624,6 +624,26 @@ static void a_server_that_is_acquired_after_the_validity_has_ended_does_not_coun
     quorum_end();
 }
 
+/* The holder is paused meanwhile, and still queues on server 2. */
+static void a_release_reports_the_loss_if_another_client_had_the_lock_in_between(void **state)
+{
+    (void)state;
+    struct call *call = quorum_holder("..h", WITH(.wait_ms = LEASE));
+    assert_queued("001");
+    world_find(on(0), "k")->ends += LEASE;   /* its clock is slow */
+    the_world.now += LEASE;
+
+    strike(".h.");
+    assert_string_equal(stored("k"), "0hh");
+    strike(".ff");
+    assert_string_equal(stored("k"), "0.0");
+
+    assert_false(dlock_release(&call->lock));
+    assert_int_equal(dlock_why(&call->lock)->code, DLOCK_LOST);
+    assert_stored("...");
+    quorum_end();
+}
+
 static void the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_lock(void **state)
 {
     (void)state;
@@ -799,6 +819,7 @@ int main(void)
         cmocka_unit_test(a_renewed_lock_survives_a_rolling_restart_while_a_client_waits),
         cmocka_unit_test(extends_do_not_rebuild_a_lock_that_was_broken),
         cmocka_unit_test(a_server_that_is_acquired_after_the_validity_has_ended_does_not_count),
+        cmocka_unit_test(a_release_reports_the_loss_if_another_client_had_the_lock_in_between),
         cmocka_unit_test(the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_lock),
         cmocka_unit_test(a_short_extend_keeps_the_validity_when_another_majority_confirms_it),
         cmocka_unit_test(an_extend_keeps_the_validity_that_the_other_servers_cover),
