@@ -40,7 +40,7 @@ bool strike_open_nodes(struct nodes *nodes, int servers, int64_t expiry_ms,
     if (is_quorum(nodes)) {
         size_t length = strlen(nodes->url);
         snprintf(nodes->url + length, sizeof nodes->url - length, "?abstain_ms=%" PRId64,
-                 expiry_ms);
+                 abstain_ms_for(expiry_ms));
     }
     return good;
 }
@@ -205,6 +205,19 @@ enum strike_state strike_begin(struct strike *strike, int fault)
     return STRIKE_LASTS;
 }
 
+/* Tells the holders if too few servers will be left to vote after the restart. */
+static void announce_abstention(const struct strike *strike)
+{
+    int running = 0;
+    for (int node = 0; node < strike->nodes->count; node++) {
+        running += strike->nodes->members[node].pid != 0;
+    }
+
+    if (running <= strike->nodes->count / 2) {
+        atomic_store(&strike->work->witness->erased_at, now_us());
+    }
+}
+
 static bool mend(struct strike *strike)
 {
     switch (strike->fault) {
@@ -213,6 +226,9 @@ static bool mend(struct strike *strike)
     case FAULT_KILL_MASTER:
     case FAULT_STOP_MASTER:
         return allow_failover(strike, false) && bring_back(strike->nodes);
+    case FAULT_LOSE_SERVER:
+        announce_abstention(strike);
+        return bring_back(strike->nodes);
     default:
         return bring_back(strike->nodes);
     }

@@ -29,7 +29,7 @@ enum note_kind {
     NOTE_OLD_FENCE, /* valid, and yet the witness had seen fence `before`, not below ours      */
     NOTE_OVERLONG,  /* its validity ends after `until`, when the server may expire the lock    */
     NOTE_WRONG_OWNER,   /* a server has accepted an extend from an owner that holds nothing    */
-    NOTE_UNCONFIRMED,   /* its lease began while too few replicas were running                 */
+    NOTE_UNCONFIRMED,   /* its lease began while too few servers could confirm it              */
     NOTE_STALE_EXTEND,  /* a server has run an extend for less than the holder relies on       */
     NOTE_DIED       /* the process ended, or was killed, then; noted by the parent; code: the
                        signal, 0 = none                                                        */
@@ -225,6 +225,13 @@ static inline bool is_long_key(int traits, int key)
 static inline int64_t full_lease_ms(int traits, int key, int64_t expiry_ms)
 {
     return is_long_key(traits, key) && expiry_ms < LONG_LEASE_MS ? LONG_LEASE_MS : expiry_ms;
+}
+
+/* The abstain_ms of a private quorum. Servers report their uptime in whole seconds, so rounding up
+ * costs no time. It leaves a slow machine longer to show a server that votes too early. */
+static inline int64_t abstain_ms_for(int64_t expiry_ms)
+{
+    return (expiry_ms + 999) / 1000 * 1000;
 }
 
 /* The whole run. */

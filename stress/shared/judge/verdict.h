@@ -28,7 +28,7 @@
     X(GONE, "gone", "a lock was lost during its lease", true) \
     X(OVERLONG, "overlong", "a holder relied on more of its lease than is safe", true) \
     X(WRONG_OWNER, "wrong_owners", "an extend succeeded for an owner without the lock", true) \
-    X(UNCONFIRMED, "unconfirmed", "a holder relied on a lease that too few replicas had", true) \
+    X(UNCONFIRMED, "unconfirmed", "a holder had a lease that too few servers could confirm", true) \
     X(EXPIRED, "expired", "a renewed lock expired during planned maintenance", true) \
     X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
     X(STARVED, "starved", "a waiter was not served in time", true) \

@@ -27,6 +27,7 @@ struct witness {
     _Atomic int64_t stay_until;     /* holders of target keys stay until then, for a strike */
     _Atomic bool stay_renews;       /* and all of them renew meanwhile */
     _Atomic int64_t lag_since;      /* too few replicas run to confirm a lease; 0 = enough do */
+    _Atomic int64_t erased_at;      /* a quorum's majority was down then, without its data */
     _Atomic int64_t settled_at;     /* until then, a server may lack a lock that is held */
     _Atomic int64_t suspect_since;  /* only a loss after this excuses the latest suspicion */
     struct place places[PROCESSES_MAX];

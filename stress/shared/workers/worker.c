@@ -364,12 +364,24 @@ static void witness_lease_ends(int64_t ends)
     }
 }
 
-/* Checks a new validity. A server's clock may be 1 % fast, and a stopped replica confirms nothing.
+/* A stopped replica confirms nothing, and nor does a quorum's server that must still abstain. */
+static bool is_unconfirmed(void)
+{
+    int64_t began = me.until - me.lease_ms * 1000;
+    int64_t lag_since = atomic_load(&me.witness->lag_since);
+    int64_t erased_at = atomic_load(&me.witness->erased_at);
+    int64_t votes_at = erased_at + abstain_ms_for(me.work->expiry_ms) * 1000;
+
+    bool lacks_replicas = lag_since != 0 && began > lag_since;
+    bool lacks_votes = erased_at != 0 && began > erased_at && now_us() < votes_at;
+    return lacks_replicas || lacks_votes;
+}
+
+/* Checks a new validity. A server's clock may be 1 % fast, and enough servers must confirm a lease.
  * Two holders would show a mistake here only in a gap of milliseconds, or after a crash. */
 static void witness_validity(void)
 {
-    int64_t lag_since = atomic_load(&me.witness->lag_since);
-    if (lag_since != 0 && me.until - me.lease_ms * 1000 > lag_since) {
+    if (is_unconfirmed()) {
         suspect(note_of(NOTE_UNCONFIRMED));
     }
     witness_lease_ends(now_us() + me.lease_ms * 990);
