@@ -28,7 +28,7 @@
     X(GONE, "gone", "a lock was lost during its lease", true) \
     X(OVERLONG, "overlong", "a holder relied on more of its lease than is safe", true) \
     X(WRONG_OWNER, "wrong_owners", "an extend succeeded for an owner without the lock", true) \
-    X(UNCONFIRMED, "unconfirmed", "a holder relied on a lease that too few replicas had", true) \
+    X(UNCONFIRMED, "unconfirmed", "a holder had a lease that too few servers could confirm", true) \
     X(EXPIRED, "expired", "a renewed lock expired during planned maintenance", true) \
     X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
     X(STARVED, "starved", "a waiter was not served in time", true) \
@@ -51,6 +51,7 @@ enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
     X(STALE_WRITE, "stale_write", "the fence rejected a stale write", STOP_HOLDER, NONE) \
     X(LOST_ACQUIRE, "lost_acquire_reply", "the reply to an acquire was lost", LOSE_ACQUIRE, NONE) \
     X(LOST_RELEASE, "lost_release_reply", "the reply to a release was lost", LOSE_RELEASE, NONE) \
+    X(LOST_HAND_OFF, "lost_hand_off", "a hand-off message was lost", LOSE_HAND_OFF, AUDITS) \
     X(LATE_EXTEND, "late_extend_reply", "the reply to an extend came late", DELAY_EXTEND, AUDITS) \
     X(STALE_EXTEND, "stale_extend", "a stale extend met a longer lease", NONE, AUDITS) \
     X(DEAD_WAITER, "dead_waiter", "a hand-off reached a dead waiter", KILL_WAITER, NONE) \
