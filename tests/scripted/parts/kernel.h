@@ -88,6 +88,20 @@ static inline struct fake_socket *socket_new(struct world *world)
     return &world->sockets[i];
 }
 
+/* A stopped server keeps each connection, also after the library has closed it. */
+static inline bool backlog_is_full(const struct world *world)
+{
+    if (!world->limits_backlog || !world->stopped) {
+        return false;
+    }
+
+    int alive = 0;
+    for (int i = 0; i < world->socket_count; i++) {
+        alive += world->sockets[i].alive;
+    }
+    return alive == WORLD_SOCKETS;
+}
+
 static int fake_connect(void *world, const dlocki_address *address)
 {
     struct world *our = world_of(world);
@@ -110,6 +124,9 @@ static int fake_connect(void *world, const dlocki_address *address)
     our->addresses[at].connects++;
     if (plan->now_errno != 0 || our->down) {
         return our->down ? -ECONNREFUSED : -plan->now_errno;
+    }
+    if (backlog_is_full(our)) {
+        return -ECONNREFUSED;
     }
     socket = socket_new(our);
     socket->open = true;

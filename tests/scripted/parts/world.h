@@ -105,6 +105,7 @@ struct world {
     int64_t latency_ms; /* one way                                                        */
     int64_t pause_ms;   /* every wait takes so much longer: a busy machine                */
     bool no_descriptors;
+    bool limits_backlog;   /* else too many connections to a stopped server fail the test */
     bool no_watches; /* a set of descriptors accepts none */
     bool vanishes; /* the server never learns that the library closes a connection    */
     bool direct;   /* no proxy goes on sending what the library has aborted            */
