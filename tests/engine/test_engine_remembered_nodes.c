@@ -169,6 +169,35 @@ static void members_of_a_quorum_may_swap_their_addresses(void **state)
     pods_end();
 }
 
+/* The servers restart during the outage, so only a lookup can confirm them. */
+static void a_blocking_lookup_skips_no_check_of_the_role(void **state)
+{
+    (void)state;
+    pods_build(3, 0);
+    dns_join_without_threads("redis://s0 redis://s1 redis://s2?abstain_ms=0");
+    warm_up();
+    outage_begins(FAILS);
+    for (int i = 0; i < 3; i++) {
+        several_start(i);
+    }
+    reconnects();
+    locks_nowhere();
+
+    outage_ends();
+    for (int i = 0; i < 3; i++) {
+        several_answer(i, DLOCKI_COMMAND_ROLE, "$10\r\nrole:slave\r\n")->times = 0;
+        several_answer(i, REQUEST_INFO_SERVER, "$10\r\nrole:slave\r\n")->times = 0;
+    }
+    struct call *call = ask_for(0, ONCE);
+    assert_fails(2 * BOUND, call, DLOCK_UNREACHABLE);
+    assert_mentions(dlock_why(&call->lock)->text, "replica");
+
+    for (int i = 0; i < 3; i++) {
+        world_flush(on(i));
+    }
+    pods_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -180,6 +209,7 @@ int main(void)
         cmocka_unit_test(the_run_ids_confirm_the_members_of_a_quorum),
         cmocka_unit_test(strangers_have_no_vote_in_a_quorum),
         cmocka_unit_test(members_of_a_quorum_may_swap_their_addresses),
+        cmocka_unit_test(a_blocking_lookup_skips_no_check_of_the_role),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
