@@ -102,6 +102,7 @@ static bool is_spreading(const struct maintenance *maintenance)
 
 static void note_failover(struct maintenance *maintenance)
 {
+    stragglers_end(&maintenance->stragglers, &maintenance->failover);
     if (maintenance->failover.from != 0) {
         maintenance->failover.to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
         fault_tape_append(maintenance->options->tape, &maintenance->failover);
@@ -208,9 +209,11 @@ static bool order_sentinel(struct maintenance *maintenance)
         fleet_settle(fleet, -1, 0) != maintenance->master) {
         return false;
     }
+    stragglers_hold(&maintenance->stragglers);
     int64_t ordered_at = now_us();
     if (!member_ask(fleet, leader, text, sizeof text, "SENTINEL FAILOVER " FLEET_NAME) &&
         text[0] != '\0') {
+        stragglers_release(&maintenance->stragglers);
         return false;   /* refused; an order without a reply may still be executed */
     }
     maintenance->failover.from = ordered_at;
@@ -251,6 +254,22 @@ static enum promotion watch_sentinel(struct maintenance *maintenance)
     return strstr(state, "failover_in_progress") != NULL ? PROMOTION_AWAITED : PROMOTION_ABORTED;
 }
 
+/* The leader announces the new master only a second after its promotion, so we ask the replicas.
+ * One that has lagged behind the warning need not store every lease. */
+static void watch_replicas(struct maintenance *maintenance)
+{
+    const struct fleet *fleet = maintenance->options->fleet;
+    int64_t pause_ends = maintenance->failover.from + PLAN_PAUSE_MS * INT64_C(1000);
+
+    for (int i = 1; i < FLEET_SERVERS && maintenance->stragglers.are_held; i++) {
+        int server = (maintenance->master + i) % FLEET_SERVERS;
+        int64_t missing = replication_number(fleet, server, "\nsecond_repl_offset:");
+        if (maintenance->warned_offset >= 0 && missing > maintenance->warned_offset) {
+            stragglers_arrive(&maintenance->stragglers, fleet->members[server].port, pause_ends);
+        }
+    }
+}
+
 /* --------------------------------------------------------------------------- a cluster failover */
 
 static bool order_cluster(struct maintenance *maintenance)
@@ -288,6 +307,9 @@ static void prepare(struct maintenance *maintenance)
         now_us() >= maintenance->next_long_hold) {
         atomic_store(&work->witness->long_hold_at, now_us());
         maintenance->next_long_hold = now_us() + LONG_HOLD_LEASES * work->expiry_ms * 1000;
+    }
+    if (maintenance->staged && stragglers_apply(work)) {
+        stragglers_begin(&maintenance->stragglers, work->witness, maintenance->proxy);
     }
     enter(maintenance, STAGE_PREPARING);
 }
@@ -420,6 +442,7 @@ bool maintenance_step(struct maintenance *maintenance, bool hurry)
     } else if (maintenance->stage == STAGE_PREPARING) {
         order(maintenance, hurry);
     } else if (maintenance->stage == STAGE_PROMOTING) {
+        watch_replicas(maintenance);
         watch(maintenance);
     } else if (maintenance->stage == STAGE_AGREEING) {
         agree(maintenance);
@@ -441,5 +464,6 @@ int64_t maintenance_rest_us(const struct maintenance *maintenance)
 
 bool maintenance_wants_starts(const struct maintenance *maintenance)
 {
-    return maintenance->options->fleet != NULL && maintenance->stage == STAGE_PROMOTING;
+    return maintenance->options->fleet != NULL && maintenance->stage == STAGE_PROMOTING &&
+           !stragglers_are_pending(&maintenance->stragglers);
 }

@@ -7,6 +7,7 @@
 #define MAINTENANCE_H
 
 #include "stress/mutex/nemesis.h"
+#include "stress/mutex/stragglers.h"
 #include "stress/shared/servers/proxy.h"
 
 enum { MAINTENANCE_TASKS_MAX = 16 };
@@ -43,6 +44,7 @@ struct maintenance {
     struct fault_note failover;  /* `from` is 0 unless a failover is waiting to be noted      */
     int leader;                  /* the sentinel, or the cluster's replica, that got the order */
     int64_t warned_offset;       /* the old master's replication offset after the warning     */
+    struct stragglers stragglers;
 };
 
 /* `fault` is FAULT_FAILOVER or FAULT_ROLLING_RESTART. */

@@ -14,6 +14,7 @@
 #include "stress/mutex/lookout.h"
 #include "stress/mutex/nemesis.h"
 #include "stress/mutex/report.h"
+#include "stress/mutex/stragglers.h"
 #include "stress/shared/judge/picture.h"
 #include "stress/shared/program/program.h"
 #include "stress/shared/program/summary.h"
@@ -471,6 +472,12 @@ static int traits_of_locks(void)
                     settings.processes >= LONG_KEY_PROCESSES;
     if (has_room && !settings.demo && setup_of_servers() != SETUP_QUORUM) {
         traits |= TRAIT_LONG_KEY;
+    }
+
+    /* With --replicas, a replaced master can confirm nothing. */
+    bool relies_on_pause = run.origin == ORIGIN_FLEET && settings.replicas == 0;
+    if (has_room && !settings.demo && relies_on_pause && settings.expiry_ms >= STRAGGLER_LEASE_MS) {
+        traits |= TRAIT_STRAGGLERS;
     }
     return traits;
 }

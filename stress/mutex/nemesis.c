@@ -76,6 +76,10 @@ static bool is_opening(const struct nemesis *nemesis)
 /* A stall of all workers would let the holders' leases run out before a staged fault shows. */
 static bool would_spoil(const struct nemesis *nemesis, int kind)
 {
+    if (stragglers_are_pending(&nemesis->maintenance.stragglers)) {
+        return true;
+    }
+
     const struct lane *own = &nemesis->lanes[agenda_lane(nemesis)];
     bool stalls_all = kind != agenda_lane(nemesis) && (kind == LANE_SERVER || kind == LANE_PROXY);
     bool is_first = own->staged && nemesis->turns[own->wanted] == 1;
@@ -336,7 +340,8 @@ void nemesis_calm(struct nemesis *nemesis)
 
 /* --------------------------------------------------------------------------------------- life */
 
-/* Besides its own faults, the proxy delays the leading sentinel for processes that start. */
+/* Besides its own faults, the proxy delays stragglers, and the leading sentinel for processes that
+ * start. */
 static bool needs_proxy(const struct nemesis *nemesis)
 {
     const bool *faults = nemesis->options.faults;
@@ -344,7 +349,7 @@ static bool needs_proxy(const struct nemesis *nemesis)
         nemesis->options.fleet != NULL && (faults[FAULT_FAILOVER] || faults[FAULT_ROLLING_RESTART]);
     bool has_starts = total_weight(nemesis, LANE_KILLS) > 0;
     bool divides = faults[FAULT_HIDE_SERVERS] || faults[FAULT_SPLIT_QUORUM];
-    return (has_leader && has_starts) || divides ||
+    return (has_leader && (has_starts || stragglers_apply(nemesis->options.work))) || divides ||
            total_weight(nemesis, LANE_PROXY) + total_weight(nemesis, LANE_REPLIES) > 0;
 }
 

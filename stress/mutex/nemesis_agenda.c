@@ -16,11 +16,12 @@ static const struct {
     int situation;
     int times;
 } agenda[] = {
-    {SITUATION_CLOCK_BACK, 2}, {SITUATION_LAG, 2},         {SITUATION_MAJORITIES, 1},
-    {SITUATION_MINORITY, 2},   {SITUATION_MOVED, 1},       {SITUATION_PLANNED, 1},
-    {SITUATION_FORGOTTEN, 1},  {SITUATION_MAJORITIES, 2},  {SITUATION_CLOCK_BACK, 3},
-    {SITUATION_LAG, 4},        {SITUATION_MOVED, 5},       {SITUATION_FORGOTTEN, 2},
-    {SITUATION_MINORITY, 4},   {SITUATION_DEAD_MASTER, 1},
+    {SITUATION_CLOCK_BACK, 2},  {SITUATION_LAG, 2},        {SITUATION_MAJORITIES, 1},
+    {SITUATION_MINORITY, 2},    {SITUATION_MOVED, 1},      {SITUATION_PLANNED, 1},
+    {SITUATION_FORGOTTEN, 1},   {SITUATION_MAJORITIES, 2}, {SITUATION_CLOCK_BACK, 3},
+    {SITUATION_LAG, 4},         {SITUATION_MOVED, 5},      {SITUATION_FORGOTTEN, 2},
+    {SITUATION_MINORITY, 4},    {SITUATION_OLD_GRANT, 1},  {SITUATION_OLD_EXTEND, 1},
+    {SITUATION_DEAD_MASTER, 1},
 };
 
 int agenda_lane(const struct nemesis *nemesis)
@@ -35,7 +36,7 @@ static int times_of(const struct fault_tape *tape, int situation)
 {
     int times = 0;
     for (uint32_t i = 0; i < atomic_load(&tape->count); i++) {
-        times += fault_situation(&tape->notes[i]) == situation;
+        times += fault_exercises(&tape->notes[i], situation);
     }
     return times;
 }

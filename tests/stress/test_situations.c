@@ -115,6 +115,26 @@ static void a_failover_counts_only_if_it_must_keep_a_contested_lock(void **state
     assert_int_equal(planned_failovers(true, PLAN_SLOW), 0);
 }
 
+static void a_straggler_counts_only_in_a_failover_that_excuses_nothing(void **state)
+{
+    (void)state;
+    clear(2, 1);
+    paper.history.traits = TRAIT_FAILOVERS | TRAIT_STRAGGLERS;
+    struct fault_note *note = write_fault(FAULT_FAILOVER, -1, 100, 200);
+    note->contested = true;
+    note->late_grant = true;
+    note->plan = PLAN_KEPT;
+    assert_int_equal(judged()->exercised[SITUATION_OLD_GRANT], 1);
+    assert_int_equal(judged()->exercised[SITUATION_OLD_EXTEND], 0);
+
+    note->late_extend = true;
+    assert_int_equal(judged()->exercised[SITUATION_OLD_EXTEND], 1);
+
+    note->plan = PLAN_LAGGED;
+    assert_int_equal(judged()->exercised[SITUATION_OLD_GRANT], 0);
+    assert_int_equal(judged()->exercised[SITUATION_OLD_EXTEND], 0);
+}
+
 static void hold_with_note(int kind)
 {
     clear(1, 1);
@@ -214,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_dead_waiter_counts_only_if_the_queue_has_passed_it),
         cmocka_unit_test(a_rejected_write_is_stale_only_after_the_lease),
         cmocka_unit_test(a_failover_counts_only_if_it_must_keep_a_contested_lock),
+        cmocka_unit_test(a_straggler_counts_only_in_a_failover_that_excuses_nothing),
         cmocka_unit_test(a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it),
         cmocka_unit_test(a_stale_extend_is_a_violation_only_for_a_wrong_owner),
         cmocka_unit_test(two_limits_count_only_if_they_were_queued_together),

@@ -61,20 +61,23 @@ bool fault_outside(const struct history *history, const struct fault_note *note)
     return (outside[fault] || unsafe) && !survived;
 }
 
-int fault_situation(const struct fault_note *note)
+bool fault_exercises(const struct fault_note *note, int situation)
 {
     bool is_spoiled =
         note->unfinished || (note->fault == FAULT_FAILOVER && note->plan != PLAN_KEPT);
-    if (!note->contested || is_spoiled) {
-        return -1;
+    bool is_aim = situation >= SITUATION_FIRST_STRIKE && situation_fault(situation) == note->fault;
+    if (!is_aim || is_spoiled) {
+        return false;
     }
 
-    for (int situation = SITUATION_FIRST_STRIKE; situation < SITUATION_COUNT; situation++) {
-        if (situation_fault(situation) == note->fault) {
-            return situation;
-        }
+    switch (situation) {
+    case SITUATION_OLD_GRANT:
+        return note->late_grant;
+    case SITUATION_OLD_EXTEND:
+        return note->late_extend;
+    default:
+        return note->contested;
     }
-    return -1;
 }
 
 static int64_t fault_end(const struct history *history, const struct fault_note *note)

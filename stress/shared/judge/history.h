@@ -165,6 +165,8 @@ struct fault_note {
     enum plan plan;    /* FAILOVER */
     bool unfinished;   /* it was aborted or cut short: it disturbs, but is not counted */
     bool contested;    /* it struck with full force while a lock was held and a rival waited */
+    bool late_grant;   /* FAILOVER: the old master granted a lock after the promotion */
+    bool late_extend;  /* or extended one */
     uint64_t spared;   /* bit k: key k cannot have been lost, as on another master */
     int change;        /* 0 = injected; else observed, and its place in history.changes, from 1.
                           `fault` is then the fault with the same effect. */
@@ -209,7 +211,8 @@ enum trait {
     TRAIT_SEATS = 1 << 8,       /* fewer than there are processes                */
     TRAIT_LONG_KEY = 1 << 9,    /* LONG_KEY has leases of LONG_LEASE_MS or more  */
     TRAIT_LIMITS = 1 << 10,     /* some requests accept one seat fewer           */
-    TRAIT_AUDITS = 1 << 11      /* holders check their leases on private servers */
+    TRAIT_AUDITS = 1 << 11,     /* holders check their leases on private servers */
+    TRAIT_STRAGGLERS = 1 << 12  /* see stress/mutex/stragglers.h                 */
 };
 
 /* After a wait of 3 s, dlock hands a lease of more than 4 s over for only 2 s, and the waiter must

@@ -26,8 +26,8 @@ bool judge_idle(const struct history *history, int64_t slack, struct idleness *i
 /* May this fault have lost locks, without dlock being able to prevent that? */
 bool fault_outside(const struct history *history, const struct fault_note *note);
 
-/* The situation that this fault has brought about by itself, or -1. */
-int fault_situation(const struct fault_note *note);
+/* Has this fault brought the situation about by itself? */
+bool fault_exercises(const struct fault_note *note, int situation);
 
 /* After a fault everybody has so long to come back, before order and waits are judged again. */
 int64_t judge_settle_us(const struct history *history);

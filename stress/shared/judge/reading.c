@@ -214,9 +214,8 @@ bool read_fault(struct court *court, const struct fault_note *note)
         verdict->change_count = (int)larger(verdict->change_count, note->change);
         fails_over = fails_over || change->kind == CHANGE_FAILOVER;
     }
-    int situation = fault_situation(note);
-    if (situation >= 0 && situation_applies(verdict->traits, situation)) {
-        verdict->exercised[situation]++;
+    for (int i = 0; i < SITUATION_COUNT; i++) {
+        verdict->exercised[i] += fault_exercises(note, i) && situation_applies(verdict->traits, i);
     }
     verdict->faults[note->fault] += note->change == 0 && !note->unfinished;
     verdict->failovers[note->plan] += fails_over && !note->unfinished;

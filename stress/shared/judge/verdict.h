@@ -68,13 +68,15 @@ enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
     X(LAG, "lagging_replica", "replicas could not confirm a lock", STOP_REPLICA, CONFIRMS) \
     X(MOVED, "moved_lock", "the slot of a held lock moved", MOVE_SLOT, CLUSTER) \
     X(PLANNED, "held_in_failover", "a planned failover met a held lock", FAILOVER, FAILOVERS) \
+    X(OLD_GRANT, "old_master_grant", "a replaced master granted a lock", FAILOVER, STRAGGLERS) \
+    X(OLD_EXTEND, "old_master_extend", "a replaced master extended a lock", FAILOVER, STRAGGLERS) \
     X(DEAD_MASTER, "dead_master", "the master of a held lock died", KILL_MASTER, FAILOVERS)
 
 #define SITUATION(name, text, means, fault, trait) SITUATION_##name,
 enum situation { SITUATIONS(SITUATION) SITUATION_COUNT };
 #undef SITUATION
 
-/* From here on, a situation is a fault that strikes while a lock is held and a rival waits. */
+/* From here on, a situation is a fault that strikes at the right moment: see fault_exercises. */
 enum { SITUATION_FIRST_STRIKE = SITUATION_CLOCK_BACK };
 
 /* The workers bring a situation with this fault about by themselves. */

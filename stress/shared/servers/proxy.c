@@ -32,6 +32,7 @@ struct proxy_counts {
     _Atomic uint64_t struck[PROXY_FAULTS];
     _Atomic uint64_t hits;
     _Atomic uint64_t lost[PROXY_AIMS];
+    _Atomic bool passed_late[PROXY_AIMS];
     _Atomic int64_t far_wait_us;
     _Atomic int far_port;          /* the parent writes this one, and those below */
     _Atomic int64_t divided_until;
@@ -57,6 +58,7 @@ struct line {
     bool opened_far;
     bool has_reply;
     int64_t waits_since;   /* for the first reply; 0 = that was delivered */
+    uint64_t gated;        /* the number of the last request that met the closed gate */
 };
 
 static struct {
@@ -76,6 +78,7 @@ static struct {
     } hit;                        /* the call that an aimed order has hit last */
     struct deed losses[LOSSES_MAX];
     size_t loss_count;
+    int64_t gate_opens_at;        /* by itself; 0 = an order has opened it */
     uint64_t dice;
 } self;
 
@@ -158,6 +161,49 @@ static bool meets_partition(struct pair *pair, struct stream *stream)
     return true;
 }
 
+static void meet_gate(struct pair *pair)
+{
+    struct line *line = line_of(pair);
+    const struct deed *request = &line->exchange.awaited[line->exchange.asked % EXCHANGE_REQUESTS];
+    bool asks_for_lease = request->aim == PROXY_GRANT || request->aim == PROXY_EXTEND;
+
+    if (asks_for_lease && self.relay.now < self.gate_opens_at) {
+        pair->up.due = self.gate_opens_at;
+        line->gated = request->number;
+    }
+}
+
+static void close_gate(int64_t span_us)
+{
+    self.gate_opens_at = relay_clock_us() + span_us;
+    for (int aim = 0; aim < PROXY_AIMS; aim++) {
+        atomic_store(&self.counts->passed_late[aim], false);
+    }
+}
+
+static void open_gate(void)
+{
+    for (int i = 0; i < self.relay.reached; i++) {
+        struct stream *up = &self.relay.pairs[i].up;
+        if (up->due != 0 && up->due == self.gate_opens_at) {
+            up->due = self.relay.now;
+        } else {
+            self.lines[i].gated = 0;
+        }
+    }
+    self.gate_opens_at = 0;
+}
+
+static void note_late_pass(const struct pair *pair, const struct deed *news)
+{
+    bool has_waited = self.gate_opens_at == 0 && news->number == line_of(pair)->gated;
+    bool is_unharmed = pair->down.length > 0 && pair->down.due == 0 && !pair->cut;
+
+    if (has_waited && is_unharmed) {
+        atomic_store(&self.counts->passed_late[news->aim], true);
+    }
+}
+
 static bool leads_far(const struct line *line)
 {
     return line->port == atomic_load(&self.counts->far_port);
@@ -210,6 +256,7 @@ static void on_request(void *owner, struct pair *pair)
     } else {
         exchange_request(&line->exchange, pair->up.bytes + pair->up.start, pair->up.length);
     }
+    meet_gate(pair);
     (void)meets_partition(pair, &pair->up);
 }
 
@@ -331,6 +378,7 @@ static void on_reply(void *owner, struct pair *pair)
         (pair->down.length == 0 || (end_is_lost && exchange_ends_with_news(exchange)))) {
         count_loss(&exchange->news);
     }
+    note_late_pass(pair, &exchange->news);
 }
 
 static int64_t drip_us(void *owner, const struct pair *pair)
@@ -359,6 +407,14 @@ static void begin_anew(void)
 
 static void obey(const struct proxy_order *order)
 {
+    if (order->gate == PROXY_GATE_CLOSE) {
+        close_gate(order->most_us);
+        return;
+    }
+    if (order->gate == PROXY_GATE_OPEN) {
+        open_gate();
+        return;
+    }
     if (order->aim != PROXY_ANY) {
         self.aimed = *order;
         return;
@@ -545,6 +601,11 @@ uint64_t proxy_hits(const struct proxy *proxy)
 uint64_t proxy_lost(const struct proxy *proxy, enum proxy_aim aim)
 {
     return proxy->counts != NULL ? atomic_load(&proxy->counts->lost[aim]) : 0;
+}
+
+bool proxy_passed_late(const struct proxy *proxy, enum proxy_aim aim)
+{
+    return atomic_load(&proxy->counts->passed_late[aim]);
 }
 
 uint32_t proxy_connections(const struct proxy *proxy)

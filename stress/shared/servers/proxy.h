@@ -1,6 +1,6 @@
 /* A process that stands between clients and their servers, and does to what the servers send
- * whatever it is told. What clients send is passed on as it is, except in a partition, and no
- * order hits a sentinel. detour.h leads a client's connections to it. */
+ * whatever it is told. What clients send is passed on as it is, except in a partition or at the
+ * gate, and no order hits a sentinel. detour.h leads a client's connections to it. */
 #ifndef PROXY_H
 #define PROXY_H
 
@@ -28,6 +28,14 @@ enum proxy_aim {
     PROXY_AIMS
 };
 
+/* The gate holds acquires and extends back on their way to the server, with all that follows them
+ * on their connections. An order for the gate changes nothing else. */
+enum proxy_gate {
+    PROXY_GATE_UNCHANGED,
+    PROXY_GATE_CLOSE,   /* for at most `most_us` */
+    PROXY_GATE_OPEN
+};
+
 /* An order with an aim hits only the next such reply, and in a quorum that of each server.
  * PROXY_SWALLOW drops that reply and closes its connection. PROXY_DELAY holds it back for
  * `most_us`, whatever is ordered later. PROXY_CUT does the same, but then delivers only one byte,
@@ -35,6 +43,7 @@ enum proxy_aim {
 struct proxy_order {
     int fault;          /* enum proxy_fault                                  */
     int aim;            /* enum proxy_aim                                    */
+    int gate;           /* enum proxy_gate                                   */
     int share;          /* of the connections, new ones too, in a thousand   */
     int64_t least_us;
     int64_t most_us;
@@ -99,6 +108,10 @@ uint64_t proxy_hits(const struct proxy *proxy);
 /* The number of such replies that any order has dropped or cut. In a quorum it counts the calls
  * that have lost them from a majority of the servers. */
 uint64_t proxy_lost(const struct proxy *proxy, enum proxy_aim aim);
+
+/* Has such a request waited for PROXY_GATE_OPEN, succeeded, and got its reply without a fault?
+ * PROXY_GATE_CLOSE resets this. */
+bool proxy_passed_late(const struct proxy *proxy, enum proxy_aim aim);
 
 /* How many connections there are now. */
 uint32_t proxy_connections(const struct proxy *proxy);

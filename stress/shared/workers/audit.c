@@ -11,6 +11,7 @@ enum {
     RETRY_MS = 500,
     FACTORY_LENGTH = 20,   /* of the part of an owner that names its factory         */
     WHY_MAX = 256,
+    ADDRESS_MAX = 32,
     UNKNOWN = -1           /* also the reply of PTTL for a key without an expiry     */
 };
 
@@ -55,16 +56,18 @@ static int64_t number_in(const redisReply *reply)
     return reply != NULL && reply->type == REDIS_REPLY_INTEGER ? reply->integer : UNKNOWN;
 }
 
-/* The lock has left its master, ahead of its slot. */
-static int64_t ask_importer(const struct work *work, const struct claim *claim, const char *script,
-                            const char *address)
+/* Uses a new connection. An importer has got the lock ahead of its slot. */
+static int64_t ask_at(const struct work *work, const struct claim *claim, const char *script,
+                      const char *address, bool is_importer)
 {
     redisContext *link = link_open_at(work->url, address, TIMEOUT_MS);
     if (link == NULL) {
         return UNKNOWN;
     }
 
-    freeReplyObject(redisCommand(link, "ASKING"));
+    if (is_importer) {
+        freeReplyObject(redisCommand(link, "ASKING"));
+    }
     redisReply *reply = run_script(link, work, claim, script);
     int64_t number = number_in(reply);
 
@@ -82,7 +85,7 @@ static int64_t ask_master(const struct work *work, const struct claim *claim, co
         uint64_t unused;
         redisReply *reply = run_script(route_link(work, claim->key), work, claim, script);
         if (reply_has_code(reply, "ASK ")) {
-            number = ask_importer(work, claim, script, strrchr(reply->str, ' ') + 1);
+            number = ask_at(work, claim, script, strrchr(reply->str, ' ') + 1, true);
             freeReplyObject(reply);
             break;
         }
@@ -158,8 +161,24 @@ static bool can_ask(const struct work *work, int64_t settled_at)
     return knows_servers && now_us() >= settled_at;
 }
 
+/* The sentinels do not name this master yet. */
+static int64_t ask_promoted(const struct work *work, const struct claim *claim, const char *script)
+{
+    char address[ADDRESS_MAX];
+    int port = atomic_load(&work->witness->promoted_port);
+    (void)snprintf(address, sizeof address, "127.0.0.1:%d", port);
+
+    int64_t number = ask_at(work, claim, script, address, false);
+    return now_us() < atomic_load(&work->witness->promoted_until) ? number : UNKNOWN;
+}
+
 int64_t audit_lease_ends(const struct work *work, const struct claim *claim)
 {
+    const char *script = claim->is_shared ? shared_script : exclusive_script;
+    if (now_us() < atomic_load(&work->witness->promoted_until)) {
+        return end_after(ask_promoted(work, claim, script));
+    }
+
     int64_t settled_at = atomic_load(&work->witness->settled_at);
     if (!can_ask(work, settled_at)) {
         return INT64_MAX;
@@ -169,7 +188,6 @@ int64_t audit_lease_ends(const struct work *work, const struct claim *claim)
     if ((work->traits & TRAIT_QUORUM) != 0) {
         ends = majority_ends(work, claim);
     } else {
-        const char *script = claim->is_shared ? shared_script : exclusive_script;
         ends = end_after(ask_master(work, claim, script));
     }
 

@@ -35,6 +35,8 @@ enum {
     SHORT_WAIT_MS = 20,      /* the longest of those who do not wait for long           */
     POLL_WAIT_MS = 50,
     POLL_DELAY_MS = 2,
+    GATE_WAIT_MS = 500,
+    GATE_LOOK_MS = 10,
     PROBE_RETRIES = 3,
     SWEEP_LEASES = 20,       /* of the dead, one after the other                        */
     SWEEP_MS = 5000,
@@ -192,10 +194,17 @@ static int64_t validity_end(void)
     return end;
 }
 
+/* A request that is held back proves something only if its caller waits for the reply, and its
+ * lease outlasts that wait. So all ask patiently for full leases, and holders extend often. */
+static bool straggles(void)
+{
+    return atomic_load(&me.witness->straggles);
+}
+
 static enum manner choose_manner(void)
 {
     int chosen = me.work->renews ? MANNER_RENEW : MANNER_QUEUE;
-    if (!me.work->plain) {
+    if (!me.work->plain && !straggles()) {
         int left = (int)random_below(20);
         while (left >= manners_in_20[chosen]) {
             left -= manners_in_20[chosen++];
@@ -231,7 +240,7 @@ static int64_t choose_lease(enum manner manner, int holders)
     bool may_be_short = me.work->mixed && manner != MANNER_RENEW &&
                         !is_long_key(me.work->traits, me.key) &&
                         (!writes || atomic_load(&me.witness->faulty));
-    if (may_be_short && random_below(SHORT_LEASE_ONE_IN) == 0) {
+    if (may_be_short && !straggles() && random_below(SHORT_LEASE_ONE_IN) == 0) {
         return short_lease_ms();
     }
     return full_lease_ms(me.work->traits, me.key, me.work->expiry_ms);
@@ -574,7 +583,7 @@ static int64_t choose_stay(enum manner manner)
  * After a success, a program may rely on the new lease without reading the validity. */
 static bool extend(void)
 {
-    bool is_short = random_below(SHORT_LEASE_ONE_IN) == 0;
+    bool is_short = random_below(SHORT_LEASE_ONE_IN) == 0 && !straggles();
     int64_t lease_ms = is_short ? short_lease_ms() : me.lease_ms;
     int64_t called_at = now_us();
     if (dlock_extend(&lock, is_short ? lease_ms : 0)) {
@@ -626,7 +635,7 @@ static void occupy(enum manner manner)
         renews = renews ||
                  (target_is_gathered(me.work, me.key) && atomic_load(&me.witness->stay_renews));
         bool is_due = renews && manner != MANNER_RENEW && left_us < me.lease_ms * 800;
-        inside = is_due ? extend() : still_inside();
+        inside = is_due || straggles() ? extend() : still_inside();
     }
 }
 
@@ -677,7 +686,7 @@ static int choose_key(enum manner manner)
     int crowds[KEYS_MAX] = {0};
     int keys = me.work->keys;
     int key = (int)random_below((uint64_t)keys);
-    if (!atomic_load(&me.witness->faulty)) {
+    if (!atomic_load(&me.witness->faulty) && !straggles()) {
         key = (int)random_below((uint64_t)key + 1);
         if (!target_is_slow(me.work, key)) {
             return key;
@@ -699,11 +708,24 @@ static int choose_key(enum manner manner)
     return key;
 }
 
+/* Leaves the key free, so that the acquire succeeds after it was held back. A new process must
+ * first connect, because the failover waits for that. */
+static void await_gate(void)
+{
+    int64_t end = now_us() + GATE_WAIT_MS * INT64_C(1000);
+    bool may_wait = me.asked > 0 && !target_is_gathered(me.work, me.key);
+
+    while (may_wait && atomic_load(&me.witness->awaits_gate) && now_us() < end) {
+        sleep_us(GATE_LOOK_MS * INT64_C(1000));
+    }
+}
+
 static void one_round(dlock_factory *factory)
 {
     enum manner manner = choose_manner();
     me.key = choose_key(manner);
     worker_key(me.work, me.key, me.name);
+    await_gate();
     if (ask(factory, manner)) {
         witness_enter();
         witness_fence();
