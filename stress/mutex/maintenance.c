@@ -309,7 +309,7 @@ static void prepare(struct maintenance *maintenance)
         maintenance->next_long_hold = now_us() + LONG_HOLD_LEASES * work->expiry_ms * 1000;
     }
     if (maintenance->staged && stragglers_apply(work)) {
-        stragglers_begin(&maintenance->stragglers, work->witness, maintenance->proxy);
+        stragglers_begin(&maintenance->stragglers, work, maintenance->proxy);
     }
     enter(maintenance, STAGE_PREPARING);
 }

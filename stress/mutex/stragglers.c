@@ -12,11 +12,11 @@ bool stragglers_apply(const struct work *work)
     return work != NULL && (work->traits & TRAIT_STRAGGLERS) != 0;
 }
 
-void stragglers_begin(struct stragglers *stragglers, struct witness *witness, struct proxy *proxy)
+void stragglers_begin(struct stragglers *stragglers, const struct work *work, struct proxy *proxy)
 {
-    *stragglers = (struct stragglers){.witness = witness, .proxy = proxy};
-    atomic_store(&witness->straggles, true);
-    atomic_store(&witness->awaits_gate, true);
+    *stragglers = (struct stragglers){.witness = work->witness, .proxy = proxy};
+    atomic_store(&work->witness->straggles, true);
+    atomic_store(&work->witness->awaits_gate, true);
 }
 
 bool stragglers_are_pending(const struct stragglers *stragglers)

@@ -23,7 +23,7 @@ struct stragglers {
 bool stragglers_apply(const struct work *work);
 
 /* Makes the workers send suitable requests. The proxy must be open. */
-void stragglers_begin(struct stragglers *stragglers, struct witness *witness, struct proxy *proxy);
+void stragglers_begin(struct stragglers *stragglers, const struct work *work, struct proxy *proxy);
 
 /* From stragglers_begin until they arrive. Another fault might then stop or kill their senders. */
 bool stragglers_are_pending(const struct stragglers *stragglers);

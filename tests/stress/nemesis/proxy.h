@@ -112,7 +112,8 @@ static void give(struct proxy_order what)
 
 static void order(enum proxy_fault fault, int share, int64_t least_us, int64_t most_us)
 {
-    give((struct proxy_order){fault, PROXY_ANY, share, least_us, most_us, 1});
+    give((struct proxy_order){
+        .fault = fault, .share = share, .least_us = least_us, .most_us = most_us, .seed = 1});
 }
 
 /* What there is to read within this time; 0 = the end, -1 = nothing. */
@@ -191,7 +192,7 @@ static void a_cut_leaves_a_part_of_the_reply(void **state)
     bool seen[7] = {false};
     (void)state;
     for (int i = 0; i < 60; i++) {
-        struct proxy_order what = {PROXY_CUT, PROXY_ANY, 1000, 0, 0, (uint64_t)i};
+        struct proxy_order what = {.fault = PROXY_CUT, .share = 1000, .seed = (uint64_t)i};
         char text[64];
         size_t length = 0;
         ssize_t got;
