@@ -12,6 +12,9 @@ void kernel_bury(struct client *client);
 /* The first 16 digits of its owners. */
 const char *factory_id(const dlock_factory *factory);
 
+/* The owner of the held quorum lock whose part on this server has this owner; or NULL. */
+const char *factory_parent_of(const dlock_factory *factory, int server, const char *owner);
+
 /* Does it know that it has to undo this? */
 bool factory_owes(const dlock_factory *factory, int server, const char *owner);
 

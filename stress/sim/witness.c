@@ -106,15 +106,19 @@ void judge_returned(struct world *world, struct server *server)
     }
 }
 
+void judge_left(struct world *world, int server, const char *owner)
+{
+    if (owner[0] != 0 && !was_left(world, owner)) {
+        memcpy(world->left[world->left_count++ % UNDONE], owner, OWNER_LENGTH + 1);
+        undone_add(world, server, owner)->late = true;
+    }
+}
+
 void judge_forgotten(struct hand *hand)
 {
     struct world *world = hand->client->world;
     for (int i = 0; i < world->server_count && dlock_owner(hand->lock)[0] != 0; i++) {
-        const char *owner = lock_owner_on(hand, i);
-        if (owner[0] != 0 && !was_left(world, owner)) {
-            memcpy(world->left[world->left_count++ % UNDONE], owner, OWNER_LENGTH + 1);
-            undone_add(world, i, owner)->late = true;
-        }
+        judge_left(world, i, lock_owner_on(hand, i));
     }
 }
 

@@ -34,6 +34,7 @@ void judge_astray(struct world *world, struct server *server, const struct order
 
 /* The lock will be left to lapse. */
 void judge_forgotten(struct hand *hand);
+void judge_left(struct world *world, int server, const char *owner);
 bool was_left(const struct world *world, const char *owner);
 
 /* An operator takes the lock from its holders: by dlock_break, or by deleting a key. */
