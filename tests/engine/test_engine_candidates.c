@@ -230,6 +230,7 @@ static void a_silent_address_that_has_left_the_name_is_not_counted(void **state)
         several_cut(i, ANY_SIDE);
     }
     crowd_run(&the_crowd, 400);
+    assert_int_equal(the_crowd.factories[0]->node.sentinels->count, 3);
     assert_string_equal(the_crowd.factories[0]->node.place.host, server_at(PROMOTED)->name);
     pods_end();
 }
