@@ -31,6 +31,13 @@ keys() {
     # shellcheck disable=SC2059 # a format
     printf "$1" >&7
 }
+# locks FORMAT: types a command, and waits until it holds the lock. The job before it may have
+# printed its result without having released the lock yet.
+locks() {
+    until_true 20 free
+    keys "$1"
+    until_true 20 held
+}
 shows() {
     wanted=$1
     until_true 20 is_shown
@@ -47,7 +54,7 @@ shows_twice() {
 
 key=terminal
 check 'a terminal: is there' until_true 20 [ -s "$screen" ]
-keys 'PS1=; set -b; export key=terminal; echo a""b\n'
+keys 'PS1= PS2=; set -b; export key=terminal; echo a""b\n'
 check 'a terminal: has a shell' shows '^ab$'
 keys '$dlock $key sh -c '"'"'echo "group $(cut -d " " -f 5,8 /proc/$$/stat)"; sleep 60'"'"'\n'
 check 'the command has the terminal' shows '^group \([0-9]*\) \1$'
@@ -61,14 +68,11 @@ until_true 20 not held
 keys 'echo status=$?\n'
 check 'Ctrl-C: an exit with 0 is no success for --once' \
     eval 'shows "^status=130$" && not is "$(redis get "{$key}:once:v1")" "done"'
-keys 'for i in 1 2; do echo "turn $i"; $dlock $key sleep 60; done\n'
-shows '^turn 1$'
-until_true 20 held
+locks 'for i in 1 2; do echo "turn $i"; $dlock $key sleep 60; done\n'
 keys '\003'
 keys 'echo a""b\n'
 check 'Ctrl-C ends a loop' eval 'shows "^ab$" && ! grep -q "^turn 2" "$screen"'
-keys 'bash -c '"'"'$dlock $key sleep 60; echo went"" on'"'"'; echo a""b\n'
-until_true 20 held
+locks 'bash -c '"'"'$dlock $key sleep 60; echo went"" on'"'"'; echo a""b\n'
 keys '\003'
 keys 'echo c""d\n'
 check 'Ctrl-C ends a script' eval 'shows "^cd$" && ! grep -q "^went on" "$screen"'
@@ -80,8 +84,7 @@ keys 'echo c""d\n'
 check 'Ctrl-C while it waits ends a script' eval 'shows "^cd$" && ! grep -q "^went on" "$screen"'
 redis del "$key" >/dev/null
 
-keys '$dlock $key cat\n'
-until_true 20 held
+locks '$dlock $key cat\n'
 keys 'hel""lo\n'
 check 'the command reads what is typed' shows_twice '^hel""lo$'
 keys '\032'
@@ -98,19 +101,16 @@ check 'the end of the input ends it' shows '^status=0$'
 keys 'echo piped | $dlock $key cat | { read -r x; read -r y </dev/tty; echo "$x, $y"; }\n'
 keys 'typed\n'
 check 'a program behind a pipe has the terminal' shows '^piped, typed$'
-keys 'echo piped | $dlock $key sh -c '"'"'read -r x; read -r y </dev/tty; echo "$x, $y"'"'"'\n'
-until_true 20 held
+locks 'echo piped | $dlock $key sh -c '"'"'read -r x; read -r y </dev/tty; echo "$x, $y"'"'"'\n'
 keys 'typed\n'
 check 'a command in a pipe has it when it wants it' shows '^piped, typed$'
-keys '$dlock $key sh -c '"'"'read -r x </dev/tty; echo "$x"; exec sleep 60'"'"' |
+locks '$dlock $key sh -c '"'"'read -r x </dev/tty; echo "$x"; exec sleep 60'"'"' |
     { read -r y; read -r z </dev/tty; echo "$y, $z"; }\n'
-until_true 20 held
 keys 'one\n'
 keys 'two\n'
 check 'then the program behind the pipe has it again' shows '^one, two$'
 keys '\003'
-keys 'bash -c '"'"'echo | $dlock $key sleep 60; echo went"" on'"'"'; echo a""b\n'
-until_true 20 held
+locks 'bash -c '"'"'echo | $dlock $key sleep 60; echo went"" on'"'"'; echo a""b\n'
 keys '\003'
 keys 'echo c""d\n'
 check 'Ctrl-C in a pipe ends a script' eval 'shows "^cd$" && ! grep -q "^went on" "$screen"'
@@ -174,8 +174,7 @@ check 'also through two locks' caller_hears '\003' '$dlock $key $dlock inner'
 check 'also if the job has had to ask for the terminal, under timeout' \
     caller_hears '\003' '$work/no-input'
 for shell in 'bash --norc --noediting' dash; do
-    keys "sh -c '\$dlock \$key $shell -i; echo went\"\" on'\n"
-    until_true 20 held
+    locks "sh -c '\$dlock \$key $shell -i; echo went\"\" on'\n"
     keys 'echo a""b\n'
     shows 'ab$'
     keys '\003'
@@ -184,21 +183,18 @@ for shell in 'bash --norc --noediting' dash; do
     keys 'exit 0\n'
     check "Ctrl-C at the prompt of $shell does not reach the script" shows 'went on$'
 done
-keys 'sh -c '"'"'$dlock $key sh -c "trap \\"\\" TTIN; head -n 1"; echo status=$?'"'"'\n'
-until_true 20 held
+locks 'sh -c '"'"'$dlock $key sh -c "trap \\"\\" TTIN; head -n 1"; echo status=$?'"'"'\n'
 keys 'typed\n'
 check 'in a script, a command that cannot wait for the terminal has it' shows '^status=0$'
 keys 'sh -c '"'"'$dlock $key sh $work/asks-late &'"'"'; : >$work/go\n'
 check 'a job that needs the terminal after its script has exited is ended' \
     eval 'shows "it needs the terminal" && until_true 20 free'
-keys '$dlock --max-hold 2 $key sleep 60\n'
-until_true 20 held
+locks '$dlock --max-hold 2 $key sleep 60\n'
 keys '\032'
 check '--max-hold releases the lock of a stopped job' eval 'shows "Exit 75" && free'
 keys 'sh -c '"'"'$dlock $key timeout -s INT 0.1 sleep 60; echo went"" on'"'"'\n'
 check 'an INT that the command sends to its group is not typed' shows '^went on$'
-keys 'echo "<$($dlock $key head -n 1)>"\n'
-until_true 20 held
+locks 'echo "<$($dlock $key head -n 1)>"\n'
 keys 'typed\n'
 check 'a command in $(...) can read the terminal' shows '^<typed>$'
 
