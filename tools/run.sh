@@ -73,11 +73,12 @@ count() {
          END { print passed + 0, failed < 0 ? 1 : failed + 0 }' "$1"
 }
 
-# The log without what passed: lines of scripts; of cmocka whole tests, and what it counts.
+# The log without what passed: lines of scripts, also of a script that a failed check has run; of
+# cmocka whole tests, and what it counts.
 without_passes() {
     awk '/\[ RUN / { printf "%s", held; held = "" }
          /\[       OK \]/ { held = ""; next }
-         !/^(ok |\[==========\]|\[  PASSED  \])/ { held = held $0 "\n" }
+         !/^((    \| )?ok |\[==========\]|\[  PASSED  \])/ { held = held $0 "\n" }
          END { printf "%s", held }' "$1"
 }
 

@@ -45,6 +45,11 @@ counted 'a script' '7 passed, 0 failed' 0 'ok - this
 7 passed, 0 failed'
 counted 'a script, some failed' '7 passed, 2 failed' 1 'not ok - this
 7 passed, 2 failed'
+counted 'a script in a script' '0 passed, 1 failed' 1 'not ok - outer
+    | ok - inner
+    | not ok - cause
+0 passed, 1 failed'
+check 'a script in a script: only its failures are shown' eval 'says cause && ! says inner'
 counted 'a script that ends badly all the same' '7 passed, 1 failed' 3 '7 passed, 0 failed'
 counted 'nothing was said' '0 passed, 1 failed' 0 ''
 
