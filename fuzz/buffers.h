@@ -97,8 +97,9 @@ static const struct fuzz_member fuzz_of_factory[] = {
 static const struct fuzz_member fuzz_of_sentinel[] = {
     FUZZ_STRING(dlocki_sentinel, master.host),
     FUZZ_STRING(dlocki_sentinel, replaced.host),
-    FUZZ_TEXT(dlocki_sentinel, text),
     FUZZ_STRING(dlocki_sentinel, fields),
+    FUZZ_TEXT(dlocki_sentinel, text),
+    FUZZ_STRING(dlocki_sentinel, arriving),
     FUZZ_STRUCT(dlocki_sentinel, link, fuzz_of_link),
     {0},
 };

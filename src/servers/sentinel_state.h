@@ -14,6 +14,8 @@ enum dlocki_sentinel_state {
     DLOCKI_SENTINEL_VOTED      /* it has named `master`                                 */
 };
 
+enum { DLOCKI_FIELDS_MAX = 2048 };
+
 enum dlocki_absence { DLOCKI_PRESENT, DLOCKI_REFUSES, DLOCKI_SILENT };
 
 /* How writes wait for the first vote on a connection: servers/sentinel_waits.h. */
@@ -44,9 +46,12 @@ typedef struct dlocki_sentinel {
     int64_t flags_at;          /* when its reply last said whether it does              */
     int64_t dissents_until;    /* others may second its unconfirmed vote; or 0          */
     dlocki_hearing hearing;
+    int64_t repeat_at;         /* of its last question: servers/sentinel_gaps.h         */
+    int repeats_left;
     int64_t asked_at;          /* when we sent the question for                         */
-    dlocki_text text;          /* its reply to SENTINEL MASTER, in `fields`             */
-    char fields[2048];
+    char fields[DLOCKI_FIELDS_MAX];   /* its last whole reply to SENTINEL MASTER        */
+    dlocki_text text;          /* the next one, in `arriving`                           */
+    char arriving[DLOCKI_FIELDS_MAX];
     dlocki_link link;
     dlocki_host name_room;     /* because `master` may have to be looked up             */
 } dlocki_sentinel;

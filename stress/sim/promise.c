@@ -30,7 +30,8 @@ static int64_t leader_absent_until(const struct world *world)
                 most(server->down_until, server->stopped_until));
 }
 
-/* The network may split a question, and the warning is lost if it falls between the parts. */
+/* The network may split a question, and a warning between the parts is not sent. The client cannot
+ * always see that, so it is outside the conditions until the rest arrives, or it asks again. */
 static bool reaches_leader(const struct client *client)
 {
     const struct world *world = client->world;
