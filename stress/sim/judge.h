@@ -39,4 +39,7 @@ void judge_lost(struct hand *hand);
 void judge_patience(struct world *world);
 void judge_end(struct world *world);
 
+/* True: the lock may have less than half of its lease for a moment. */
+bool renewal_is_under_way(const struct hand *hand);
+
 #endif /* SIM_JUDGE_H */

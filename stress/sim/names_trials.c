@@ -85,6 +85,14 @@ static bool stays(struct world *world, bool excuse)
     return world->broken;
 }
 
+static bool renews_late(struct world *world, bool excuse)
+{
+    struct client *client = &world->clients[0];
+    client->hands[0].state = STATE_RENEW;
+    client->knowledge.moved_at = excuse ? world->now : world->now - SECOND;
+    return !renewal_is_under_way(&client->hands[0]);
+}
+
 static bool misses_a_sentinel(struct world *world, bool excuse)
 {
     struct client *client = &world->clients[0];
@@ -135,6 +143,7 @@ const struct trial names_trials[] = {
     {fails_open, "no server answers when it goes on without the lock"},
     {looks_up, "it is in use when it looks up the name of an open connection"},
     {stays, "its lookups fail while it stays at an address that the name has left"},
+    {renews_late, "its late renewal follows a name that has just moved"},
     {NULL, NULL},
 };
 

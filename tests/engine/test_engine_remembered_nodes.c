@@ -30,6 +30,29 @@ static void the_node_ids_confirm_a_node_of_a_cluster(void **state)
     pods_end();
 }
 
+/* Only a lookup can confirm a node that hides its map. */
+static void a_blocking_lookup_skips_no_check_of_the_map(void **state)
+{
+    (void)state;
+    cluster_build(MASTERS, MASTERS, SPARE);
+    the_world.judge = NULL;
+    hide_the_map();
+    dns_reset();
+    dns_join_without_threads("redis+cluster://s0");
+    warm_up();
+
+    outage_begins(FAILS);
+    several_start(HOME);
+    reconnects();
+    locks_nowhere();
+
+    outage_ends();
+    int before = several_seen(HOME, REQUEST_SLOTS);
+    locks_at(HOME);
+    assert_true(several_seen(HOME, REQUEST_SLOTS) > before);
+    pods_end();
+}
+
 /* Without the right to read the map, both clusters look the same. */
 static void a_node_of_another_cluster_grants_nothing(void **state)
 {
@@ -202,6 +225,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_node_ids_confirm_a_node_of_a_cluster),
+        cmocka_unit_test(a_blocking_lookup_skips_no_check_of_the_map),
         cmocka_unit_test(a_node_of_another_cluster_grants_nothing),
         cmocka_unit_test(a_stranger_cannot_redirect_the_client_of_one_server),
         cmocka_unit_test(a_stranger_cannot_redirect_the_client_of_a_cluster),
