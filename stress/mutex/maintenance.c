@@ -102,9 +102,9 @@ static bool is_spreading(const struct maintenance *maintenance)
 
 static void note_failover(struct maintenance *maintenance)
 {
+    maintenance->failover.to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
     stragglers_end(&maintenance->stragglers, &maintenance->failover);
     if (maintenance->failover.from != 0) {
-        maintenance->failover.to = now_us() + PLAN_TOLD_MS * INT64_C(1000);
         fault_tape_append(maintenance->options->tape, &maintenance->failover);
         maintenance->failover.from = 0;
         proxy_set_far(maintenance->proxy, 0);

@@ -1,10 +1,13 @@
 #include "stress/mutex/stragglers.h"
 
+#include "stress/mutex/plan.h"
+
 #include <poll.h>
 
 enum {
     COLLECT_MS = 60,   /* a holder extends every 50 ms                            */
-    HOLD_MS = 420      /* after that, an extend's lease may end before its reply */
+    HOLD_MS = 420,     /* after that, an extend's lease may end before its reply */
+    SWITCH_MS = 300    /* from the end of dlock's pause to "+switch-master"      */
 };
 
 bool stragglers_apply(const struct work *work)
@@ -57,6 +60,9 @@ void stragglers_arrive(struct stragglers *stragglers, int port, int64_t until)
 
     stragglers_release(stragglers);
     stragglers->have_arrived = true;
+
+    stragglers->switches_due = until + SWITCH_MS * INT64_C(1000);
+    proxy_delay_switches(stragglers->proxy, stragglers->switches_due - now_us());
 }
 
 void stragglers_end(struct stragglers *stragglers, struct fault_note *note)
@@ -68,6 +74,10 @@ void stragglers_end(struct stragglers *stragglers, struct fault_note *note)
     if (stragglers->have_arrived) {
         note->late_grant = proxy_passed_late(stragglers->proxy, PROXY_GRANT);
         note->late_extend = proxy_passed_late(stragglers->proxy, PROXY_EXTEND);
+        note->late_switch = proxy_delayed_a_switch(stragglers->proxy);
+
+        int64_t told_at = stragglers->switches_due + PLAN_TOLD_MS * INT64_C(1000);
+        note->to = note->to > told_at ? note->to : told_at;
     }
 
     stragglers_release(stragglers);

@@ -2,6 +2,9 @@
  * failover, and reaches the old master after the promotion. It succeeds there, but the new master
  * never learns of it. So a holder that trusts the reply relies on more than the new master stores.
  *
+ * The sentinels' "+switch-master" is late in the same failover. So only the leader's
+ * "+promoted-slave" keeps a process from returning to the old master after its pause.
+ *
  * The proxy's gate makes stragglers. maintenance.c calls these steps, which do nothing before
  * stragglers_begin. */
 #ifndef STRAGGLERS_H
@@ -17,6 +20,7 @@ struct stragglers {
     struct proxy *proxy;
     bool are_held;
     bool have_arrived;
+    int64_t switches_due;      /* when "+switch-master" arrives */
 };
 
 /* Can this run have stragglers? `work` may be NULL. */
@@ -35,10 +39,10 @@ void stragglers_hold(struct stragglers *stragglers);
 void stragglers_release(struct stragglers *stragglers);
 
 /* The server on `port` was promoted. Lets the requests pass, and makes holders check their leases
- * on that server, at most until `until`. */
+ * on that server, at most until `until`, the end of dlock's pause. */
 void stragglers_arrive(struct stragglers *stragglers, int port, int64_t until);
 
-/* Records in the failover's note which requests the old master has accepted. */
+/* Records in the failover's note what has arrived late, and makes the note last until then. */
 void stragglers_end(struct stragglers *stragglers, struct fault_note *note);
 
 #endif /* STRAGGLERS_H */

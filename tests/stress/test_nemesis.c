@@ -62,6 +62,8 @@ int main(void)
         WITH_PROXY(only_the_far_sentinel_is_delayed_and_timed),
         WITH_PROXY(a_dead_server_still_refuses_connections),
         WITH_PROXY(a_held_grant_outlasts_other_orders),
+        WITH_PROXY(the_gate_holds_an_acquire_until_it_opens),
+        WITH_PROXY(a_switch_is_delayed_but_not_a_promotion),
         WITH_PROXY(a_lost_hand_off_ends_its_connection_late),
         WITH_PROXY(what_nobody_reads_is_not_kept_in_the_proxy),
         WITH_PROXY(without_a_server_the_proxy_hangs_up),

@@ -129,10 +129,15 @@ static void a_straggler_counts_only_in_a_failover_that_excuses_nothing(void **st
 
     note->late_extend = true;
     assert_int_equal(judged()->exercised[SITUATION_OLD_EXTEND], 1);
+    assert_int_equal(judged()->exercised[SITUATION_LATE_SWITCH], 0);
+
+    note->late_switch = true;
+    assert_int_equal(judged()->exercised[SITUATION_LATE_SWITCH], 1);
 
     note->plan = PLAN_LAGGED;
     assert_int_equal(judged()->exercised[SITUATION_OLD_GRANT], 0);
     assert_int_equal(judged()->exercised[SITUATION_OLD_EXTEND], 0);
+    assert_int_equal(judged()->exercised[SITUATION_LATE_SWITCH], 0);
 }
 
 static void hold_with_note(int kind)

@@ -9,7 +9,6 @@
 CHECK_REST := rest QUICK=1 DLOCK_SEEDS=2000 CC=clang CXX=clang++
 CHECK_ASAN := asan $(SANITIZER_OPTIONS) DLOCK_SEEDS=1000
 CHECK_MATRIX := matrix QUICK=1 DLOCK_SEEDS=1000 CC=clang CXX=clang++ TEST_JOBS=2
-CHECK_SET_UPS := server,readers,seats,sentinel,replicas,cluster,quorum
 CHECK_PORTS := musl armhf
 MATRIX_PARTS = $(foreach part,$(1),'$(part): tools/matrix.sh run build/matrix $(part)')
 
@@ -17,7 +16,7 @@ CHECK_WAITING := \
     --waiting windows tests/windows/wine.sh \
     --waiting '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(CHECK_PORTS) $(MATRIX_WAITING)) \
     --waiting '$(CHECK_REST)' $(REST_WAITING) \
-    --waiting stress 'power: tools/power.sh --check --jobs 3 --set-ups $(CHECK_SET_UPS)' \
+    --waiting stress 'power: tools/power.sh --check --jobs 3' \
     --waiting cxx build/cxx/test_cxx-gcc-11-asan build/cxx/test_cxx-clang-20-tsan \
     --waiting programs 'asan: build/programs/asan --seeds 60' \
     'tsan: build/programs/tsan --seed 61 --seeds 60' \

@@ -75,6 +75,8 @@ bool fault_exercises(const struct fault_note *note, int situation)
         return note->late_grant;
     case SITUATION_OLD_EXTEND:
         return note->late_extend;
+    case SITUATION_LATE_SWITCH:
+        return note->late_switch;
     default:
         return note->contested;
     }

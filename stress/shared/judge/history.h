@@ -167,6 +167,7 @@ struct fault_note {
     bool contested;    /* it struck with full force while a lock was held and a rival waited */
     bool late_grant;   /* FAILOVER: the old master granted a lock after the promotion */
     bool late_extend;  /* or extended one */
+    bool late_switch;  /* "+switch-master" was held back until after dlock's pause */
     uint64_t spared;   /* bit k: key k cannot have been lost, as on another master */
     int change;        /* 0 = injected; else observed, and its place in history.changes, from 1.
                           `fault` is then the fault with the same effect. */

@@ -70,6 +70,7 @@ enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
     X(PLANNED, "held_in_failover", "a planned failover met a held lock", FAILOVER, FAILOVERS) \
     X(OLD_GRANT, "old_master_grant", "a replaced master granted a lock", FAILOVER, STRAGGLERS) \
     X(OLD_EXTEND, "old_master_extend", "a replaced master extended a lock", FAILOVER, STRAGGLERS) \
+    X(LATE_SWITCH, "late_switch", "only the leader announced a new master", FAILOVER, STRAGGLERS) \
     X(DEAD_MASTER, "dead_master", "the master of a held lock died", KILL_MASTER, FAILOVERS)
 
 #define SITUATION(name, text, means, fault, trait) SITUATION_##name,

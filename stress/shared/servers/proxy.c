@@ -34,7 +34,9 @@ struct proxy_counts {
     _Atomic uint64_t lost[PROXY_AIMS];
     _Atomic bool passed_late[PROXY_AIMS];
     _Atomic int64_t far_wait_us;
+    _Atomic bool delayed_a_switch;
     _Atomic int far_port;          /* the parent writes this one, and those below */
+    _Atomic int64_t switches_due;
     _Atomic int64_t divided_until;
     struct proxy_partition partition;
 };
@@ -52,7 +54,7 @@ struct line {
     struct exchange exchange;
     struct bridge bridge;
     bool has_asked;
-    bool held;   /* the last reply was delayed by an aimed order or a partition */
+    bool held;   /* the last reply stays delayed, whatever is ordered next */
     int port;    /* of the server; -1 = it has none in IPv4      */
     pid_t client;
     bool opened_far;
@@ -158,6 +160,26 @@ static bool meets_partition(struct pair *pair, struct stream *stream)
     } else {
         stream->due = until;
     }
+    return true;
+}
+
+/* Bytes ahead of the message may announce the promotion, which must not be delayed. */
+static bool begins_with_switch(const struct stream *down)
+{
+    static const char message[] = "*3\r\n$7\r\nmessage\r\n$14\r\n+switch-master\r\n";
+    return down->length >= strlen(message) &&
+           memcmp(down->bytes + down->start, message, strlen(message)) == 0;
+}
+
+static bool delays_switch(struct pair *pair)
+{
+    int64_t due = atomic_load(&self.counts->switches_due);
+    if (self.relay.now >= due || !begins_with_switch(&pair->down)) {
+        return false;
+    }
+
+    pair->down.due = due;
+    atomic_store(&self.counts->delayed_a_switch, true);
     return true;
 }
 
@@ -367,7 +389,7 @@ static void on_reply(void *owner, struct pair *pair)
     if (line->opened_far && leads_far(line)) {
         pair->down.due = self.relay.now + PROXY_FAR_MS * INT64_C(1000);
     }
-    if (!pair->swallowed && meets_partition(pair, &pair->down)) {
+    if (!pair->swallowed && (meets_partition(pair, &pair->down) || delays_switch(pair))) {
         line->held = true;
     } else if (is_aimed_at(pair, &exchange->news)) {
         strike_aimed(pair);
@@ -563,6 +585,17 @@ void proxy_set_far(struct proxy *proxy, int port)
 int64_t proxy_far_wait_us(const struct proxy *proxy)
 {
     return proxy->counts != NULL ? atomic_load(&proxy->counts->far_wait_us) : 0;
+}
+
+void proxy_delay_switches(struct proxy *proxy, int64_t span_us)
+{
+    atomic_store(&proxy->counts->delayed_a_switch, false);
+    atomic_store(&proxy->counts->switches_due, relay_clock_us() + span_us);
+}
+
+bool proxy_delayed_a_switch(const struct proxy *proxy)
+{
+    return atomic_load(&proxy->counts->delayed_a_switch);
 }
 
 void proxy_divide(struct proxy *proxy, const struct proxy_partition *partition, int64_t span_us)

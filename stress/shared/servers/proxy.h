@@ -78,6 +78,12 @@ void proxy_set_far(struct proxy *proxy, int port);
 /* The longest time that a connection has waited for the first reply of that server. */
 int64_t proxy_far_wait_us(const struct proxy *proxy);
 
+/* For this time, "+switch-master" is held back, with all that follows it. Not with TLS. */
+void proxy_delay_switches(struct proxy *proxy, int64_t span_us);
+
+/* Has that hit a message? */
+bool proxy_delayed_a_switch(const struct proxy *proxy);
+
 enum { PROXY_SERVERS_MAX = 9, PROXY_CLIENTS_MAX = 64 };
 
 /* Which process cannot reach which server. */

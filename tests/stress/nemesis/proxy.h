@@ -479,6 +479,60 @@ static void a_held_grant_outlasts_other_orders(void **state)
     dlock_close(factory);
 }
 
+static void the_gate_holds_an_acquire_until_it_opens(void **state)
+{
+    dlock_factory *factory = dlock_open(world.server.url, &patient, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    int64_t limit = now_us() + LIMIT_MS * INT64_C(1000);
+    (void)state;
+    assert_true(dlock_acquire(factory, &lock, "j", NULL) && dlock_release(&lock));
+
+    give((struct proxy_order){.gate = PROXY_GATE_CLOSE, .most_us = LIMIT_MS * INT64_C(1000)});
+    int answer = -1;
+    assert_true(dlock_fd(factory) >= 0);
+    assert_true(dlock_acquire_start(factory, &lock, "k", NULL, note_answer, &answer));
+    run_for(factory, 50);
+
+    redisContext *link = join_proxy();
+    char text[64];
+    ask(link, text, "EXISTS k");   /* other commands pass; the proxy has read the acquire by then */
+    assert_string_equal(text, "0");
+    redisFree(link);
+
+    give((struct proxy_order){.gate = PROXY_GATE_OPEN});
+    while (answer < 0) {
+        assert_true(now_us() < limit);
+        run_for(factory, 10);
+    }
+    assert_true(proxy_passed_late(&proxy, PROXY_GRANT));
+    assert_false(proxy_passed_late(&proxy, PROXY_EXTEND));
+    dlock_close(factory);
+}
+
+static void a_switch_is_delayed_but_not_a_promotion(void **state)
+{
+    redisContext *link = join_proxy();
+    char text[64];
+    (void)state;
+    ask(link, text, "SUBSCRIBE +switch-master");
+    ask(link, text, "SUBSCRIBE +promoted-slave");
+    proxy_delay_switches(&proxy, LIMIT_MS * INT64_C(2000));
+
+    expect("PUBLISH +promoted-slave x", "1");
+    assert_true(hear(link, text, sizeof text, LIMIT_MS) > 0);
+    assert_false(proxy_delayed_a_switch(&proxy));
+
+    int64_t limit = now_us() + LIMIT_MS * INT64_C(1000);
+    expect("PUBLISH +switch-master x", "1");
+    while (!proxy_delayed_a_switch(&proxy)) {
+        assert_true(now_us() < limit);
+        pause_us(200);
+    }
+    order(PROXY_PASS, 0, 0, 0);
+    assert_int_equal(hear(link, text, sizeof text, 50), -1);
+    redisFree(link);
+}
+
 static void a_lost_hand_off_ends_its_connection_late(void **state)
 {
     static const char hand_off[] = "g dl1-0123456789abcdef0123456789abcdef 7 8";
