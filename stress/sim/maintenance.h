@@ -175,6 +175,9 @@ void promise_open(struct client *client);
 /* A lookup has failed, and the client has no address for that name. */
 void promise_miss_name(struct client *client, int name);
 
+/* The client gets its first address for that name only after this time. */
+void promise_await_name(struct client *client, int name, int64_t takes_us);
+
 /* A replica is promoted that lacks what was written since then; NEVER: it lacks nothing. */
 void promise_promote(struct world *world, int64_t lacks_since);
 

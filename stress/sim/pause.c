@@ -5,10 +5,7 @@
 #include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
-enum {
-    PAUSE_US = 2050000,   /* clocks drift */
-    AWAITS_US = 200000
-};
+enum { PAUSE_US = 2050000 };   /* clocks drift */
 
 void pause_until(struct client *client, int64_t until)
 {

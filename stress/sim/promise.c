@@ -128,6 +128,18 @@ void promise_miss_name(struct client *client, int name)
     }
 }
 
+/* A sentinel that cannot vote while writes wait for it counts as down. After the lookup it needs a
+ * connection and a question. A name for all sentinels delays the start of that wait too. */
+void promise_await_name(struct client *client, int name, int64_t takes_us)
+{
+    const struct world *world = client->world;
+    int leader = world->maintenance.promise.leader;
+    int64_t trip_us = 4 * world->servers[SENTINEL + leader].latency_us;
+    if (name == HOSTS + leader && takes_us + 2 * trip_us > AWAITS_US) {
+        promise_miss_name(client, name);
+    }
+}
+
 static void client_admit(struct client *client)
 {
     struct world *world = client->world;

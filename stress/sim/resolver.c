@@ -60,6 +60,8 @@ static void excuse_lookup(struct client *client, const struct lookups *lookups,
     }
     if (fails && is_unknown) {
         promise_miss_name(client, lookup->host);
+    } else if (is_slow && is_unknown) {
+        promise_await_name(client, lookup->host, lookup->ends_at - client->world->now);
     }
     if (fails) {
         judge_failed_lookup(client, lookup->host, lookup->ends_at);

@@ -327,18 +327,32 @@ static bool starts_in_a_failover(struct world *world, bool excuse)
     return must_keep_its_lock(world, 0);
 }
 
-static bool cannot_find_a_sentinel(struct world *world, bool excuse)
+/* A program starts in a failover, and looks up the leader or another sentinel. */
+static bool is_warned_despite(struct world *world, struct resolver fault, bool of_leader)
 {
     struct lookups lookups = {0};
     struct client *client = &world->clients[0];
     begin_a_failover(world);
     promise_open(client);
 
-    int name = HOSTS + (world->maintenance.attempt.leader + !excuse) % SENTINELS;
+    int name = HOSTS + (world->maintenance.attempt.leader + !of_leader) % SENTINELS;
     world->calm_at = world->now + SECOND;
-    client->resolver = (struct resolver){.until = NEVER, .hosts = UINT32_MAX, .fails = true};
+    client->resolver = fault;
+    client->resolver.until = NEVER;
+    client->resolver.hosts = UINT32_MAX;
     resolver_drop(&lookups, resolver_begin(client, &lookups, name));
     return client->warned_at > 0;
+}
+
+static bool cannot_find_a_sentinel(struct world *world, bool excuse)
+{
+    return is_warned_despite(world, (struct resolver){.fails = true}, excuse);
+}
+
+static bool finds_the_leader_late(struct world *world, bool excuse)
+{
+    int64_t takes_us = excuse ? AWAITS_US + MS : AWAITS_US / 4;
+    return is_warned_despite(world, (struct resolver){.takes_us = takes_us}, true);
 }
 
 static bool lacks_a_replica(struct world *world, bool excuse)
@@ -462,6 +476,7 @@ static const struct trial fleet_trials[] = {
     {lacks_the_channel, "it may not subscribe to the warning of a planned failover"},
     {has_not_reconnected, "the leader that it is not connected to was down within the last 5 s"},
     {cannot_find_a_sentinel, "the sentinel whose name it cannot look up is the leader"},
+    {finds_the_leader_late, "its first lookup of the leader outlasts the wait for a vote"},
     {starts_in_a_failover, "it was already running when the leader was down"},
     {lacks_a_replica, "it needs the replica that lags"},
     {is_cut_off_from_a_sentinel, "the sentinel that it cannot reach leads the planned failover"},

@@ -51,6 +51,7 @@ enum {
     UNLIMITED = 1 << 30,   /* a reader's limit; a writer's is 1 */
     SURVIVES_MS = 4000,    /* a shorter lease may end in a pause, or before a quorum heals */
     UNREAD_US = 15000,     /* a client that sends has read what arrived this long ago    */
+    AWAITS_US = 200000,        /* writes wait this long for a sentinel's first vote */
     RECONNECTS_US = 5000000,   /* a client reconnects to a restarted sentinel within this */
     LINE_LENGTH = 200
 };
