@@ -31,9 +31,7 @@ static inline int info_modes(const char *text)
 
 static inline void info_try(const char *text)
 {
-    static dlocki_node node;
-    node.greeting.bytes = (char *)text;
-    const dlocki_peer peer = dlocki_peer_read(&node);
+    const dlocki_peer peer = dlocki_peer_read(text);
 
     const int modes = info_modes(text);
     FUZZ_CHECK(modes == 0 ? peer.mode == 0 : (peer.mode & modes) != 0);

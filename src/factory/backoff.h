@@ -44,3 +44,9 @@ static void dlocki_backoff_prolong(dlocki_link *link, int64_t pause_ms)
 {
     link->retry_at = dlocki_plus(link->opened_at, pause_ms);
 }
+
+/* Unlike the other pauses, this one counts from now. */
+static void dlocki_backoff_rest(dlocki_link *link, int64_t pause_ms)
+{
+    link->retry_at = dlocki_plus(link->node->factory->now, pause_ms);
+}

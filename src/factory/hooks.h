@@ -53,6 +53,10 @@ typedef struct dlocki_topology {
     void (*undo)(dlocki_record *);
     /* One of the node's links was confirmed, or its name was looked up. This closes no link. */
     void (*review)(struct dlocki_node *);
+    /* Adds to a scout's questions what `objection` needs. */
+    void (*inquire)(struct dlocki_link *);
+    /* Returns the cause if the replies to a scout show a server that `greeted` would reject. */
+    int (*objection)(const struct dlocki_node *, const char *replies);
 } dlocki_topology;
 
 /* The servers that a search for locks must ask. */

@@ -96,10 +96,10 @@ static void dlocki_put_handshake(dlocki_link *link)
     }
 }
 
-/* Asks for the run id, which can confirm a connection to a remembered address. */
-static void dlocki_put_id_question(dlocki_link *link)
+/* Asks for the run id, which shows whether two connections lead to the same server. */
+static void dlocki_put_id_question(dlocki_link *link, dlocki_text *copy)
 {
-    dlocki_node *node = link->node;
+    const dlocki_node *node = link->node;
     if (node->id_source == DLOCKI_ID_NOT_ASKED) {
         return;
     }
@@ -109,8 +109,8 @@ static void dlocki_put_id_question(dlocki_link *link)
     } else {
         dlocki_put_run_id_script(&link->out, node->url->username_length == 0);
     }
-    node->identity.bytes[0] = 0;
-    dlocki_flight_add(link, DLOCKI_COMMAND_SELF)->copy = &node->identity;
+    copy->bytes[0] = 0;
+    dlocki_flight_add(link, DLOCKI_COMMAND_SELF)->copy = copy;
 }
 
 /* A connection that has worked for a lock asks for the run id, for the sake of later ones. */
@@ -125,7 +125,7 @@ static void dlocki_link_ask_id(dlocki_link *link)
     if (node->id_source == DLOCKI_ID_BY_SCRIPT && !link->runs_scripts) {
         node->id_source = DLOCKI_ID_BY_INFO;
     }
-    dlocki_put_id_question(link);
+    dlocki_put_id_question(link, &node->identity);
 }
 
 /* Tells operators who this is. Some proxies hang up on that, so it is not part of the handshake: a
@@ -159,7 +159,7 @@ static void dlocki_commands_greet(dlocki_link *link)
         link->node->stranger.is_there = dlocki_stranger_remains(link);
     }
     if (dlocki_is_unconfirmed(link) && link->node->id[0] != 0) {
-        dlocki_put_id_question(link);
+        dlocki_put_id_question(link, &link->node->identity);
     }
 
     bool may_have_several = link->address_count > 1 || link->naming == DLOCKI_NAMING_ASKED;
@@ -174,10 +174,17 @@ static void dlocki_commands_greet(dlocki_link *link)
     }
 }
 
+enum { DLOCKI_CHANNEL_SIZE = sizeof "dlock:" + 16 };
+
+static void dlocki_channel_write(const dlock_factory *factory, char *channel)
+{
+    (void)snprintf(channel, DLOCKI_CHANNEL_SIZE, "dlock:%s", factory->id);
+}
+
 static void dlocki_inbox_greet(dlocki_link *inbox)
 {
-    char channel[sizeof "dlock:" + 16];
-    (void)snprintf(channel, sizeof channel, "dlock:%s", inbox->node->factory->id);
+    char channel[DLOCKI_CHANNEL_SIZE];
+    dlocki_channel_write(inbox->node->factory, channel);
 
     dlocki_put_handshake(inbox);
     dlocki_put_request(inbox, DLOCKI_COMMAND_SUBSCRIBE, "SUBSCRIBE", channel);

@@ -63,23 +63,44 @@ static int64_t dlocki_recheck_pause_ms(const dlocki_link *link)
     return dlocki_most(least_ms, (int64_t)node->listeners * DLOCKI_RECHECK_LOCK_MS);
 }
 
-/* A connection that worked has ended: plans a round, or joins the one that is planned. */
+/* Plans a round, or joins the one that is planned for `*at`. Returns the time until then. */
+static int64_t dlocki_round_plan(int64_t *at, int64_t now, int64_t pause_ms)
+{
+    if (*at == 0) {
+        *at = now;
+    } else if (now >= *at) {
+        *at = dlocki_most(now, dlocki_plus(*at, pause_ms));
+    } else {
+        *at = dlocki_least(*at, dlocki_plus(now, pause_ms));
+    }
+    return *at - now;
+}
+
+/* A connection that worked has ended. If it has moved, dlocki_holders_follow plans the round. */
 static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_recheck_plan(dlocki_link *link)
 {
     dlocki_node *node = link->node;
-    int64_t now = node->factory->now;
-    int64_t pause_ms = dlocki_recheck_pause_ms(link);
-    if (node->listeners == 0) {
+    if (node->listeners == 0 || (link->doubts & DLOCKI_MOVED) != 0) {
         return;   /* each renewed lock is a listener */
     }
 
-    if (link->recheck_at == 0) {
-        link->recheck_at = now;
-    } else if (now >= link->recheck_at) {
-        link->recheck_at = dlocki_most(now, dlocki_plus(link->recheck_at, pause_ms));
-    } else {
-        link->recheck_at = dlocki_least(link->recheck_at, dlocki_plus(now, pause_ms));
-    }
+    int64_t pause_ms = dlocki_recheck_pause_ms(link);
+    int64_t delay_ms = dlocki_round_plan(&link->recheck_at, node->factory->now, pause_ms);
+    dlocki_feed_holders(node, DLOCKI_EVENT_DISCONNECTED, delay_ms);
+}
 
-    dlocki_feed_holders(node, DLOCKI_EVENT_DISCONNECTED, link->recheck_at - now);
+/* The next move leads to another server, so its round must not wait for a pause to end. */
+static void dlocki_holders_alert(dlocki_node *node)
+{
+    node->follow_at = 0;
+}
+
+/* The node's connections have moved. Moves that follow each other closely are those of a name that
+ * rotates, so they share a round. */
+static void dlocki_holders_follow(dlocki_node *node)
+{
+    int64_t now = node->factory->now;
+    int64_t delay_ms = dlocki_round_plan(&node->follow_at, now, DLOCKI_RECHECK_IDLE_MS);
+    int kind = delay_ms == 0 ? DLOCKI_EVENT_FAILED_OVER : DLOCKI_EVENT_DISCONNECTED;
+    dlocki_feed_holders(node, kind, delay_ms);
 }

@@ -35,9 +35,9 @@ static void dlocki_node_review(dlocki_node *node)
 static bool dlocki_link_vouch(dlocki_link *link, unsigned doubts)
 {
     dlocki_node *node = link->node;
-    bool was_unconfirmed = dlocki_is_unconfirmed(link);
+    bool was_limited = dlocki_is_limited(link);
     link->doubts &= ~doubts;
-    if (!was_unconfirmed || dlocki_is_unconfirmed(link)) {
+    if (!was_limited || dlocki_is_limited(link)) {
         return false;
     }
 

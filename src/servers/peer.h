@@ -14,6 +14,7 @@
 #include "net/flights.h"
 #include "net/failure.h"
 #include "net/trust.h"
+#include "net/scout.h"
 
 enum { DLOCKI_MODE_PLAIN = 1, DLOCKI_MODE_CLUSTER = 2, DLOCKI_MODE_SENTINEL = 4 };
 
@@ -49,6 +50,11 @@ static void dlocki_peer_ask(dlocki_link *link)
     dlocki_put_greeting(link, DLOCKI_COMMAND_SELF, "INFO");
 }
 
+static void dlocki_peer_inquire(dlocki_link *scout)
+{
+    dlocki_scout_put(scout, DLOCKI_COMMAND_SELF, "INFO", NULL);
+}
+
 /* Is an acquire about to use a connection whose check is out of date? */
 static bool dlocki_peer_is_old(dlocki_node *node)
 {
@@ -64,8 +70,8 @@ static bool dlocki_peer_is_old(dlocki_node *node)
     return is_usable && has_acquire && dlocki_link_has_room(&node->link);
 }
 
-/* Reads the node's greeting: a reply to INFO, HELLO or CLUSTER SLOTS. */
-static dlocki_peer dlocki_peer_read(const dlocki_node *node)
+/* Reads a greeting: a reply to INFO, HELLO or CLUSTER SLOTS. */
+static dlocki_peer dlocki_peer_read(const char *text)
 {
     static const struct {
         const char *words;
@@ -74,7 +80,6 @@ static dlocki_peer dlocki_peer_read(const dlocki_node *node)
         {"cluster support disabled", DLOCKI_MODE_PLAIN}, {"vmode\nvstandalone", DLOCKI_MODE_PLAIN},
         {"vmode\nvcluster", DLOCKI_MODE_CLUSTER},        {"vmode\nvsentinel", DLOCKI_MODE_SENTINEL},
         {"_mode:cluster", DLOCKI_MODE_CLUSTER},          {"_mode:sentinel", DLOCKI_MODE_SENTINEL}};
-    const char *text = node->greeting.bytes;
     dlocki_peer peer = DLOCK_INIT;
 
     for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
@@ -108,15 +113,21 @@ static int dlocki_wrong_mode_cause(int mode)
     }
 }
 
+/* Returns the cause if the server is a stranger. */
+static int dlocki_peer_objection(const dlocki_peer *peer, const dlocki_expectation *expected)
+{
+    if ((peer->mode & ~expected->modes) != 0) {
+        return dlocki_wrong_mode_cause(peer->mode);
+    }
+    return peer->is_replica ? DLOCKI_CAUSE_REPLICA : expected->mismatch;
+}
+
 /* False: the server is a stranger, and its connection has been closed. */
 static bool dlocki_peer_check(dlocki_node *node, const dlocki_peer *peer,
                               const dlocki_expectation *expected)
 {
-    int cause = expected->mismatch;
-    if ((peer->mode & ~expected->modes) != 0) {
-        cause = dlocki_wrong_mode_cause(peer->mode);
-    } else if (peer->is_replica) {
-        cause = DLOCKI_CAUSE_REPLICA;
+    int cause = dlocki_peer_objection(peer, expected);
+    if (cause == DLOCKI_CAUSE_REPLICA) {
         node->factory->saw_delay = true;
     }
 

@@ -56,6 +56,26 @@ static inline void pod_moves(int from, int to)
     on(to);
 }
 
+enum { REFUSES, IS_BLACK_HOLE, IS_FROZEN, IS_LOADING, HANGS_UP, IS_NO_REDIS, IS_OTHER_KIND, FLAWS };
+
+static inline void spoil(int server, int flaw)
+{
+    static const struct model_master none = {NULL, "", 0, 0};
+    server_at(server)->now_errno = flaw == REFUSES ? ECONNREFUSED : 0;
+    server_at(server)->delay_ms = flaw == IS_BLACK_HOLE ? DLOCKI_NEVER : 0;
+    server_at(server)->stopped = flaw == IS_FROZEN;
+
+    if (flaw == IS_LOADING) {
+        several_answer(server, ANY_COMMAND, SAYS_LATER)->times = 0;
+    } else if (flaw == HANGS_UP) {
+        several_fault(server, FAULT_CLOSE_BEFORE, ANY_COMMAND)->times = 0;
+    } else if (flaw == IS_NO_REDIS) {
+        several_answer(server, ANY_COMMAND, "HTTP/1.1 400 Bad Request\r\n")->times = 0;
+    } else if (flaw == IS_OTHER_KIND) {   /* a sentinel that knows no master */
+        world_switches(on(server))->master = &none;
+    }
+}
+
 /* The first factory has worked for a lock, and holds none. */
 static inline void warm_up(void)
 {
@@ -86,6 +106,14 @@ static inline const char *locks_nowhere(void)
     struct call *call = ask_for(0, OPEN);
     assert_fails(2 * BOUND, call, DLOCK_UNREACHABLE);
     return dlock_why(&call->lock)->text;
+}
+
+static inline void run_until_connects(int server, int count)
+{
+    for (int ms = 0; server_at(server)->connects < count; ms++) {
+        assert_true(ms < 2 * FOLLOWS);
+        run(1);
+    }
 }
 
 static inline int acquires_at(int server)

@@ -10,6 +10,8 @@ static struct {
     const char *name;     /* the only one that is slow or fails; NULL: all are           */
     int64_t takes_ms;
     bool fails;
+    const char *answers_as;   /* `name` gets the addresses of this name; NULL = its own  */
+    bool has_only_second;     /* an answer lacks the first address of each server        */
     bool rotates;         /* an answer has one address, and the next answer the next one */
     int second_family[WORLD_ADDRESSES];   /* a server has a second address; 0 = none     */
     bool refuses_ipv6;    /* no server listens there                                     */
@@ -50,7 +52,8 @@ static inline int dns_answer(const char *host, int port, dlocki_address *found, 
 {
     dlocki_address firsts[WORLD_ADDRESSES];
     dlocki_address all[2 * WORLD_ADDRESSES];
-    int servers = fake_resolve(&the_world, host, port, firsts, WORLD_ADDRESSES);
+    const char *asked = dns.answers_as != NULL && dns_affects(host) ? dns.answers_as : host;
+    int servers = fake_resolve(&the_world, asked, port, firsts, WORLD_ADDRESSES);
     if (servers <= 0 || (dns.fails && dns_affects(host))) {
         return -ENOENT;
     }
@@ -63,7 +66,7 @@ static inline int dns_answer(const char *host, int port, dlocki_address *found, 
         }
     }
     memcpy(all + count, firsts, (size_t)servers * sizeof *all);
-    count += servers;
+    count += dns.has_only_second ? 0 : servers;
 
     if (dns.rotates) {
         found[0] = all[the_world.resolves % count];

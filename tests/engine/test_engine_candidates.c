@@ -432,26 +432,6 @@ static void names_may_have_more_sentinels_than_there_is_room_for(void **state)
 
 /* ---------------------------------------------------------------------- a useless first address */
 
-enum { REFUSES, IS_BLACK_HOLE, IS_FROZEN, IS_LOADING, HANGS_UP, IS_NO_REDIS, IS_OTHER_KIND, FLAWS };
-
-static void spoil(int server, int flaw)
-{
-    static const struct model_master none = {NULL, "", 0, 0};
-    server_at(server)->now_errno = flaw == REFUSES ? ECONNREFUSED : 0;
-    server_at(server)->delay_ms = flaw == IS_BLACK_HOLE ? DLOCKI_NEVER : 0;
-    server_at(server)->stopped = flaw == IS_FROZEN;
-
-    if (flaw == IS_LOADING) {
-        several_answer(server, ANY_COMMAND, SAYS_LATER)->times = 0;
-    } else if (flaw == HANGS_UP) {
-        several_fault(server, FAULT_CLOSE_BEFORE, ANY_COMMAND)->times = 0;
-    } else if (flaw == IS_NO_REDIS) {
-        several_answer(server, ANY_COMMAND, "HTTP/1.1 400 Bad Request\r\n")->times = 0;
-    } else if (flaw == IS_OTHER_KIND) {   /* a sentinel that knows no master */
-        world_switches(on(server))->master = &none;
-    }
-}
-
 static void a_useless_first_sentinel_does_not_hide_the_others(void **state)
 {
     (void)state;
@@ -587,6 +567,42 @@ static void slow_servers_are_not_taken_for_frozen_ones(void **state)
 
         struct call *call = ask_for(0, ONCE);
         assert_succeeds(2 * BOUND, call);
+        pods_end();
+    }
+}
+
+/* Each server takes most of the timeout for its first reply, as for a check of the login. */
+static void a_slow_login_is_no_reason_to_skip_an_address(void **state)
+{
+    (void)state;
+    for (int addresses = 1; addresses <= 8; addresses++) {
+        pods_build(addresses, addresses);
+        for (int server = 0; server < addresses; server++) {
+            several_fault(server, FAULT_DELAY, ANY_COMMAND)->delay_ms = 900;
+        }
+        dns_join("redis://db");
+
+        locks_within(1000, &(dlock_options){.expiry_ms = LEASE, .wait_ms = 1000});
+        pods_end();
+    }
+}
+
+/* Only silence is a reason for haste, and only for that attempt. */
+static void a_slow_login_after_a_useless_address_gets_its_time(void **state)
+{
+    (void)state;
+    for (int is_frozen = 0; is_frozen < 2; is_frozen++) {
+        pods_build(4, 4);
+        spoil(0, is_frozen ? IS_FROZEN : IS_LOADING);
+        dns_join("redis://db");
+        if (is_frozen) {
+            locks_at(1);
+            run(2000);
+            several_cut(1, ANY_SIDE);
+        }
+
+        several_fault(1, FAULT_DELAY, ANY_COMMAND)->delay_ms = 900;
+        locks_at(1);
         pods_end();
     }
 }
@@ -808,6 +824,8 @@ int main(void)
         cmocka_unit_test(a_first_server_that_refuses_the_login_is_left),
         cmocka_unit_test(a_server_that_freezes_later_is_left),
         cmocka_unit_test(slow_servers_are_not_taken_for_frozen_ones),
+        cmocka_unit_test(a_slow_login_is_no_reason_to_skip_an_address),
+        cmocka_unit_test(a_slow_login_after_a_useless_address_gets_its_time),
         cmocka_unit_test(fail_open_applies_if_all_addresses_are_frozen),
         cmocka_unit_test(a_useless_first_address_of_a_quorum_member_is_left),
         cmocka_unit_test(a_member_of_a_quorum_has_one_vote),

@@ -106,7 +106,7 @@ static void a_waiter_queues_and_listens_at_the_new_server(void **state)
 }
 
 /* The inbox is still at the old server when that hands the lock over. A short lease is granted in
- * full, so no extend follows. */
+ * full, so no extend follows. The new server may fail right after the scout has seen it work. */
 static void a_waiter_takes_no_lock_from_the_server_that_it_has_left(void **state)
 {
     (void)state;
@@ -116,13 +116,12 @@ static void a_waiter_takes_no_lock_from_the_server_that_it_has_left(void **state
         ghost_hold(on(OLD), "k", AGES);
         ghost_hold(on(NEW), "k", AGES);
         server_at(NEW)->latency_ms = 300;
-        server_at(NEW)->now_errno = i < 2 ? 0 : ECONNREFUSED;
         struct call *waiter = ask_for(0, &options);
         run(SETTLE);
         name_moves(OLD, NEW);
-        while (server_at(NEW)->connects == 0 && the_world.now < WORLD_START + MINUTE) {
-            run(SETTLE);
-        }
+        run_until_connects(NEW, 1);
+        server_at(NEW)->now_errno = i < 2 ? 0 : ECONNREFUSED;
+        run_until_connects(NEW, 2);
 
         run(PAUSE);
         ghost_release(on(OLD));
@@ -396,12 +395,14 @@ static void an_acquire_goes_to_the_new_address_as_soon_as_it_may_connect(void **
     warm_up();
 
     name_moves(OLD, NEW);
+    server_at(NEW)->latency_ms = 50;
     run(FOLLOWS);
+    warm_up();
+    run_until_connects(NEW, 1);
     dials_are_used_up();
     run(500);
-    warm_up();
 
-    locks_within(500 + SETTLE, &endless);
+    locks_within(500 + 200 + SETTLE, &endless);
     assert_true(acquires_at(NEW) > 0);
     pods_end();
 }

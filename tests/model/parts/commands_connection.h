@@ -1,4 +1,4 @@
-/* PING, SELECT and CLIENT SETNAME. */
+/* PING, HELLO, SELECT and CLIENT SETNAME. */
 #ifndef MODEL_COMMANDS_CONNECTION_H
 #define MODEL_COMMANDS_CONNECTION_H
 
@@ -18,6 +18,22 @@ static void run_ping(struct call *call)
         put_bulk(call->out, text, length);
     } else {
         put_status(call, "PONG");
+    }
+}
+
+/* Only the fields that the library reads, and only for protocol 2. A sentinel has no role. */
+static void run_hello(struct call *call)
+{
+    const struct model_switches *switches = &call->model->switches;
+    const bool is_sentinel = switches->master != NULL;
+    const char *mode = switches->cluster != NULL ? "cluster" : "standalone";
+
+    put_number(call->out, '*', is_sentinel ? 2 : 4);
+    put_text(call->out, "mode");
+    put_text(call->out, is_sentinel ? "sentinel" : mode);
+    if (!is_sentinel) {
+        put_text(call->out, "role");
+        put_text(call->out, switches->read_only ? "replica" : "master");
     }
 }
 

@@ -48,6 +48,7 @@ static const struct command commands[] = {
     {"asking", 1, 0, run_asking},
     {"cluster|slots", 2, 0, run_slots},
     {"cluster|keyslot", 3, 0, run_keyslot},
+    {"hello", 2, NOT_IN_SCRIPTS | SENTINELS_TOO, run_hello},
     {"select", 2, 0, run_select},
     {"client|setname", 3, NOT_IN_SCRIPTS | SENTINELS_TOO, run_setname},
     {"script|load", 3, NOT_IN_SCRIPTS, run_script_load},

@@ -1,0 +1,331 @@
+/* The scout: a short connection that finds out what is at a name's new addresses, while the node's
+ * other connections go on working. net/moves.h decides when one is sent, and acts on its finding.
+ *
+ * It logs in, sends PING, and then asks the server about itself. As in servers/peer.h, what a
+ * server does not say counts for it. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "protocol/causes.h"
+#include "protocol/verdicts.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+#include "factory/backoff.h"
+#include "factory/calls.h"
+#include "net/names.h"
+#include "net/addresses.h"
+#include "net/link.h"
+#include "net/flights.h"
+#include "net/failure.h"
+#include "net/trust.h"
+#include "net/connect.h"
+#include "net/locate.h"
+
+enum dlocki_finding {
+    DLOCKI_FOUND_NOTHING,      /* no master that we can use                             */
+    DLOCKI_FOUND_OURS,         /* the server of the open connections                    */
+    DLOCKI_FOUND_ANOTHER,      /* a master that is known to be another one              */
+    DLOCKI_FOUND_EITHER        /* a master that does not show which of the two it is    */
+};
+
+typedef struct dlocki_scout {
+    dlocki_link link;          /* first, so that each is found from the other           */
+    int finding;               /* enum dlocki_finding, for the current address          */
+    bool has_pong;             /* the PING has its reply, and the questions were sent   */
+    bool was_cut_off;          /* the last connection to this address ended on those    */
+    dlock_error why;           /* the last address was of no use                        */
+    dlocki_text rest;          /* the part of `replies` that the next reply goes into   */
+    char replies[DLOCKI_GREETING_MAX];   /* to the questions, one after the other       */
+} dlocki_scout;
+
+static dlocki_scout *dlocki_scout_of(dlocki_link *link)
+{
+    return (dlocki_scout *)(void *)link;
+}
+
+static inline bool dlocki_is_scouting(const dlocki_node *node)
+{
+    return node->scout != NULL && node->scout->state != DLOCKI_LINK_DOWN;
+}
+
+/* --- the questions */
+
+static void dlocki_scout_greet(dlocki_link *link)
+{
+    dlocki_put_handshake(link);
+    dlocki_put_ping(link);
+}
+
+static void dlocki_scout_put(dlocki_link *link, int kind, const char *name, const char *argument)
+{
+    dlocki_put_request(link, kind, name, argument)->copy = &dlocki_scout_of(link)->rest;
+}
+
+/* Would a server that sees our subscription be the one that has the command connection? */
+static bool dlocki_inbox_marks_server(const dlocki_node *node)
+{
+    return node->subscription != 0 &&
+           dlocki_is_address(dlocki_link_address(&node->inbox), dlocki_link_address(&node->link));
+}
+
+/* HELLO needs no right. Some proxies hang up on it, so the questions follow the PING's reply. */
+static void dlocki_scout_ask(dlocki_scout *scout)
+{
+    dlocki_link *link = &scout->link;
+    const dlocki_node *node = link->node;
+    scout->has_pong = true;
+    scout->rest.bytes = scout->replies;
+    scout->rest.size = sizeof scout->replies;
+    scout->rest.length = 0;
+    scout->replies[0] = 0;
+
+    dlocki_scout_put(link, DLOCKI_COMMAND_MAP, "HELLO 2", NULL);
+    if (dlocki_inbox_marks_server(node)) {
+        char channel[DLOCKI_CHANNEL_SIZE];
+        dlocki_channel_write(node->factory, channel);
+        dlocki_scout_put(link, DLOCKI_COMMAND_SELF, "PUBSUB NUMSUB", channel);
+    }
+    if (node->link.id[0] != 0) {
+        dlocki_put_id_question(link, &scout->rest);
+    }
+    if (node->topology->inquire != NULL) {
+        node->topology->inquire(link);
+    }
+}
+
+/* --- the replies */
+
+/* Ends the latest reply with a line break, and lets the next one begin after it. */
+static void dlocki_scout_keep(dlocki_text *rest)
+{
+    if (rest->length + 1 < rest->size) {
+        rest->bytes[rest->length++] = '\n';
+    }
+
+    rest->bytes += rest->length;
+    rest->size -= rest->length;
+    rest->length = 0;
+    rest->bytes[0] = 0;
+}
+
+/* Only the login and the database are required. Any other command may be denied or unknown. */
+static bool dlocki_scout_is_turned_away(int kind, const dlocki_verdict *verdict)
+{
+    int cause = verdict->cause;
+    bool is_missing =
+        cause == DLOCKI_CAUSE_DENIED || cause == DLOCKI_CAUSE_FORBIDDEN || dlocki_is_vague(cause);
+    bool is_optional = kind != DLOCKI_COMMAND_AUTH && kind != DLOCKI_COMMAND_SELECT;
+    if (dlocki_is_query(kind)) {
+        return verdict->kind == DLOCKI_VERDICT_LATER;
+    }
+    return verdict->kind != DLOCKI_VERDICT_FINE && !(is_optional && is_missing);
+}
+
+/* Returns the cause if the replies show a server that the command connection could not use. */
+static int dlocki_scout_objection(const dlocki_scout *scout)
+{
+    const dlocki_node *node = scout->link.node;
+    const char *replies = scout->replies;
+    if (strstr(replies, "vmode\nvsentinel") != NULL) {
+        return DLOCKI_CAUSE_SENTINEL;
+    }
+    if (strstr(replies, "vrole\nvreplica") != NULL || strstr(replies, "vrole\nvslave") != NULL) {
+        return DLOCKI_CAUSE_REPLICA;
+    }
+    if (node->topology->objection != NULL) {
+        return node->topology->objection(node, replies);
+    }
+    return DLOCKI_CAUSE_NONE;
+}
+
+/* Which master is it? Its run id or our subscription tells. */
+static int dlocki_scout_identify(const dlocki_scout *scout)
+{
+    const dlocki_node *node = scout->link.node;
+    const char *id = dlocki_run_id_in(scout->replies);
+    if (id != NULL && node->link.id[0] != 0) {
+        bool is_same = memcmp(id, node->link.id, DLOCKI_ID_LENGTH) == 0;
+        return is_same ? DLOCKI_FOUND_OURS : DLOCKI_FOUND_ANOTHER;
+    }
+
+    char channel[DLOCKI_CHANNEL_SIZE];
+    dlocki_channel_write(node->factory, channel);
+    const char *count = strstr(scout->replies, channel);
+    if (count == NULL || !dlocki_inbox_marks_server(node)) {
+        return DLOCKI_FOUND_EITHER;
+    }
+
+    count += strlen(channel);
+    bool is_subscribed = count[0] == '\n' && count[1] >= '1' && count[1] <= '9';
+    return is_subscribed ? DLOCKI_FOUND_OURS : DLOCKI_FOUND_ANOTHER;
+}
+
+static void dlocki_scout_fail(dlocki_link *link, int cause)
+{
+    dlock_error why;
+    dlocki_say_cause(link->node, &why, cause);
+    dlocki_link_fail(link, DLOCKI_EVENT_UNCONNECTED, &why);
+}
+
+/* All replies are in. */
+static void dlocki_scout_conclude(dlocki_scout *scout)
+{
+    int cause = dlocki_scout_objection(scout);
+    if (cause != DLOCKI_CAUSE_NONE) {
+        dlocki_scout_fail(&scout->link, cause);
+        return;
+    }
+
+    dlock_error why;
+    dlocki_say_ok(&why);
+    scout->finding = dlocki_scout_identify(scout);
+    dlocki_link_replace(&scout->link, &why);
+}
+
+static void dlocki_on_scout_reply(dlocki_link *link)
+{
+    dlocki_scout *scout = dlocki_scout_of(link);
+    int kind = dlocki_flight_at(link, 0)->kind;
+    const dlocki_verdict verdict = dlocki_judge(kind, false, 0, &link->reply);
+    if (link->flight_count == 0 || verdict.kind == DLOCKI_VERDICT_GARBAGE) {
+        dlocki_link_reject(link);
+        return;
+    }
+    if (dlocki_scout_is_turned_away(kind, &verdict)) {
+        dlocki_scout_fail(link, verdict.cause);
+        return;
+    }
+
+    dlocki_flight_land(link);
+    if (kind == DLOCKI_COMMAND_PING) {
+        dlocki_scout_ask(scout);
+    } else if (scout->has_pong) {
+        if (verdict.kind != DLOCKI_VERDICT_FINE) {
+            scout->rest.length = 0;   /* an error may quote the question */
+        }
+        dlocki_scout_keep(&scout->rest);
+    }
+
+    if (link->flight_count == 0) {
+        dlocki_scout_conclude(scout);
+    }
+}
+
+/* --- from address to address */
+
+/* Closes the scout's connection. True: it tries another one, and has no finding yet.
+ *
+ * A server that hangs up on the questions twice in a row is a proxy that works. It is of no use to
+ * a set-up that has questions of its own. */
+static bool dlocki_scout_goes_on(dlocki_scout *scout, const dlocki_ending *end)
+{
+    dlocki_link *link = &scout->link;
+    const dlocki_node *node = link->node;
+    bool is_cut_off = scout->has_pong && end->kind != DLOCKI_END_REPLACED &&
+                      end->event == DLOCKI_EVENT_CUT && node->topology->greet == NULL;
+    if (is_cut_off && scout->was_cut_off) {
+        scout->finding = DLOCKI_FOUND_EITHER;
+    }
+
+    scout->was_cut_off = is_cut_off;
+    scout->has_pong = false;
+    dlocki_link_close(link);
+    if (scout->finding != DLOCKI_FOUND_NOTHING) {
+        return false;
+    }
+
+    scout->why = *end->why;
+    link->address_next -= is_cut_off;
+    if (link->address_next >= link->address_count) {
+        dlocki_backoff_rest(link, DLOCKI_LOOKUP_FRESH_MS);
+        return false;
+    }
+
+    link->connect_ends = dlocki_plus(node->factory->now, node->factory->connect_timeout_ms);
+    dlocki_connect_next(link, 0);
+    return true;
+}
+
+/* Has the scout just found that no address works? */
+static bool dlocki_scout_rests(const dlocki_node *node)
+{
+    return node->scout != NULL && node->factory->now < node->scout->retry_at;
+}
+
+/* Few nodes ever need a scout, so it is allocated on first use. False: out of memory. */
+static bool dlocki_scout_add(dlocki_node *node, const dlocki_purpose *purpose)
+{
+    dlocki_active *active = &node->factory->active;
+    dlocki_scout *scout = (dlocki_scout *)dlocki_allocate(node->factory, sizeof *scout);
+    if (scout == NULL) {
+        return false;
+    }
+
+    node->scout = &scout->link;
+    dlocki_link_start(node, node->scout, purpose);
+    if (node->is_active) {
+        active->links[active->link_count++] = node->scout;
+    }
+    return true;
+}
+
+/* Sends the scout to the addresses of the name's latest answer, unless it is on its way there. */
+static void dlocki_scout_send(dlocki_node *node, const dlocki_host *name,
+                              const dlocki_purpose *purpose)
+{
+    if (dlocki_scout_rests(node) || (node->scout == NULL && !dlocki_scout_add(node, purpose))) {
+        return;
+    }
+
+    dlocki_scout *scout = dlocki_scout_of(node->scout);
+    dlocki_link *link = node->scout;
+    bool is_outdated = link->fd >= 0 && !dlocki_name_has(name, dlocki_link_address(link));
+    if (dlocki_is_scouting(node) && !is_outdated) {
+        return;
+    }
+
+    dlocki_link_close(link);
+    scout->finding = DLOCKI_FOUND_NOTHING;
+    scout->has_pong = false;
+    scout->was_cut_off = false;
+
+    dlocki_node_activate(node);
+    link->naming = DLOCKI_NAMING_ANSWERED;
+    dlocki_link_open(link);
+}
+
+/* --- calls that wait for it */
+
+/* Until when may these acquires wait for the scout? Each keeps half of its time for itself. */
+static int64_t dlocki_asks_wait_until(const dlocki_list *asks, int64_t until)
+{
+    DLOCKI_EACH_LOCK (lock, _in_unsent, asks->first) {
+        const dlocki_record *call = lock->_whole != NULL ? lock->_whole : lock;
+        int64_t span_ms = dlocki_least(dlocki_plus(call->_deadline, -call->_began_at),
+                                       call->_factory->connect_timeout_ms);
+        until = dlocki_least(until, dlocki_plus(call->_began_at, span_ms / 2));
+    }
+    return until;
+}
+
+/* In a program that seldom calls, nothing drives the scout between two calls. So its acquires wait
+ * while the scout gets on promptly. */
+static DLOCKI_ATTRIBUTE((cold, noinline)) bool dlocki_scout_holds_up(const dlocki_node *node)
+{
+    const dlocki_link *scout = node->scout;
+    dlock_factory *factory = node->factory;
+    if (node->link.missing_until == 0 || factory->now - node->link.used_at < DLOCKI_SELDOM_MS) {
+        return false;
+    }
+
+    int64_t step_at = dlocki_most(scout->opened_at, dlocki_most(scout->dialled_at, scout->used_at));
+    int64_t until = dlocki_plus(step_at, DLOCKI_LOOKUP_SLOW_MS + dlocki_prompt_ms(node));
+    until = dlocki_asks_wait_until(&node->unsent[DLOCKI_POLLING], until);
+    until = dlocki_asks_wait_until(&node->unsent[DLOCKI_QUEUEING], until);
+    if (factory->now >= until) {
+        return false;
+    }
+
+    dlocki_names_wake(factory, until);
+    return true;
+}

@@ -1,0 +1,523 @@
+/* A lookup gives an address that does not work. The connection that works is kept. */
+#include "tests/engine/pods.h"
+
+enum { OLD, NEW, THIRD, MINUTE = 60000, MISSING = 30000 };
+enum { IS_REPLICA = FLAWS, HAS_OTHER_PASSWORD, LACKS_DATABASE, WRONG_ANSWERS, NO_FLAW };
+
+#define BRIEF (&(dlock_options){.expiry_ms = 600, .auto_renew = true})
+#define LONG (&(dlock_options){.expiry_ms = AGES, .auto_renew = true})
+
+static dlock_factory *begin(const char *url)
+{
+    pods_build(3, 1);
+    dns_join(url);
+    warm_up();
+    return the_crowd.factories[0];
+}
+
+/* The name leads to NEW, which has this flaw. */
+static void answers_go_wrong(int flaw)
+{
+    spoil(NEW, flaw);
+    world_switches(on(NEW))->read_only = flaw == IS_REPLICA;
+    world_switches(on(NEW))->databases = flaw == LACKS_DATABASE ? 1 : 0;
+    server_at(NEW)->password = flaw == HAS_OTHER_PASSWORD ? "other" : NULL;
+    name_moves(OLD, NEW);
+}
+
+/* The log is finite, and these scenes are long. */
+static void run_unlogged(int64_t span_ms)
+{
+    for (; span_ms > 0; span_ms -= 1000) {
+        the_world.log_count = 0;
+        run(1000);
+    }
+}
+
+/* -------------------------------------------------------------------------------------- holders */
+
+static void a_holder_keeps_its_lock_for_as_long_as_the_answers_are_wrong(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2 * WRONG_ANSWERS; i++) {
+        const int flaw = i / 2;
+        begin(flaw == LACKS_DATABASE ? "redis://db/3" : "redis://db");
+        world_switches(on(NEW))->no_info = i % 2 == 1;
+        struct call *holder = holder_in(0, BRIEF);
+        answers_go_wrong(flaw);
+
+        run_unlogged(MISSING + 3 * FOLLOWS);
+        assert_true(dlock_is_acquired(&holder->lock));
+        assert_int_equal(connections_to(OLD), 2);
+
+        crowd_release(holder);
+        assert_succeeds(SETTLE, holder);
+        pods_end();
+    }
+}
+
+/* Two caches disagree. */
+static void answers_that_are_often_wrong_cost_nothing(void **state)
+{
+    (void)state;
+    dlock_factory *factory = begin("redis://db");
+    struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+    spoil(NEW, REFUSES);
+    server_at(NEW)->name = "db";
+    dns.rotates = true;
+
+    for (int i = 0; i < 100; i++) {
+        assert_in_range(pair_ms(factory, "k"), 0, SETTLE);
+        run(1000);
+    }
+    assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
+/* A cut is not taken for a proxy that hangs up on the question. */
+static void a_replica_that_hangs_up_once_is_asked_again(void **state)
+{
+    (void)state;
+    begin("redis://db");
+    struct call *holder = holder_in(0, BRIEF);
+    answers_go_wrong(IS_REPLICA);
+    several_fault(NEW, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SELF);
+
+    run(FOLLOWS + 1000);
+    assert_int_equal(server_at(NEW)->connects, 2);
+    assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
+/* Its command connection was closed as idle, and no renewal is due. */
+static void an_inbox_alone_stays_too(void **state)
+{
+    (void)state;
+    for (int is_wrong = 0; is_wrong < 2; is_wrong++) {
+        begin("redis://db");
+        holder_in(0, LONG);
+        for (int i = 0; i < 2; i++) {   /* the second round of renewals is 30 s later */
+            several_cut(OLD, ON_COMMANDS);
+            run(SETTLE);
+        }
+        answers_go_wrong(is_wrong ? REFUSES : NO_FLAW);
+
+        run(FOLLOWS);
+        assert_int_equal(connections_to(OLD), is_wrong);
+        pods_end();
+    }
+}
+
+static void the_program_hears_of_no_connection_of_the_scout(void **state)
+{
+    dlock_stats before;
+    dlock_stats after;
+    (void)state;
+    dlock_factory *factory = begin("redis://db");
+    holder_in(0, LONG);
+    dlock_stats_get(factory, &before);
+    answers_go_wrong(IS_REPLICA);
+
+    run(MINUTE);
+    dlock_stats_get(factory, &after);
+    assert_in_range(server_at(NEW)->connects, 11, 12);
+    assert_int_equal(after.connects + after.disconnects, before.connects + before.disconnects);
+    pods_end();
+}
+
+/* -------------------------------------------------------------------------------------- set-ups */
+
+static void a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move(void **state)
+{
+    (void)state;
+    sentinels_build(3, NULL);
+    server_at(MASTER)->name = "db";
+    for (int i = FIRST_SENTINEL; i < FIRST_SENTINEL + 3; i++) {
+        sentinel_names(i, MASTER, 1);
+        world_switches(on(i))->master_id = world_switches(on(MASTER))->run_id;
+    }
+    world_switches(on(FOREIGN))->watched = false;
+    world_switches(on(FOREIGN))->no_info = true;
+    dns_join("redis+sentinel://s3,s4,s5/led");
+    struct call *holder = holder_in(0, BRIEF);
+    name_moves(MASTER, FOREIGN);
+
+    run_unlogged(2 * FOLLOWS);
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_int_not_equal(server_at(FOREIGN)->connects, 0);
+    pods_end();
+}
+
+/* The third member is down, so the lock needs both others. */
+static void another_member_of_the_quorum_is_no_reason_to_move(void **state)
+{
+    (void)state;
+    pods_build(3, 0);
+    several_kill(THIRD);
+    server_at(NEW)->name = "10.0.0.2";
+    dns_join("redis://s0 redis://10.0.0.2 redis://10.0.0.3");
+    struct call *holder = crowd_take(&the_crowd, 0, "k", BRIEF);
+    dns.name = "s0";
+    dns.answers_as = "10.0.0.2";
+
+    run_unlogged(2 * FOLLOWS);
+    assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
+static void a_plain_server_is_no_reason_to_leave_a_node_of_a_cluster(void **state)
+{
+    (void)state;
+    cluster_begin(0);
+    the_world.judge = NULL;
+    dns_reset();
+    dns_join("redis+cluster://s0");
+    struct call *holder = crowd_take(&the_crowd, 0, "k", BRIEF);
+    world_switches(on(HEIR))->cluster = NULL;
+    world_switches(on(HEIR))->read_only = false;
+    name_moves(HOME, HEIR);
+
+    run_unlogged(2 * FOLLOWS);
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_int_not_equal(server_at(HEIR)->connects, 0);
+    pods_end();
+}
+
+/* ------------------------------------------------------------------------------------- acquires */
+
+static void a_busy_program_never_waits_for_a_wrong_address(void **state)
+{
+    (void)state;
+    dlock_factory *factory = begin("redis://db");
+    answers_go_wrong(IS_FROZEN);
+
+    for (int i = 0; i < 250; i++) {
+        assert_int_equal(pair_ms(factory, "k"), 2 * TRIP);
+        world_sleep(&the_world, 50);
+    }
+    assert_int_not_equal(server_at(NEW)->connects, 0);
+    pods_end();
+}
+
+/* With fail_open, a call whose time ran out would go on without the lock. */
+static void a_seldom_call_waits_for_it_only_briefly(void **state)
+{
+    (void)state;
+    for (int64_t wait_ms = 0; wait_ms <= 100; wait_ms += 100) {
+        const dlock_options options = {.expiry_ms = LEASE, .wait_ms = wait_ms, .fail_open = true};
+        dlock_factory *factory = begin("redis://db");
+        answers_go_wrong(IS_FROZEN);
+        dns.takes_ms = 50;
+
+        for (int i = 0; i < 40; i++) {
+            dlock_lock lock = DLOCK_INIT;
+            int64_t began_at = the_world.now;
+            assert_yes(dlock_acquire(factory, &lock, "k", &options), &lock);
+            assert_false(dlock_is_degraded(&lock));
+            assert_in_range(the_world.now - began_at, 0, 300);
+
+            assert_yes(dlock_release(&lock), &lock);
+            world_sleep(&the_world, 500);
+        }
+        pods_end();
+    }
+}
+
+/* The name may have moved to a server that works for the other clients. */
+static void after_30_s_the_old_connection_only_extends_and_releases(void **state)
+{
+    (void)state;
+    for (int flaw = 0; flaw < LACKS_DATABASE; flaw++) {
+        begin("redis://db");
+        struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+        answers_go_wrong(flaw);
+        run(MISSING);
+        locks_at(OLD);
+
+        run(2 * FOLLOWS);
+        int acquires = acquires_at(OLD);
+        for (int i = 0; i < 3; i++) {
+            const char *text = locks_nowhere();
+            assert_mentions(text, "has lacked the old address for 30 s");
+            run(700);
+        }
+        assert_int_equal(acquires_at(OLD), acquires);
+        assert_true(dlock_is_acquired(&holder->lock));
+        pods_end();
+    }
+}
+
+static void the_error_says_what_is_wrong_with_the_new_address(void **state)
+{
+    (void)state;
+    begin("redis://db");
+    holder_in(0, LONG);
+    answers_go_wrong(HAS_OTHER_PASSWORD);
+    run(MISSING + 2 * FOLLOWS);
+
+    const char *text = locks_nowhere();
+    assert_mentions(text, "requires a password");
+    pods_end();
+}
+
+/* The call's time ends while the scout is still waiting. */
+static void fail_open_does_not_apply_then(void **state)
+{
+    const dlock_options hasty = {.expiry_ms = LEASE, .wait_ms = 100, .fail_open = true};
+    (void)state;
+    begin("redis://db");
+    crowd_take(&the_crowd, 0, "held", LONG);
+    answers_go_wrong(IS_FROZEN);
+    run(MISSING + 2 * FOLLOWS);
+
+    for (int i = 0; i < 30; i++) {
+        struct call *call = ask_for(0, &hasty);
+        assert_fails(BOUND, call, DLOCK_UNREACHABLE);
+    }
+    pods_end();
+}
+
+static void a_waiter_is_then_handed_no_lock_by_the_old_server(void **state)
+{
+    (void)state;
+    begin("redis://db");
+    ghost_hold(on(OLD), "k", AGES);
+    struct call *waiter = ask_for(0, &(dlock_options){.expiry_ms = 4000, .wait_ms = AGES});
+    answers_go_wrong(REFUSES);
+    run(MISSING + 2 * FOLLOWS);
+
+    ghost_release(on(OLD));
+    run(FOLLOWS);
+    assert_int_equal(waiter->told, 0);
+
+    name_moves(NEW, OLD);
+    assert_succeeds(FOLLOWS, waiter);
+    pods_end();
+}
+
+/* The name returns, or its new address begins to work. No call waits for the next regular lookup. */
+static void acquires_work_again_within_a_second(void **state)
+{
+    (void)state;
+    for (int returns = 0; returns < 2; returns++) {
+        begin("redis://db");
+        crowd_take(&the_crowd, 0, "held", LONG);
+        answers_go_wrong(REFUSES);
+        run(MISSING + 2 * FOLLOWS);
+        locks_nowhere();
+
+        server_at(NEW)->now_errno = 0;
+        if (returns) {
+            name_moves(NEW, OLD);
+        }
+        run(1000);
+        locks_at(returns ? OLD : NEW);
+        pods_end();
+    }
+}
+
+/* No renewal brings a redirection, so only another node can tell of the new master. */
+static void a_failover_of_a_cluster_is_still_noticed(void **state)
+{
+    (void)state;
+    cluster_begin(0);
+    the_world.judge = NULL;
+    dns_reset();
+    dns_join("redis+cluster://s0");
+    warm_up();
+    dns.name = server_at(HOME)->name;
+    dns.answers_as = "nowhere";
+    server_at(HEIR + 1)->name = "nowhere";
+    server_at(HEIR + 1)->now_errno = ECONNREFUSED;
+    for (int ms = 0; ms < MISSING + 2 * FOLLOWS; ms += 1000) {
+        (void)dlock_inspect(the_crowd.factories[0], "k", 0, NULL, NULL);
+        run(1000);
+    }
+    locks_nowhere();
+
+    for (int i = 0; i < MASTERS; i++) {
+        cluster.slots[i].owner = &cluster.nodes[TARGET];
+    }
+    locks_within(FOLLOWS, PATIENT);
+    assert_int_not_equal(acquires_at(TARGET), 0);
+    pods_end();
+}
+
+/* ----------------------------------------------------------------- a name that really has moved */
+
+static void the_scout_tries_each_address(void **state)
+{
+    (void)state;
+    for (int flaw = 0; flaw < LACKS_DATABASE; flaw++) {
+        begin("redis://db");
+        crowd_take(&the_crowd, 0, "held", LONG);
+        answers_go_wrong(flaw);
+        server_at(THIRD)->name = "db";
+
+        run(FOLLOWS + 1000);
+        assert_int_equal(connections_to(OLD), 0);
+        locks_at(THIRD);
+        pods_end();
+    }
+}
+
+/* Its timeouts would keep the scout at the wrong address for longer than that. */
+static void a_silent_wrong_address_does_not_delay_the_right_one(void **state)
+{
+    (void)state;
+    pods_build(3, 1);
+    dns_join("redis://db")->reply_timeout_ms = 20000;
+    crowd_take(&the_crowd, 0, "held", LONG);
+    answers_go_wrong(IS_FROZEN);
+    run_until_connects(NEW, 1);
+
+    name_moves(NEW, THIRD);
+    run(FOLLOWS);
+    locks_at(THIRD);
+    pods_end();
+}
+
+static void a_proxy_that_rejects_the_questions_is_followed(void **state)
+{
+    (void)state;
+    for (int hangs_up = 0; hangs_up < 2; hangs_up++) {
+        begin("redis://db");
+        crowd_take(&the_crowd, 0, "held", LONG);
+        struct fault *fault = hangs_up
+                                  ? several_fault(NEW, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SELF)
+                                  : several_answer(NEW, DLOCKI_COMMAND_SELF, "-ERR unknown\r\n");
+        fault->times = 0;
+        name_moves(OLD, NEW);
+
+        run(FOLLOWS);
+        assert_int_equal(connections_to(OLD), 0);
+        pods_end();
+    }
+}
+
+/* Neither a subscription nor a run id can show that it is another server. */
+static void a_user_with_few_rights_follows_as_soon(void **state)
+{
+    (void)state;
+    pods_build(2, 1);
+    for (int server = OLD; server <= NEW; server++) {
+        world_switches(on(server))->no_channels = true;
+        world_switches(on(server))->no_info = true;
+    }
+    dns_join("redis://db");
+    struct call *holder = holder_in(0, LONG);
+    run(MINUTE);
+    name_moves(OLD, NEW);
+
+    run(FOLLOWS);
+    assert_int_equal(holder->lost, 1);
+    pods_end();
+}
+
+static void a_holder_learns_of_a_second_move_at_once(void **state)
+{
+    (void)state;
+    for (int no_info = 0; no_info < 2; no_info++) {
+        pods_build(3, 1);
+        for (int server = OLD; server <= THIRD; server++) {
+            world_switches(on(server))->no_info = no_info;
+        }
+        dns_join("redis://db");
+        struct call *holder = holder_in(0, LONG);
+        carry_all(-1, OLD, NEW);
+        name_moves(OLD, NEW);
+        run(FOLLOWS);
+        assert_int_equal(holder->lost, 0);
+
+        name_moves(NEW, THIRD);
+        run(FOLLOWS);
+        assert_int_equal(holder->lost, 1);
+        pods_end();
+    }
+}
+
+/* -------------------------------------------------------------------------- a name that rotates */
+
+/* Returns the number of extends of ten locks in a minute. No renewal is due in that time. */
+static int extends_under_rotation(bool has_channels, bool has_info)
+{
+    pods_build(1, 1);
+    dns.second_family[OLD] = AF_INET;
+    dns.rotates = true;
+    world_switches(on(OLD))->no_channels = !has_channels;
+    world_switches(on(OLD))->no_info = !has_info;
+    dns_join("redis://db");
+    for (int i = 0; i < 10; i++) {
+        crowd_take(&the_crowd, 0, (char[]){(char)('a' + i), 0}, LONG);
+    }
+    run(FOLLOWS);   /* the two connections may have begun at different addresses */
+
+    int before = seen_count(EXTEND);
+    run(MINUTE);
+    int extends = seen_count(EXTEND) - before;
+    assert_in_range(the_world.connects, 1, 50);
+    pods_end();
+    return extends;
+}
+
+static void a_rotating_name_causes_no_renewals(void **state)
+{
+    (void)state;
+    assert_int_equal(extends_under_rotation(true, true), 0);
+    assert_int_equal(extends_under_rotation(true, false), 0);
+    assert_int_equal(extends_under_rotation(false, true), 0);
+}
+
+static void it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized(void **state)
+{
+    (void)state;
+    assert_int_equal(extends_under_rotation(false, false), 2 * 10);
+}
+
+/* The old address has left a pool, and still works. */
+static void our_server_at_the_new_address_sets_no_limit_of_30_s(void **state)
+{
+    (void)state;
+    dlock_factory *factory = begin("redis://db");
+    crowd_take(&the_crowd, 0, "held", LONG);
+    dns.second_family[OLD] = AF_INET;
+    dns.has_only_second = true;
+
+    for (int i = 0; i < 1000; i++) {
+        the_world.log_count = 0;
+        assert_int_equal(pair_ms(factory, "k"), 2 * TRIP);
+        run(50);
+    }
+    pods_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_holder_keeps_its_lock_for_as_long_as_the_answers_are_wrong),
+        cmocka_unit_test(answers_that_are_often_wrong_cost_nothing),
+        cmocka_unit_test(a_replica_that_hangs_up_once_is_asked_again),
+        cmocka_unit_test(an_inbox_alone_stays_too),
+        cmocka_unit_test(the_program_hears_of_no_connection_of_the_scout),
+        cmocka_unit_test(a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move),
+        cmocka_unit_test(another_member_of_the_quorum_is_no_reason_to_move),
+        cmocka_unit_test(a_plain_server_is_no_reason_to_leave_a_node_of_a_cluster),
+        cmocka_unit_test(a_busy_program_never_waits_for_a_wrong_address),
+        cmocka_unit_test(a_seldom_call_waits_for_it_only_briefly),
+        cmocka_unit_test(after_30_s_the_old_connection_only_extends_and_releases),
+        cmocka_unit_test(the_error_says_what_is_wrong_with_the_new_address),
+        cmocka_unit_test(fail_open_does_not_apply_then),
+        cmocka_unit_test(a_waiter_is_then_handed_no_lock_by_the_old_server),
+        cmocka_unit_test(acquires_work_again_within_a_second),
+        cmocka_unit_test(a_failover_of_a_cluster_is_still_noticed),
+        cmocka_unit_test(the_scout_tries_each_address),
+        cmocka_unit_test(a_silent_wrong_address_does_not_delay_the_right_one),
+        cmocka_unit_test(a_proxy_that_rejects_the_questions_is_followed),
+        cmocka_unit_test(a_user_with_few_rights_follows_as_soon),
+        cmocka_unit_test(a_holder_learns_of_a_second_move_at_once),
+        cmocka_unit_test(a_rotating_name_causes_no_renewals),
+        cmocka_unit_test(it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized),
+        cmocka_unit_test(our_server_at_the_new_address_sets_no_limit_of_30_s),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
