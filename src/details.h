@@ -143,10 +143,11 @@ MEMORY
     dlock_open() allocates room for 64 locks, or for config.reserve_locks. Once connected, a call
     allocates only if more locks and calls are in use at once than ever before. An expired lock does
     not count, even if it was never released. hiredis (with malloc) and the name lookup allocate for
-    each new connection, and OpenSSL can allocate at any time. The backlog for on_event holds up to
-    4096 events. A factory has room for DLOCK_DEBT_MAX debts, and allocates further ones when they
-    arise; if that fails, the lock or the place in the queue is left to expire. Memory for replies
-    is bounded, whatever the server sends. A release wipes the owner from its handle, and owners and
+    each new connection, and OpenSSL can allocate at any time. A server whose name gets other
+    addresses needs one more allocation, to try them. The backlog for on_event holds up to 4096
+    events. A factory has room for DLOCK_DEBT_MAX debts, and allocates further ones when they arise;
+    if that fails, the lock or the place in the queue is left to expire. Memory for replies is
+    bounded, whatever the server sends. A release wipes the owner from its handle, and owners and
     passwords are wiped from a factory before it is freed.
 
     dlock_list() needs 4 MB plus the keys. The server's list of clients, or a reply to

@@ -76,11 +76,11 @@ static int64_t dlocki_round_plan(int64_t *at, int64_t now, int64_t pause_ms)
     return *at - now;
 }
 
-/* A connection that worked has ended. If it has moved, dlocki_holders_follow plans the round. */
+/* A connection that worked has ended, and not because it has moved. */
 static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_recheck_plan(dlocki_link *link)
 {
     dlocki_node *node = link->node;
-    if (node->listeners == 0 || (link->doubts & DLOCKI_MOVED) != 0) {
+    if (node->listeners == 0) {
         return;   /* each renewed lock is a listener */
     }
 

@@ -61,11 +61,15 @@ static void dlocki_scout_put(dlocki_link *link, int kind, const char *name, cons
     dlocki_put_request(link, kind, name, argument)->copy = &dlocki_scout_of(link)->rest;
 }
 
-/* Would a server that sees our subscription be the one that has the command connection? */
+/* Would a server that sees our subscription be the one that has all our connections? */
 static bool dlocki_inbox_marks_server(const dlocki_node *node)
 {
-    return node->subscription != 0 &&
-           dlocki_is_address(dlocki_link_address(&node->inbox), dlocki_link_address(&node->link));
+    const dlocki_link *inbox = &node->inbox;
+    bool is_alone = node->link.state != DLOCKI_LINK_UP && inbox->missing_until != 0;
+    bool is_beside =
+        node->link.state == DLOCKI_LINK_UP &&
+        dlocki_is_address(dlocki_link_address(inbox), dlocki_link_address(&node->link));
+    return node->subscription != 0 && (is_alone || is_beside);
 }
 
 /* HELLO needs no right. Some proxies hang up on it, so the questions follow the PING's reply. */

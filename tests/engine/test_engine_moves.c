@@ -11,14 +11,16 @@ static dlock_factory *begin(void)
     return the_crowd.factories[0];
 }
 
-/* Blocking calls, between which nothing drives the factory. */
-static void works_for(int64_t span_ms, int64_t pause_ms)
+/* Blocking calls, between which nothing drives the factory. Returns the number of acquires. */
+static int works_for(int64_t span_ms, int64_t pause_ms)
 {
     int64_t end = the_world.now + span_ms;
-    while (the_world.now < end) {
+    int count = 0;
+    for (; the_world.now < end; count++) {
         works_again(the_crowd.factories[0], "k");
         world_sleep(&the_world, pause_ms);
     }
+    return count;
 }
 
 /* The same, but the release may find that the name has moved to a server without the lock. */
@@ -332,12 +334,13 @@ static void without_threads_a_name_is_not_looked_up_again(void **state)
 
 /* ------------------------------------------------------------------------------ a load balancer */
 
-/* Each answer has another address, and all lead to one server. */
+/* Each answer has another address, and all lead to one server, which hides its run id. */
 static void balancer_begin(int factories, int64_t latency_ms)
 {
     pods_build(1, 1);
     the_world.latency_ms = latency_ms;
     server_at(OLD)->delay_ms = 2 * latency_ms;
+    world_switches(on(OLD))->no_info = true;
     dns.second_family[OLD] = AF_INET;
     dns.rotates = true;
 
@@ -368,14 +371,16 @@ static void dials_are_used_up(void)
     }
 }
 
-/* The answer comes when the limit on connections allows no new one for longer than the lease. */
+/* The scout ends when the limit on connections allows no new one for longer than the lease. */
 static void a_holder_stays_at_the_old_address_until_it_may_connect(void **state)
 {
     const dlock_options brief = {.expiry_ms = 300, .auto_renew = true};
     (void)state;
-    balancer_begin(1, 1);
+    pods_build(2, 1);
+    dns_join("redis://db");
     struct call *holder = crowd_take(&the_crowd, 0, "k", &brief);
-    run(4800);
+    name_moves(OLD, NEW);
+    run_until_connects(NEW, 1);
     dials_are_used_up();
 
     int connects = the_world.connects;
@@ -415,8 +420,9 @@ static void a_rotating_name_fails_no_call(void **state)
         balancer_begin(1, 40);
         dns.takes_ms = takes_ms;
 
-        works_for(3 * FOLLOWS, 0);
+        int acquires = works_for(3 * FOLLOWS, 0);
         assert_true(the_world.connects > 1);
+        assert_int_equal(seen_count(ASK), acquires);
         assert_int_equal(seen_count(ASK), seen_count(RELEASE));
         pods_end();
     }
@@ -444,6 +450,25 @@ static void a_rotating_name_costs_no_place_in_the_queue(void **state)
         }
         pods_end();
     }
+}
+
+/* Its command connection is at the new address already, and that leads to the same server. */
+static void a_waiter_keeps_its_inbox_at_an_address_that_the_name_has_left(void **state)
+{
+    (void)state;
+    balancer_begin(1, 1);
+    dns.rotates = false;
+    dns.has_only_second = true;
+    ghost_hold(on(OLD), "k", AGES);
+    ask_for(0, PATIENT);
+    run(SETTLE);
+
+    dns.second_family[OLD] = 0;
+    dns.has_only_second = false;
+    several_cut(OLD, ON_COMMANDS);
+    run(2 * FOLLOWS);
+    assert_int_equal(seen_count(DLOCKI_COMMAND_SUBSCRIBE), 1);
+    pods_end();
 }
 
 /* A Service in front of three sentinels. */
@@ -506,6 +531,7 @@ int main(void)
         cmocka_unit_test(an_acquire_goes_to_the_new_address_as_soon_as_it_may_connect),
         cmocka_unit_test(a_rotating_name_fails_no_call),
         cmocka_unit_test(a_rotating_name_costs_no_place_in_the_queue),
+        cmocka_unit_test(a_waiter_keeps_its_inbox_at_an_address_that_the_name_has_left),
         cmocka_unit_test(a_rotating_name_of_sentinels_costs_no_lock),
         cmocka_unit_test(a_rotating_name_in_a_quorum_fails_no_call),
     };

@@ -154,6 +154,7 @@ static void another_member_of_the_quorum_is_no_reason_to_move(void **state)
     (void)state;
     pods_build(3, 0);
     several_kill(THIRD);
+    world_switches(on(NEW))->no_pubsub = true;   /* it would show our subscription */
     server_at(NEW)->name = "10.0.0.2";
     dns_join("redis://s0 redis://10.0.0.2 redis://10.0.0.3");
     struct call *holder = crowd_take(&the_crowd, 0, "k", BRIEF);
@@ -282,10 +283,14 @@ static void a_waiter_is_then_handed_no_lock_by_the_old_server(void **state)
     (void)state;
     begin("redis://db");
     ghost_hold(on(OLD), "k", AGES);
+    run(1000);   /* so that the waiter's regular asks fall between the lookups */
     struct call *waiter = ask_for(0, &(dlock_options){.expiry_ms = 4000, .wait_ms = AGES});
+    run(SETTLE);
     answers_go_wrong(REFUSES);
-    run(MISSING + 2 * FOLLOWS);
+    run_unlogged(MISSING);
+    run_until_connects(NEW, server_at(NEW)->connects + 1);
 
+    run(SETTLE);
     ghost_release(on(OLD));
     run(FOLLOWS);
     assert_int_equal(waiter->told, 0);
@@ -438,14 +443,17 @@ static void a_holder_learns_of_a_second_move_at_once(void **state)
 
 /* -------------------------------------------------------------------------- a name that rotates */
 
+enum { CHANNELS = 1, PUBSUB = 2, INFO = 4 };   /* rights that a user may lack */
+
 /* Returns the number of extends of ten locks in a minute. No renewal is due in that time. */
-static int extends_under_rotation(bool has_channels, bool has_info)
+static int extends_under_rotation(int lacks, bool is_busy)
 {
     pods_build(1, 1);
     dns.second_family[OLD] = AF_INET;
     dns.rotates = true;
-    world_switches(on(OLD))->no_channels = !has_channels;
-    world_switches(on(OLD))->no_info = !has_info;
+    world_switches(on(OLD))->no_channels = (lacks & CHANNELS) != 0;
+    world_switches(on(OLD))->no_pubsub = (lacks & PUBSUB) != 0;
+    world_switches(on(OLD))->no_info = (lacks & INFO) != 0;
     dns_join("redis://db");
     for (int i = 0; i < 10; i++) {
         crowd_take(&the_crowd, 0, (char[]){(char)('a' + i), 0}, LONG);
@@ -453,9 +461,14 @@ static int extends_under_rotation(bool has_channels, bool has_info)
     run(FOLLOWS);   /* the two connections may have begun at different addresses */
 
     int before = seen_count(EXTEND);
-    run(MINUTE);
+    int connects = the_world.connects;
+    for (int64_t end = the_world.now + MINUTE; the_world.now < end; run(500)) {
+        if (is_busy) {
+            works_again(the_crowd.factories[0], "k");
+        }
+    }
     int extends = seen_count(EXTEND) - before;
-    assert_in_range(the_world.connects, 1, 50);
+    assert_in_range(the_world.connects - connects, 1, MINUTE / 1000);
     pods_end();
     return extends;
 }
@@ -463,15 +476,20 @@ static int extends_under_rotation(bool has_channels, bool has_info)
 static void a_rotating_name_causes_no_renewals(void **state)
 {
     (void)state;
-    assert_int_equal(extends_under_rotation(true, true), 0);
-    assert_int_equal(extends_under_rotation(true, false), 0);
-    assert_int_equal(extends_under_rotation(false, true), 0);
+    for (int is_busy = 0; is_busy < 2; is_busy++) {
+        assert_int_equal(extends_under_rotation(0, is_busy), 0);
+        assert_int_equal(extends_under_rotation(INFO, is_busy), 0);
+        assert_int_equal(extends_under_rotation(CHANNELS, is_busy), 0);
+    }
 }
 
 static void it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized(void **state)
 {
     (void)state;
-    assert_int_equal(extends_under_rotation(false, false), 2 * 10);
+    for (int is_busy = 0; is_busy < 2; is_busy++) {
+        assert_int_equal(extends_under_rotation(CHANNELS | INFO, is_busy), 2 * 10);
+        assert_int_equal(extends_under_rotation(PUBSUB | INFO, is_busy), 2 * 10);
+    }
 }
 
 /* The old address has left a pool, and still works. */
