@@ -161,8 +161,8 @@ void pause_for_vote(struct client *client, const struct socket *socket);
 /* That wait begins as soon as the old connection to the sentinel ends, before the new lookup. */
 void pause_for_lookup(struct client *client, const struct socket *closed);
 
-/* The hand has just lost its lock. */
-void judge_paused_loss(struct world *world, const struct hand *hand);
+/* The hand has just lost its lock, and gives this reason. */
+void judge_paused_loss(struct world *world, const struct hand *hand, const char *why);
 
 /* --- promise.c */
 

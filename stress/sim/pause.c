@@ -5,6 +5,8 @@
 #include "stress/sim/sleeper.h"
 #include "stress/sim/world.h"
 
+#include <string.h>
+
 enum { PAUSE_US = 2050000 };   /* clocks drift */
 
 void pause_until(struct client *client, int64_t until)
@@ -60,9 +62,12 @@ bool is_hindered(const struct world *world, const struct hand *hand, int64_t sin
            is_troubled(world, hand, since);
 }
 
-void judge_paused_loss(struct world *world, const struct hand *hand)
+/* A break on the old master leaves the lock on the new one, which looks like a repair. The holder
+ * still has to give the lock up when the message of that break arrives. */
+void judge_paused_loss(struct world *world, const struct hand *hand, const char *why)
 {
-    if (hand->client->paused_until > 0 && must_survive(hand) &&
+    bool obeys_break = hand->ousted && strstr(why, "released by force") != NULL;
+    if (hand->client->paused_until > 0 && must_survive(hand) && !obeys_break &&
         (!hand->struck || is_promised(hand)) &&
         !is_troubled(world, hand, world->now - hand->options.expiry_ms * MS)) {
         find(world, "client %d.%d lost its renewed lock during maintenance", hand->client->number,

@@ -395,8 +395,32 @@ static bool loses_a_lock_in_a_pause(struct world *world, bool excuse)
     hand->renews = true;
     hand->options.expiry_ms = excuse ? 3000 : 4000;
     pause_until(hand->client, world->now);
-    judge_paused_loss(world, hand);
+    judge_paused_loss(world, hand, "");
     return world->broken || could_renew(world, world->now);
+}
+
+/* The new master has the lock, whatever an operator has done on the old one. */
+static bool gives_up_in_a_pause(struct world *world, bool was_broken, const char *why)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    hand->doing = HOLDING;
+    hand->renews = true;
+    hand->options.expiry_ms = 4000;
+    hand->ousted = was_broken;
+
+    pause_until(hand->client, world->now);
+    judge_paused_loss(world, hand, why);
+    return world->broken;
+}
+
+static bool reports_a_break(struct world *world, bool excuse)
+{
+    return gives_up_in_a_pause(world, excuse, "The lock was released by force by an operator.");
+}
+
+static bool loses_a_broken_lock(struct world *world, bool excuse)
+{
+    return gives_up_in_a_pause(world, true, excuse ? "released by force" : "lease expired");
 }
 
 static bool waits_for_a_second_key(struct world *world, bool excuse)
@@ -483,6 +507,8 @@ static const struct trial fleet_trials[] = {
     {has_a_lagging_replica, "the promoted replica lacks a write from before the warning"},
     {waits_for_the_announcement, "a planned failover is not announced within 2 s"},
     {loses_a_lock_in_a_pause, "the lease that it loses in a pause is shorter than 4 s"},
+    {reports_a_break, "an operator has made the break that it reports in a pause"},
+    {loses_a_broken_lock, "it gives up its lock because of the break on the old master"},
     {waits_for_a_second_key, "the key that it holds while it waits is an earlier one"},
     {fails_to_adopt, "the lock that it cannot adopt has expired"},
     {adopts, "the lock that it adopts keeps its fence"},
