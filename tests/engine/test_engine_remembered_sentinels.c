@@ -28,6 +28,17 @@ static void goes_to_another_set(int sentinel)
     sentinel_names(sentinel, FOREIGN, 99);
 }
 
+/* Some Helm charts derive a sentinel's id from its pod's name, which other namespaces have too. */
+static void goes_to_a_set_with_our_ids(int sentinel, int has_id_of)
+{
+    static char ids[WORLD_SERVERS][41];
+    (void)snprintf(ids[sentinel], sizeof ids[sentinel], "%s",
+                   world_switches(on(has_id_of))->run_id);
+
+    goes_to_another_set(sentinel);
+    world_switches(on(sentinel))->run_id = ids[sentinel];
+}
+
 /* The other sentinels stay connected, or reconnect too; their lookups fail, or work. */
 static void a_foreign_sentinel_with_a_higher_epoch_does_not_win(void **state)
 {
@@ -45,6 +56,45 @@ static void a_foreign_sentinel_with_a_higher_epoch_does_not_win(void **state)
         assert_true(dlock_is_acquired(&holder->lock));
         locks_at(MASTER);
         assert_int_equal(acquires_at(FOREIGN), 0);
+        pods_end();
+    }
+}
+
+static void a_known_id_does_not_confirm_a_foreign_sentinel(void **state)
+{
+    (void)state;
+    for (int has_id_of = S3; has_id_of <= S4; has_id_of++) {
+        sentinels_begin(true);
+        struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+        goes_to_a_set_with_our_ids(S3, has_id_of);
+
+        run(2 * LEASE);
+        assert_true(dlock_is_acquired(&holder->lock));
+        locks_at(MASTER);
+        assert_int_equal(acquires_at(FOREIGN), 0);
+        pods_end();
+    }
+}
+
+/* Only one of our sentinels is left, and the foreign one has its id and a higher epoch. Ours is
+ * confirmed, or has reconnected too. */
+static void a_foreign_sentinel_does_not_take_the_vote_of_ours_with_its_id(void **state)
+{
+    (void)state;
+    for (int is_confirmed = 1; is_confirmed >= 0; is_confirmed--) {
+        sentinels_begin(true);
+        struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+        goes_to_a_set_with_our_ids(S3, S4);
+        several_kill(S5);
+        run(LEASE);
+
+        if (!is_confirmed) {
+            several_cut(S4, ANY_SIDE);
+        }
+        several_cut(MASTER, ANY_SIDE);
+        run(2 * LEASE);
+        assert_true(dlock_is_acquired(&holder->lock));
+        locks_at(MASTER);
         pods_end();
     }
 }
@@ -228,22 +278,33 @@ static void one_remembered_sentinel_keeps_us_from_a_replaced_master(void **state
     }
 }
 
-/* The ids of the sentinels, or the run id of the master, are the proof. */
-static void a_program_goes_on_if_its_sentinels_or_its_master_are_the_same(void **state)
+/* The run id of the master is the proof. */
+static void a_program_goes_on_if_its_master_is_the_same(void **state)
 {
     (void)state;
-    for (int is_master = 0; is_master < 2; is_master++) {
-        sentinels_begin(true);
-        for (int i = 0; i <= S5; i++) {
-            if (is_master == (i >= S3)) {
-                several_start(i);
-            }
-        }
-
-        reconnects();
-        locks_at(MASTER);
-        pods_end();
+    sentinels_begin(true);
+    for (int i = S3; i <= S5; i++) {
+        several_start(i);
     }
+
+    reconnects();
+    locks_at(MASTER);
+    pods_end();
+}
+
+/* It looks the same as another set whose sentinels have our ids. */
+static void a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed(void **state)
+{
+    (void)state;
+    sentinels_begin(true);
+    several_start(MASTER);
+    reconnects();
+    locks_nowhere();
+
+    outage_ends();
+    run(BOUND);
+    locks_at(MASTER);
+    pods_end();
 }
 
 static void a_master_with_a_name_is_confirmed_by_its_sentinels(void **state)
@@ -325,6 +386,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_foreign_sentinel_with_a_higher_epoch_does_not_win),
+        cmocka_unit_test(a_known_id_does_not_confirm_a_foreign_sentinel),
+        cmocka_unit_test(a_foreign_sentinel_does_not_take_the_vote_of_ours_with_its_id),
         cmocka_unit_test(foreign_sentinels_alone_lead_to_no_lock),
         cmocka_unit_test(a_foreign_epoch_is_not_kept),
         cmocka_unit_test(a_holder_keeps_its_lock_if_only_a_foreign_sentinel_answers),
@@ -334,7 +397,8 @@ int main(void)
         cmocka_unit_test(a_foreign_sentinel_among_those_of_one_name_does_not_win),
         cmocka_unit_test(a_holder_follows_a_failover_that_remembered_sentinels_report),
         cmocka_unit_test(one_remembered_sentinel_keeps_us_from_a_replaced_master),
-        cmocka_unit_test(a_program_goes_on_if_its_sentinels_or_its_master_are_the_same),
+        cmocka_unit_test(a_program_goes_on_if_its_master_is_the_same),
+        cmocka_unit_test(a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed),
         cmocka_unit_test(a_master_with_a_name_is_confirmed_by_its_sentinels),
         cmocka_unit_test(unconfirmed_sentinels_expose_a_stranger_but_confirm_none),
         cmocka_unit_test(a_sentinel_that_denies_its_id_is_not_asked_again),
