@@ -97,6 +97,7 @@ typedef struct dlocki_command {
     const dlocki_job *job;   /* EXTEND; NULL = none                               */
     dlocki_query *query;   /* QUERY                                               */
     uint64_t lift;      /* EXTEND: a fence for the server to remember; 0 = none   */
+    uint64_t fence;     /* EXTEND: the grant must have this fence; 0 = any        */
     const char *adopter;   /* ADOPT: the factory's id; NULL = it only confirms    */
     struct dlocki_detour detour;
     bool exactly;       /* EXTEND: may shorten                                    */
@@ -388,6 +389,7 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
     char kind[32] = {command->letter, 0};
     bool adopts = command->kind == DLOCKI_COMMAND_ADOPT;
     bool lifts = command->lift != 0 || command->reads_mark;
+    bool names_fence = command->fence != 0;
     size_t count = command->keep_ms != 0                       ? 6
                    : command->seated || lifts                  ? 5
                    : command->exactly || adopts || job != NULL ? 4
@@ -397,12 +399,12 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
     if (job != NULL) {
         static const char verbs[][8] = {"begin", "keep", "finish", "settle"};
         (void)snprintf(kind, sizeof kind, "%s %lld", verbs[job->verb], (long long)job->remember_ms);
-        dlocki_put_once(out, command, job->id, label[0] != 0, count);
+        dlocki_put_once(out, command, job->id, label[0] != 0, count + names_fence);
     } else if (command->adopter != NULL) {
         DLOCK_ASSERT(count == 6);
-        dlocki_put_script(out, command, 4, count + 1);
+        dlocki_put_script(out, command, 4, count + 2);
     } else {
-        dlocki_put_script(out, command, keys + (label[0] != 0), count);
+        dlocki_put_script(out, command, keys + (label[0] != 0), count + names_fence);
     }
     dlocki_put_owner(out, command->owner);
     dlocki_put_number(out, command->expiry_ms);
@@ -420,7 +422,12 @@ static void dlocki_put_extend(dlocki_out *out, const dlocki_command *command)
     if (count == 6) {
         dlocki_put_number(out, command->keep_ms);
     }
+    if (names_fence) {
+        DLOCK_ASSERT(count == 6 && !adopts);
+        dlocki_put_number(out, (int64_t)command->fence);
+    }
     if (command->adopter != NULL) {
+        dlocki_put_text(out, "");
         dlocki_put_text(out, command->adopter);
     }
 }

@@ -51,16 +51,16 @@
 #define DLOCKI_LUA_TEXT_MAX 64  /* bytes of a holder or a label in the reply of inspect */
 
 #define DLOCKI_LUA_ACQUIRE_SHA1 "690a0787dc05ac00e9eafb472b4fe58ce0570af5"
-#define DLOCKI_LUA_ADOPT_SHA1 "fa9c11f04f35637afef9ceb3607d344a6b8ca03f"
+#define DLOCKI_LUA_ADOPT_SHA1 "50e64f10c0072054125176a73dcb7281ecc002ef"
 #define DLOCKI_LUA_BREAK_SHA1 "0b3e71c2e83e3913d9d8126262538f7eacb2c15f"
 #define DLOCKI_LUA_CLIENTS_SHA1 "12da0f33bcf2a2c78c2200480ebab7a10258c3a6"
 #define DLOCKI_LUA_EVICTION_SHA1 "649a94f9f64820a326ba2c85b6156eea519117b1"
-#define DLOCKI_LUA_EXTEND_SHA1 "3b5569fdf8bf37864b82ff77622fb06c27bc614a"
+#define DLOCKI_LUA_EXTEND_SHA1 "6dc50ddea7523c1b19f547ffbfeb00359d5fccaf"
 #define DLOCKI_LUA_INSPECT_SHA1 "ed598e94110ad54cd9aab2ffeed08df2ef79302c"
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
-#define DLOCKI_LUA_ONCE_SHA1 "b79f97f76b6f6df84bed5b5221d97df824d8b5f9"
+#define DLOCKI_LUA_ONCE_SHA1 "0c1af168b27136737cb21464f20a272ec270a8b6"
 #define DLOCKI_LUA_ONCE_RIGHTS_SHA1 "f2459037bbb965bf4435672544a3cc126389fd00"
-#define DLOCKI_LUA_PROLONG_SHA1 "6f48cefd7ef7f6bfeb0d13d24c51c49c8cf5f3da"
+#define DLOCKI_LUA_PROLONG_SHA1 "d3dccac582fd6bc00c5b1892e7e0b49391b0e49a"
 #define DLOCKI_LUA_RELEASE_SHA1 "99354db3b5c835bd915f3a1849bbf9ac489f4d2c"
 #define DLOCKI_LUA_RUN_ID_SHA1 "a1281cbf30ed90aea64bd8ffc8e9ab552fa4eca7"
 #define DLOCKI_LUA_SCAN_SHA1 "2c98d4f40b712f1798d4dfad8e4f64d6ae057cdd"
@@ -158,7 +158,7 @@ static const struct dlocki_script {
     /* It cannot acquire a free lock, so it is harmless if it is repeated or arrives late. */
     /* KEYS: lock, queue, fence; label if there is one, or an adopter. */
     /* ARGV: owner, expiry, label, kind; with a fence also '' and the expiry of its key. */
-    /* dlock_adopt always passes all six, and then the id of the adopter's factory. */
+    /* dlock_adopt always passes all six, and then '' and the id of the adopter's factory. */
     DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
     DLOCKI_INCLUDE_MARK "\035"  /* common_fence */
     DLOCKI_INCLUDE_MARK "\036"  /* seat_of */
@@ -172,7 +172,7 @@ static const struct dlocki_script {
       DLOCKI_INCLUDE_MARK "\013"  /* prolong */
     "end\n"
 
-    "local owner, label, kind, fence_span, adopter = ARGV[1], ARGV[3], ARGV[4], ARGV[6], ARGV[7]\n"
+    "local owner, label, kind, fence_span, adopter = ARGV[1], ARGV[3], ARGV[4], ARGV[6], ARGV[8]\n"
     "local now, failure = read_clock()\n"
     "if not now and kind ~= 'n' then return failure end\n"
     "if common_fence(owner) then return 0 end\n"  /* a shared lock's value is no owner */
@@ -372,7 +372,7 @@ static const struct dlocki_script {
     /* Makes the lease at least `expiry`, or exactly that. Never recreates the lock. */
     /* KEYS: lock; queue and fence if the fence key is used; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember */
-    /* (0: none; '': no quorum), and the expiry of the fence key. */
+    /* (0: none; '': no quorum), the expiry of the fence key, and the holder's fence or ''. */
     /* Replies 1, or 0 if not held. Fails if the lock cannot be read or written. */
     /* In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time, */
     /* ms since the last break ran or 0 if that is unknown}. */
@@ -383,6 +383,12 @@ static const struct dlocki_script {
     "if holder ~= owner then\n"
       DLOCKI_INCLUDE_MARK "\037"  /* is_unknown */
       "return is_unknown(holder) and holder or 0\n"
+    "end\n"
+
+    /* A replica that took over may have served the same ticket again, with another fence. */
+    "if ARGV[7] and ARGV[7] ~= '' then\n"
+      "local stored = tonumber(try('ZSCORE', fence_key, 'f'))\n"
+      "if stored and stored ~= ARGV[7] + 0 then return 0 end\n"
     "end\n"
 
     /* Write even if the lease is long enough: since Redis 7.2 WAIT counts from the */
@@ -685,11 +691,12 @@ static const struct dlocki_script {
   {DLOCKI_LUA_PROLONG_SHA1,   /* src/scripts/prolong.lua */
     DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Extend for a sharer. KEYS: lock, queue, fence; label if there is one. */
-    /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of */
-    /* the fence key. Replies as extend does. */
+    /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', the expiry of the */
+    /* fence key, and the holder's fence or ''. Replies as extend does. */
     "local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3]\n"
     "local exactly = ARGV[4] == 'exactly'\n"
     "local expected_seat = ARGV[5] and tonumber(ARGV[5])\n"
+    "local expected_fence = ARGV[7] ~= '' and ARGV[7]\n"
     "local label_key = label ~= '' and KEYS[4]\n"
 
     DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
@@ -706,8 +713,9 @@ static const struct dlocki_script {
       "return is_unknown(holder) and holder or 0\n"
     "end\n"
 
-    /* The seat is compared because a replica that took over may have served the same */
-    /* ticket again. */
+    /* The fence and the seat are compared because a replica that took over may have served */
+    /* the same ticket again. */
+    "if expected_fence and expected_fence ~= common_fence(holder) then return 0 end\n"
     "local old_end, seat = -(call('ZSCORE', fence_key, owner) or 0), seat_of(owner)\n"
     "if old_end <= now or expected_seat and seat ~= expected_seat then return 0 end\n"
 

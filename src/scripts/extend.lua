@@ -1,7 +1,7 @@
 -- Makes the lease at least `expiry`, or exactly that. Never recreates the lock.
 -- KEYS: lock; queue and fence if the fence key is used; label if there is one.
 -- ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember
--- (0: none; '': no quorum), and the expiry of the fence key.
+-- (0: none; '': no quorum), the expiry of the fence key, and the holder's fence or ''.
 -- Replies 1, or 0 if not held. Fails if the lock cannot be read or written.
 -- In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time,
 -- ms since the last break ran or 0 if that is unknown}.
@@ -12,6 +12,12 @@ local holder = try('GET', lock_key)
 if holder ~= owner then
   local is_unknown = include 'shared/is_unknown'
   return is_unknown(holder) and holder or 0
+end
+
+-- A replica that took over may have served the same ticket again, with another fence.
+if ARGV[7] and ARGV[7] ~= '' then
+  local stored = tonumber(try('ZSCORE', fence_key, 'f'))
+  if stored and stored ~= ARGV[7] + 0 then return 0 end
 end
 
 -- Write even if the lease is long enough: since Redis 7.2 WAIT counts from the

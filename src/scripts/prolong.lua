@@ -1,9 +1,10 @@
 -- Extend for a sharer. KEYS: lock, queue, fence; label if there is one.
--- ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of
--- the fence key. Replies as extend does.
+-- ARGV: owner, expiry; optionally label, 'exactly', the seat or '', the expiry of the
+-- fence key, and the holder's fence or ''. Replies as extend does.
 local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3]
 local exactly = ARGV[4] == 'exactly'
 local expected_seat = ARGV[5] and tonumber(ARGV[5])
+local expected_fence = ARGV[7] ~= '' and ARGV[7]
 local label_key = label ~= '' and KEYS[4]
 
 local read_clock = include 'shared/read_clock'
@@ -20,8 +21,9 @@ if not common_fence(holder) then
   return is_unknown(holder) and holder or 0
 end
 
--- The seat is compared because a replica that took over may have served the same
--- ticket again.
+-- The fence and the seat are compared because a replica that took over may have served
+-- the same ticket again.
+if expected_fence and expected_fence ~= common_fence(holder) then return 0 end
 local old_end, seat = -(call('ZSCORE', fence_key, owner) or 0), seat_of(owner)
 if old_end <= now or expected_seat and seat ~= expected_seat then return 0 end
 

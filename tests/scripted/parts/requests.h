@@ -43,7 +43,7 @@ static inline void request_look_script(const struct request *request, int at, st
         }
         return;
     }
-    assert_in_range(request->count, at + 2, at + 6 + (asks || seen->kind == DLOCKI_COMMAND_ADOPT));
+    assert_in_range(request->count, at + 2, at + 7 + (seen->kind == DLOCKI_COMMAND_ADOPT));
     seen->expiry_ms = number_at(request, at + 1);
     if (asks && request->count > at + 2) {
         assert_in_range(request->lengths[at + 2], 0, request->words[at + 2][0] == 's' ? 8 : 1);
