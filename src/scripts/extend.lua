@@ -2,7 +2,8 @@
 -- KEYS: lock; queue and fence if the fence key is used; label if there is one.
 -- ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember
 -- (0: none; '': no quorum), and the expiry of the fence key.
--- Replies 1, or 0 if not held. Fails if the lock cannot be read or written.
+-- Replies 1, or 0 if not held. Fails on a replica, or if the lock cannot be read or
+-- written.
 -- In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time,
 -- ms since the last break ran or 0 if that is unknown}.
 local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''
@@ -11,7 +12,8 @@ local exactly = ARGV[4] == 'exactly'
 local holder = try('GET', lock_key)
 if holder ~= owner then
   local is_unknown = include 'shared/is_unknown'
-  return is_unknown(holder) and holder or 0
+  local replica_error = include 'shared/replica_error'
+  return is_unknown(holder) and holder or replica_error() or 0
 end
 
 -- Write even if the lease is long enough: since Redis 7.2 WAIT counts from the

@@ -25,11 +25,12 @@ local before, last = match(record_key, '^(%d+) (.*)')
 local latest_id = match(latest_key, '^%S+ %d+ (.*)')
 
 if not owner then
+  local replica_error = include 'shared/replica_error'
   local state = is_done or 'none'
   if before then
     state = (try('GET', lock_key) == last and 'running ' or 'failed ') .. before
   end
-  return {state, call('GET', latest_key) or ''}
+  return replica_error() or {state, call('GET', latest_key) or ''}
 end
 
 local verb, span = string.match(ARGV[4], '(%l+) (%d+)')
@@ -47,7 +48,8 @@ local function finish(is_latest)
 end
 
 if verb == 'settle' then
-  if last ~= owner and not is_done then return 0 end
+  local replica_error = include 'shared/replica_error'
+  if last ~= owner and not is_done then return replica_error() or 0 end
   local left = call('PTTL', record_key)
   if left > 0 then call('PEXPIRE', record_key, left) end
   if is_done then return {JOB, 0} end

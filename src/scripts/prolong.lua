@@ -15,15 +15,18 @@ if not now then return no_clock end
 now = now + 0
 
 local holder = try('GET', lock_key)
-if not common_fence(holder) then
-  local is_unknown = include 'shared/is_unknown'
-  return is_unknown(holder) and holder or 0
+local old_end, seat = 0, nil
+if common_fence(holder) then
+  old_end, seat = -(call('ZSCORE', fence_key, owner) or 0), seat_of(owner)
 end
 
 -- The seat is compared because a replica that took over may have served the same
 -- ticket again.
-local old_end, seat = -(call('ZSCORE', fence_key, owner) or 0), seat_of(owner)
-if old_end <= now or expected_seat and seat ~= expected_seat then return 0 end
+if old_end <= now or expected_seat and seat ~= expected_seat then
+  local is_unknown = include 'shared/is_unknown'
+  local replica_error = include 'shared/replica_error'
+  return is_unknown(holder) and holder or replica_error() or 0
+end
 
 local new_end = now + expiry * 1000
 if exactly or new_end > old_end then

@@ -1,7 +1,7 @@
 -- Gives up the caller's lock and ticket. KEYS: lock, queue, fence; label if it has one.
 -- Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED.
--- Fails if the lock cannot be read, or if the owner did not hold it and the ticket
--- cannot be removed. If the owner holds the lock, it is always handed over or deleted.
+-- Fails on a replica, if the lock cannot be read, or if the owner did not hold it and the
+-- ticket cannot be removed. A lock that the owner holds is always handed over or deleted.
 local owner, ticket, may_have_seat = ARGV[1], ARGV[2] or '', ARGV[3] == '1'
 local fence_keep = ARGV[4]  -- see trim_fence.lua
 
@@ -17,9 +17,15 @@ else
   local is_unknown = include 'shared/is_unknown'
   local common_fence = include 'shared/common_fence'
   if is_unknown(holder) then return holder end
-  local not_held = type(removed) == 'table' and removed or flags
+
+  -- A waiter that has removed its ticket has written, and needs no other test.
+  local function not_held()
+    if type(removed) == 'table' then return removed end
+    local replica_error = include 'shared/replica_error'
+    return removed ~= 1 and replica_error() or flags
+  end
   fence = common_fence(holder)
-  if not fence then return not_held end
+  if not fence then return not_held() end
 
   -- The lock is shared. A waiter that leaves also serves: those after it may fit.
   may_have_queue = call('EXISTS', queue_key) > 0
@@ -34,7 +40,7 @@ else
   if held then
     flags, freed_seat = flags + WAS_HELD, seat ~= NO_SEAT and seat
   elseif removed ~= 1 then
-    return not_held
+    return not_held()
   end
   if outlived then return flags end  -- no waiters, and the longest lease is another's
 

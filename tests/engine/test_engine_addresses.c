@@ -71,11 +71,13 @@ static void a_name_with_only_replicas_is_tried_once_and_reported(void **state)
 }
 
 /* These replicas have none of the master's data. A read gets no error from them. */
+/* It accepts writes, and a script may not call INFO. So only the handshake shows what it is. */
 static void a_replica_is_not_believed_that_the_lock_is_free(void **state)
 {
     struct crowd *crowd = begin(2, 1);
     struct call *call;
     (void)state;
+    model_switches(crowd->world->addresses[0].model)->writable = true;
     ghost_hold(crowd->world, "j", 1000);
     assert_true(dlock_inspect(crowd->factories[0], "j", 0, NULL, NULL));
     call = crowd_take(crowd, 0, "k", &one_attempt);

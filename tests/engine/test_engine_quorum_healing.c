@@ -41,6 +41,24 @@ static void old_operator_breaks(void)
 
 /* --------------------------------------------------------------------------------- a held lock */
 
+static void servers_that_are_empty_replicas_do_not_vote_that_a_lock_is_lost(void **state)
+{
+    (void)state;
+    begin_abstaining("...", LEASE);
+    struct call *holder = holder_in(0, ONCE);
+    strike("dd.");
+    world_switches(on(0))->read_only = world_switches(on(1))->read_only = true;
+
+    assert_no(extends(holder), &holder->lock, DLOCK_UNREACHABLE);
+    assert_true(dlock_is_acquired(&holder->lock));
+
+    world_switches(on(0))->read_only = world_switches(on(1))->read_only = false;
+    run(PAUSE);
+    assert_no(extends(holder), &holder->lock, DLOCK_LOST);
+    run(LEASE);
+    servers_end();
+}
+
 static void a_renewed_lock_survives_restarts_with_no_renewal_between_them(void **state)
 {
     (void)state;
@@ -377,6 +395,7 @@ static void an_earlier_break_does_not_hide_a_later_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(servers_that_are_empty_replicas_do_not_vote_that_a_lock_is_lost),
         cmocka_unit_test(a_renewed_lock_survives_restarts_with_no_renewal_between_them),
         cmocka_unit_test(any_holder_gets_its_missing_server_from_a_waiter),
         cmocka_unit_test(a_holder_without_fence_and_queue_gets_its_missing_server_without_time),

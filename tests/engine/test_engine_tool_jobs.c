@@ -93,6 +93,19 @@ static void replicas_must_confirm_a_late_success(void **state)
     assert_int_equal(settle_job(factory, &tenure), DLOCK_OK);
 }
 
+static void an_empty_replica_cannot_say_what_became_of_a_job(void **state)
+{
+    (void)state;
+    dlocki_tool_tenure tenure = begin_and_lose();
+    world_flush(&the_world);
+    world_switches(&the_world)->read_only = true;
+    assert_int_equal(settle_job(first_factory(), &tenure), DLOCK_UNREACHABLE);
+
+    world_switches(&the_world)->read_only = false;
+    run(PAUSE);
+    assert_int_equal(settle_job(first_factory(), &tenure), DLOCK_LOST);
+}
+
 #define JOB_SCENE(test) cmocka_unit_test_setup_teardown(test, scene_setup, job_teardown)
 
 int main(void)
@@ -102,6 +115,7 @@ int main(void)
         JOB_SCENE(a_late_success_needs_the_record_of_its_own_attempt),
         JOB_SCENE(a_late_success_leaves_the_next_job_alone),
         JOB_SCENE(replicas_must_confirm_a_late_success),
+        JOB_SCENE(an_empty_replica_cannot_say_what_became_of_a_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

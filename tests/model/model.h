@@ -147,6 +147,7 @@ int model_slot(const void *key, size_t length);
 struct model_switches {
     bool out_of_memory;             /* SET ZADD ZINCRBY, but behind a script's first write  */
     bool read_only;                 /* it is a replica: nothing that writes                 */
+    bool writable;                  /* unless it has replica-read-only no                   */
     bool no_publish;                /* the right to the command PUBLISH                     */
     bool no_pubsub;                 /* PUBSUB                                               */
     bool no_subscribe;              /* SUBSCRIBE                                            */

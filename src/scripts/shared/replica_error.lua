@@ -1,11 +1,16 @@
--- Returns an error reply on a replica, which may lack a lock that is held.
--- Without INFO, a replica shows by rejecting a write. This one changes nothing.
+-- Returns an error reply on a replica, which may lack a lock that is held. Every script
+-- asks this before it says that a lock is free or not held.
+-- Without INFO, a replica shows by rejecting a write. This one removes a member that no
+-- set has, from the only key that every script declares. Any other error means a master.
 local function replica_error()
   local may_call = include 'shared/may_call'
   local role = may_call(false, 'INFO', 'replication') and try('INFO', 'replication')
   if type(role) ~= 'string' then
-    role = may_call(true, 'ZREM', queue_key, '') and try('ZREM', queue_key, '')
+    pcall(redis.set_repl, redis['REPL_NONE'])  -- else 6.2 replicates MULTI, EXEC
+    role = may_call(true, 'ZREM', lock_key, '') and
+      try('ZREM', lock_key, 'dlock: is this a master?')
     role = type(role) == 'table' and role.err or ''
+    pcall(redis.set_repl, redis['REPL_ALL'])
   end
   return (string.find(role, 'role:slave') or string.find(role, 'READONLY')) and
     {err = 'READONLY This server is a replica.'}

@@ -174,6 +174,12 @@ static void put_unknown(struct call *call)
 static const char out_of_memory[] = "OOM command not allowed when used memory > 'maxmemory'.";
 static const char read_only[] = "-READONLY You can't write against a read only replica.";
 
+static bool is_rejected_write(const struct call *call)
+{
+    const struct model_switches *switches = &call->model->switches;
+    return switches->read_only && !switches->writable && (call->command->flags & WRITES) != 0;
+}
+
 void model_execute(struct model *model, struct model_client *client, int argc,
                    const char *const *argv, const size_t *lengths, int64_t now_us,
                    struct model_reply *out)
@@ -198,7 +204,7 @@ void model_execute(struct model *model, struct model_client *client, int argc,
                          "as arguments");
     } else if ((route = route_of(&call)).verdict != HERE) {
         put_route(&call, route);
-    } else if (model->switches.read_only && (call.command->flags & WRITES) != 0) {
+    } else if (is_rejected_write(&call)) {
         put_error(&call, "%s", read_only + 1);
     } else if (model->switches.out_of_memory && (call.command->flags & NEEDS_MEMORY) != 0) {
         put_error(&call, "%s", out_of_memory);

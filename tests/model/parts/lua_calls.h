@@ -84,7 +84,7 @@ static const char *scripted_refusal(struct call *call, const struct call *eval)
         return "The user executing the script can't publish to the channel mentioned in the "
                "command";
     }
-    if (call->model->switches.read_only && (call->command->flags & WRITES) != 0) {
+    if (is_rejected_write(call)) {
         return read_only;
     }
     if (call->model->switches.out_of_memory && (call->command->flags & NEEDS_MEMORY) != 0 &&
