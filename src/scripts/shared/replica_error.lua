@@ -1,14 +1,14 @@
 -- Returns an error reply on a replica, which may lack a lock that is held. Every script
--- asks this before it says that a lock is free or not held.
+-- calls this before it says that a lock is free or not held.
 -- Without INFO, a replica shows by rejecting a write. This one removes a member that no
--- set has, from the only key that every script declares. Any other error means a master.
+-- set has. It prefers the queue, because WRONGTYPE would count in INFO errorstats.
 local function replica_error()
   local may_call = include 'shared/may_call'
   local role = may_call(false, 'INFO', 'replication') and try('INFO', 'replication')
   if type(role) ~= 'string' then
+    local key = fence_key and queue_key or lock_key  -- an extend may declare no queue
     pcall(redis.set_repl, redis['REPL_NONE'])  -- else 6.2 replicates MULTI, EXEC
-    role = may_call(true, 'ZREM', lock_key, '') and
-      try('ZREM', lock_key, 'dlock: is this a master?')
+    role = may_call(true, 'ZREM', key, '') and try('ZREM', key, 'dlock: is this a master?')
     role = type(role) == 'table' and role.err or ''
     pcall(redis.set_repl, redis['REPL_ALL'])
   end
