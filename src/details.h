@@ -106,6 +106,9 @@ THREADS
     it while dlock creates a descriptor or looks up a name. A child that is forked meanwhile keeps
     the placeholder until it closes it or calls exec().
 
+    With glibc, fork() waits up to 100 ms for a lookup of a host name, so that the child does not
+    inherit the resolver's locks. For this, dlock calls pthread_atfork() when it is loaded.
+
     A callback may fork, and return in the child too. No further callback runs there, and the call
     that ran the callback fails. If one of dlock's threads ran it, the child exits with status 0.
 

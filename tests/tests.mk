@@ -33,10 +33,11 @@ $(call PROGRAM,neighbour,tests/live/neighbours/neighbour.c,$(NEEDS_neighbours))
 # test_make.sh says when a suite is missing from one of the next three lists.
 # Suites that define a DLOCK_ macro, and so need another copy of the implementation.
 OWN_COPY := $(addprefix test_engine_,debts tls told) test_no_threads test_books test_platform \
-    test_transport $(addprefix test_live_,cluster lookups quorum sentinel tls tls_exit tls_files)
+    test_forks test_transport \
+    $(addprefix test_live_,cluster lookups quorum sentinel tls tls_exit tls_files)
 # Suites in which a process has several threads.
 THREADED := $(addprefix test_live_,callbacks cluster end handles lookups loop process queue \
-    quorum renew server told tools) test_engine_held test_books test_platform
+    quorum renew server told tools) test_engine_held test_books test_forks test_platform
 # Suites with random schedules; DLOCK_SEEDS sets their number.
 SEEDED := $(addprefix test_engine_,handles random told)
 

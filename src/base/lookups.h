@@ -8,6 +8,7 @@
 #include "base/descriptors.h"
 #include "base/system.h"
 #include "base/scan.h"
+#include "base/forks.h"
 
 /* The errno for an error of getaddrinfo, which has just returned. */
 static int dlocki_lookup_errno(int failed)
@@ -26,6 +27,7 @@ static int dlocki_resolve(void *context, const char *host, int port, dlocki_addr
     struct addrinfo hints;
     struct addrinfo *list = NULL;
     struct addrinfo *one;
+    const bool has_entered = dlocki_resolver_enter(host);
     const unsigned plugs = dlocki_plug();
     char service[21];
     int count = 0;
@@ -40,6 +42,7 @@ static int dlocki_resolve(void *context, const char *host, int port, dlocki_addr
     errno = 0;
     failed = getaddrinfo(host, service, &hints, &list);
     dlocki_unplug(plugs);
+    dlocki_resolver_leave(has_entered);
     if (failed != 0) {
         return -dlocki_lookup_errno(failed);
     }

@@ -24,7 +24,7 @@
     X(dropped_lock, "A dropped call gives up its lock, even while callbacks are busy.") \
     X(close_cancels, "A close ends all waits at once, also in a callback.") \
     X(close_frees, "A close leaves no thread and no descriptor.") \
-    X(slow_resolver, "Neither a close nor a fork waits for the lookup of a name.") \
+    X(slow_resolver, "A lookup that hangs delays a close or a fork only for a moment.") \
     X(child_ends, "A forked child waits for no call of its parent.") \
     X(child_inherits, "A forked child gets no lock, result or callback of its parent.") \
     X(standard_files, "dlock keeps none of the descriptors 0, 1 and 2.") \

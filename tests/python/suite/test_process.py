@@ -113,6 +113,38 @@ def test_a_child_has_its_own_locks(server, fork):
     """)
 
 
+@pytest.mark.parametrize("fork", ["fork_by_os", "fork_by_multiprocessing"])
+def test_a_fork_waits_for_a_lookup(server, fork, tmp_path, monkeypatch):
+    resolver = tmp_path / "resolver.so"
+    source = os.path.join(os.path.dirname(__file__), "resolver.c")
+    subprocess.run(["gcc", "-shared", "-fPIC", "-o", resolver, source], check=True)
+    monkeypatch.setenv("LD_PRELOAD", f"{os.environ.get('LD_PRELOAD', '')} {resolver}")
+    server.run(f"""
+        import contextlib, ctypes, multiprocessing
+
+        def fork_by_os():
+            if os.fork() == 0:
+                os._exit(0)
+            os.wait()
+
+        def fork_by_multiprocessing():
+            child = multiprocessing.get_context("fork").Process()
+            child.start()
+            child.join()
+
+        def look_up():
+            with contextlib.suppress(dlock.Error):
+                dlock.Locks("redis://db.test").locked("key")
+
+        began = time.monotonic()
+        threading.Thread(target=look_up, daemon=True).start()
+        until(lambda: ctypes.c_int.in_dll(ctypes.CDLL(None), "lookups").value > 0)
+        {fork}()
+        assert time.monotonic() - began > 0.098  # dlock's clock counts whole milliseconds
+        os._exit(0)
+    """)
+
+
 def test_forks_while_other_threads_are_in_calls(server):
     server.run("""
         mutex = locks.lock("key")

@@ -1,0 +1,14 @@
+/* A resolver for LD_PRELOAD whose lookups never end. */
+#include <netdb.h>
+#include <unistd.h>
+
+_Atomic int lookups;
+
+int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
+                struct addrinfo **list)
+{
+    (void)host, (void)service, (void)hints, (void)list;
+    for (lookups++;;) {
+        (void)pause();
+    }
+}
