@@ -37,6 +37,7 @@ static bool dlocki_link_vouch(dlocki_link *link, unsigned doubts)
     dlocki_node *node = link->node;
     bool was_limited = dlocki_is_limited(link);
     link->doubts &= ~doubts;
+    link->is_suspect = link->is_suspect && dlocki_is_unconfirmed(link);
     if (!was_limited || dlocki_is_limited(link)) {
         return false;
     }
