@@ -223,7 +223,7 @@ static inline void fuzz_link_check(dlocki_link *link)
         const dlocki_text *share = dlocki_flight_at(link, n)->copy;
         FUZZ_CHECK(share == NULL || fuzz_share_is_own(link->node->factory, share));
     }
-    if (reader != NULL && link->state == DLOCKI_LINK_UP) {
+    if (reader != NULL && dlocki_is_up(link)) {
         bool is_query = link->flights[link->flight_first].kind == DLOCKI_COMMAND_QUERY;
         FUZZ_CHECK(reader->len - reader->pos <= (is_query ? DLOCKI_QUERY_MAX : DLOCKI_REPLY_MAX));
         FUZZ_CHECK(reader->err == 0);

@@ -449,7 +449,7 @@ static void crowd_try(dlocki_command command, size_t used)
     node->factory = factory;
     node->acks = &acks;
     link->node = node;
-    link->state = DLOCKI_LINK_UP;
+    link->state = DLOCKI_LINK_OPEN;
     link->out.to = used;
     while (dlocki_launch(node, &command) != NULL) {
         FUZZ_CHECK(link->flight_count + acks.count < DLOCKI_FLIGHT_MAX);

@@ -243,7 +243,7 @@ static dlocki_record *dlocki_batch_acquire(dlock_factory *factory, dlocki_batch 
 static bool dlocki_debts_are_stuck(const dlock_factory *factory, const dlocki_node *silent)
 {
     DLOCKI_EACH_NODE (node, &factory->active) {
-        if (node != silent && (node->link.proven || node->link.failures == 0) &&
+        if (node != silent && (dlocki_is_proven(&node->link) || node->link.failures == 0) &&
             dlocki_debts_lack_room(node)) {
             return true;
         }

@@ -8,7 +8,7 @@ static bool dlocki_has_answered_all(const dlocki_link *link)
 {
     bool is_asked =
         link->flight_count > 0 && link->flights[link->flight_first].kind != DLOCKI_COMMAND_PING;
-    return link->state == DLOCKI_LINK_UP && !is_asked;
+    return dlocki_is_up(link) && !is_asked;
 }
 
 static const dlocki_sentinel *dlocki_nth_sentinel(const dlocki_node *node, int number)

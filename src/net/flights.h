@@ -38,8 +38,7 @@ static void dlocki_put_greeting(dlocki_link *link, int kind, const char *command
     greeting->length = 0;
     greeting->bytes[0] = 0;
     dlocki_put_request(link, kind, command, NULL)->copy = greeting;
-    link->barrier = true;
-    link->unchecked = true;
+    dlocki_state_bar(link, DLOCKI_LINK_CHECKING);
 }
 
 /* Can a short command be added to a connection that is in use? */
@@ -133,7 +132,7 @@ static void dlocki_link_ask_id(dlocki_link *link)
 static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *link)
 {
     dlocki_node *node = link->node;
-    node->refuses_login = node->refuses_login && link->refused;
+    node->refuses_login = node->refuses_login && dlocki_was_refused(link);
     if (!dlocki_link_has_room(link)) {
         return;
     }
@@ -147,9 +146,9 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *lin
 
 static void dlocki_commands_greet(dlocki_link *link)
 {
-    if (link->node->probes && !link->probed) {   /* its reply leads here again */
+    if (link->node->probes && link->proof == DLOCKI_PROOF_NONE) {   /* its reply leads here again */
         dlocki_put_ping(link);
-        link->barrier = link->unchecked = true;
+        dlocki_state_bar(link, DLOCKI_LINK_PROBING);
         link->node->trusted_until = 0;
         return;
     }
@@ -169,7 +168,7 @@ static void dlocki_commands_greet(dlocki_link *link)
         dlocki_put_role(link);   /* a replica answers reads without an error, from old data */
     }
 
-    if (link->barrier) {
+    if (dlocki_is_barred(link)) {
         dlocki_put_ping(link);
     }
 }

@@ -9,6 +9,7 @@
 #include "protocol/verdicts.h"
 #include "factory/state.h"
 #include "factory/resources.h"
+#include "net/link_state.h"
 
 static bool dlocki_sends_name(const dlocki_node *node)
 {
@@ -25,7 +26,7 @@ static bool dlocki_asks_more(const dlocki_node *node)
 /* The server has closed the command connection. True: the next one will differ, and tell more. */
 static bool dlocki_hang_up_is_unclear(dlocki_node *node)
 {
-    if (node->link.probed && dlocki_sends_name(node)) {
+    if (dlocki_is_probed(&node->link) && dlocki_sends_name(node)) {
         node->name_unsafe = true;
         return true;
     }
@@ -41,7 +42,8 @@ static bool dlocki_hang_up_is_unclear(dlocki_node *node)
 static int dlocki_hang_up_cause(const dlocki_link *link)
 {
     dlocki_verdict last = DLOCK_INIT;
-    if (link->proven || link->refused || link->is_inbox || link->reader == NULL) {
+    if (dlocki_is_proven(link) || dlocki_was_refused(link) || link->is_inbox ||
+        link->reader == NULL) {
         return DLOCKI_CAUSE_NONE;
     }
 
@@ -53,7 +55,8 @@ static int dlocki_hang_up_cause(const dlocki_link *link)
         return DLOCKI_CAUSE_OTHER_ERROR;
     }
 
-    if (link->probed && last.kind != DLOCKI_VERDICT_LATER && dlocki_asks_more(link->node)) {
+    if (dlocki_is_probed(link) && last.kind != DLOCKI_VERDICT_LATER &&
+        dlocki_asks_more(link->node)) {
         return DLOCKI_CAUSE_HANGS_UP;
     }
     return DLOCKI_CAUSE_NONE;

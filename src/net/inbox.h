@@ -79,7 +79,7 @@ static void dlocki_on_inbox_reply(dlocki_link *inbox)
         }
         dlocki_flight_land(inbox);
         dlocki_handshake_replied(inbox, asked, &verdict);
-        if (inbox->refused) {
+        if (dlocki_was_refused(inbox)) {
             const dlock_error why = inbox->refusal;
             dlocki_link_fail(inbox, DLOCKI_EVENT_UNCONNECTED, &why);
         }

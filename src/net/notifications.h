@@ -12,6 +12,7 @@
 #include "factory/resources.h"
 #include "factory/events.h"
 #include "factory/backoff.h"
+#include "net/link_state.h"
 
 /* Reports once that notifications do not work, until they have worked again. */
 static void dlocki_mute_note(dlocki_node *node, dlock_error *why)
@@ -37,11 +38,11 @@ static void dlocki_inbox_rebuff(dlocki_link *inbox, const dlock_error *said)
     dlocki_node *node = inbox->node;
     dlock_error why = inbox->refusal;
     bool server_replies =
-        node->link.proven && node->factory->now - node->link.used_at <= DLOCKI_LOOK_MS;
+        dlocki_is_proven(&node->link) && node->factory->now - node->link.used_at <= DLOCKI_LOOK_MS;
 
-    if (inbox->refused) {
+    if (dlocki_was_refused(inbox)) {
         inbox->rebuffs = (int)dlocki_most(inbox->rebuffs, DLOCKI_REBUFFS - 1);
-    } else if (inbox->state == DLOCKI_LINK_UP && !inbox->stale && server_replies) {
+    } else if (dlocki_is_up(inbox) && !dlocki_is_stale(inbox) && server_replies) {
         dlocki_say_cause(node, &why, DLOCKI_CAUSE_NO_SUBSCRIPTION);
     } else {
         return;
@@ -83,16 +84,16 @@ static void dlocki_inbox_locate(dlocki_node *node, const dlocki_flight *flight, 
     }
 
     if (!unheard) {
-        inbox->doubts = 0;
+        dlocki_doubts_remove(inbox, DLOCKI_REMEMBERED);
         inbox->strays = 0;
         inbox->stray_until = 0;
         node->is_mute = false;
     } else if (factory->now >= inbox->stray_until) {
         int64_t pause = dlocki_backoff_ms(DLOCKI_STRAY_MS, 64 * DLOCKI_STRAY_MS, inbox->strays + 1);
-        inbox->stale = true;
+        dlocki_fate_raise(inbox, DLOCKI_FATE_STALE);
         inbox->stray_until = dlocki_plus(factory->now, pause);
         inbox->strays += inbox->strays < 6;
-    } else if (!inbox->stale) {   /* the replacement is no better */
+    } else if (!dlocki_is_stale(inbox)) {   /* the replacement is no better */
         dlock_error why;
         dlocki_say_cause(node, &why, DLOCKI_CAUSE_HIDDEN_SUBSCRIBER);
         dlocki_mute_note(node, &why);

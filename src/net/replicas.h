@@ -10,6 +10,7 @@
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "factory/calls.h"
+#include "net/link_state.h"
 
 /* The server would keep an acquire until the WAIT ahead of it ends. If the connection broke
  * meanwhile, the acquire could run after its release on the next connection. */
@@ -48,7 +49,7 @@ static void dlocki_acks_request(dlocki_node *node)
     dlocki_acks *acks = node->acks;
     dlocki_link *link = &node->link;
     bool is_full = link->flight_count == DLOCKI_FLIGHT_MAX || DLOCKI_OUT_MAX - link->out.to < 64;
-    if (!acks->needed || acks->asked || link->state != DLOCKI_LINK_UP || is_full) {
+    if (!acks->needed || acks->asked || !dlocki_is_up(link) || is_full) {
         return;
     }
 

@@ -31,8 +31,7 @@ enum dlocki_finding {
 typedef struct dlocki_scout {
     dlocki_link link;          /* first, so that each is found from the other           */
     int finding;               /* enum dlocki_finding, for the current address          */
-    bool has_pong;             /* the PING has its reply, and the questions were sent   */
-    bool was_cut_off;          /* the last connection to this address ended on those    */
+    bool was_cut_off;          /* the last connection to this address ended in CHECKING */
     dlock_error why;           /* the last address was of no use                        */
     dlocki_text rest;          /* the part of `replies` that the next reply goes into   */
     char replies[DLOCKI_GREETING_MAX];   /* to the questions, one after the other       */
@@ -54,6 +53,7 @@ static void dlocki_scout_greet(dlocki_link *link)
 {
     dlocki_put_handshake(link);
     dlocki_put_ping(link);
+    dlocki_state_bar(link, DLOCKI_LINK_PINGING);
 }
 
 static void dlocki_scout_put(dlocki_link *link, int kind, const char *name, const char *argument)
@@ -65,9 +65,9 @@ static void dlocki_scout_put(dlocki_link *link, int kind, const char *name, cons
 static bool dlocki_inbox_marks_server(const dlocki_node *node)
 {
     const dlocki_link *inbox = &node->inbox;
-    bool is_alone = node->link.state != DLOCKI_LINK_UP && inbox->missing_until != 0;
+    bool is_alone = !dlocki_is_up(&node->link) && inbox->missing_until != 0;
     bool is_beside =
-        node->link.state == DLOCKI_LINK_UP &&
+        dlocki_is_up(&node->link) &&
         dlocki_is_address(dlocki_link_address(inbox), dlocki_link_address(&node->link));
     return node->subscription != 0 && (is_alone || is_beside);
 }
@@ -77,7 +77,8 @@ static void dlocki_scout_ask(dlocki_scout *scout)
 {
     dlocki_link *link = &scout->link;
     const dlocki_node *node = link->node;
-    scout->has_pong = true;
+    dlocki_state_bar(link, DLOCKI_LINK_CHECKING);
+
     scout->rest.bytes = scout->replies;
     scout->rest.size = sizeof scout->replies;
     scout->rest.length = 0;
@@ -203,7 +204,7 @@ static void dlocki_on_scout_reply(dlocki_link *link)
     dlocki_flight_land(link);
     if (kind == DLOCKI_COMMAND_PING) {
         dlocki_scout_ask(scout);
-    } else if (scout->has_pong) {
+    } else if (link->state == DLOCKI_LINK_CHECKING) {
         if (verdict.kind != DLOCKI_VERDICT_FINE) {
             scout->rest.length = 0;   /* an error may quote the question */
         }
@@ -225,14 +226,13 @@ static bool dlocki_scout_goes_on(dlocki_scout *scout, const dlocki_ending *end)
 {
     dlocki_link *link = &scout->link;
     const dlocki_node *node = link->node;
-    bool is_cut_off = scout->has_pong && end->kind != DLOCKI_END_REPLACED &&
+    bool is_cut_off = link->state == DLOCKI_LINK_CHECKING && end->kind != DLOCKI_END_REPLACED &&
                       end->event == DLOCKI_EVENT_CUT && node->topology->greet == NULL;
     if (is_cut_off && scout->was_cut_off) {
         scout->finding = DLOCKI_FOUND_EITHER;
     }
 
     scout->was_cut_off = is_cut_off;
-    scout->has_pong = false;
     dlocki_link_close(link);
     if (scout->finding != DLOCKI_FOUND_NOTHING) {
         return false;
@@ -290,7 +290,6 @@ static void dlocki_scout_send(dlocki_node *node, const dlocki_host *name,
 
     dlocki_link_close(link);
     scout->finding = DLOCKI_FOUND_NOTHING;
-    scout->has_pong = false;
     scout->was_cut_off = false;
 
     dlocki_node_activate(node);

@@ -21,7 +21,7 @@
 
 static int dlocki_doubt_cause(const dlocki_link *link)
 {
-    return (link->doubts & DLOCKI_HEARSAY) != 0 ? DLOCKI_CAUSE_HEARSAY : DLOCKI_CAUSE_UNCONFIRMED;
+    return dlocki_has_doubt(link, DLOCKI_HEARSAY) ? DLOCKI_CAUSE_HEARSAY : DLOCKI_CAUSE_UNCONFIRMED;
 }
 
 static void dlocki_node_review(dlocki_node *node)
@@ -36,8 +36,7 @@ static bool dlocki_link_vouch(dlocki_link *link, unsigned doubts)
 {
     dlocki_node *node = link->node;
     bool was_limited = dlocki_is_limited(link);
-    link->doubts &= ~doubts;
-    link->is_suspect = link->is_suspect && dlocki_is_unconfirmed(link);
+    dlocki_doubts_remove(link, doubts);
     if (!was_limited || dlocki_is_limited(link)) {
         return false;
     }
@@ -45,7 +44,7 @@ static bool dlocki_link_vouch(dlocki_link *link, unsigned doubts)
     if (dlocki_is_command_link(link) && link->id[0] != 0) {
         memcpy(node->id, link->id, sizeof node->id);
     }
-    if (dlocki_is_command_link(link) && !link->stale) {
+    if (dlocki_is_command_link(link) && !dlocki_is_stale(link)) {
         node->stranger.is_there = false;
     }
     return true;
@@ -90,7 +89,7 @@ static DLOCKI_ATTRIBUTE((cold,
 {
     const dlocki_link *link = &node->link;
     const char *id = dlocki_run_id_in(node->identity.bytes);
-    if (link->refused || verdict->kind == DLOCKI_VERDICT_LATER) {
+    if (dlocki_was_refused(link) || verdict->kind == DLOCKI_VERDICT_LATER) {
         return;
     }
 
@@ -111,7 +110,7 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_reply_mistrust(dlocki_link
     if (has_our_owner) {
         dlocki_link_confirm(link);
     } else if (verdict->kind != DLOCKI_VERDICT_NOSCRIPT && !verdict->elsewhere) {
-        link->is_suspect = true;
+        dlocki_doubts_add(link, DLOCKI_SUSPECT);
         verdict->kind = DLOCKI_VERDICT_LATER;
         verdict->cause = dlocki_doubt_cause(link);
     }
@@ -122,12 +121,10 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_reply_mistrust(dlocki_link
 static void dlocki_link_admit(dlocki_link *link)
 {
     dlocki_node *node = link->node;
-    if (link->barrier) {
+    if (dlocki_is_barred(link)) {
         dlocki_debts_await_asks(node);
     }
-    link->barrier = false;
-    link->unchecked = false;
-    link->on_trial = false;
+    dlocki_state_open(link);
 
     if (dlocki_is_unconfirmed(link)) {
         dlock_error why;

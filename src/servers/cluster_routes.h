@@ -127,10 +127,10 @@ static int64_t dlocki_slow_at(const dlocki_node *node)
     if (node == NULL || node->link.state == DLOCKI_LINK_DOWN) {
         return DLOCKI_NEVER;
     }
-    if (node->link.state != DLOCKI_LINK_UP) {
+    if (!dlocki_is_up(&node->link)) {
         return dlocki_plus(node->link.opened_at, DLOCKI_SLOW_MS);
     }
-    if (node->link.unchecked && node->link.flight_count > 0) {
+    if (dlocki_is_unchecked(&node->link) && node->link.flight_count > 0) {
         return dlocki_plus(node->link.flights[node->link.flight_first].sent_at, DLOCKI_SLOW_MS);
     }
     return DLOCKI_NEVER;
@@ -153,7 +153,8 @@ static dlocki_member *dlocki_guide(const dlock_factory *factory)
     for (i = 0; i < cluster->count; i++) {
         dlocki_member *member = &cluster->members[i];
         uint64_t rank = dlocki_member_rank(factory, member);
-        if (member->listed && rank == 0 && member->node != NULL && member->node->link.proven &&
+        if (member->listed && rank == 0 && member->node != NULL &&
+            dlocki_is_proven(&member->node->link) &&
             factory->now - member->node->link.used_at < DLOCKI_MEMBER_MS) {
             return member;
         }
@@ -372,7 +373,7 @@ static void dlocki_outage_end(const dlocki_node *node)
 static void dlocki_cluster_doubt(dlocki_node *node, bool served)
 {
     if (served && node->factory->now < dlocki_link_deadline(&node->link)) {
-        node->link.barrier = false;
+        dlocki_state_unbar(&node->link);
         return;
     }
     if (node->stranger.is_there) {

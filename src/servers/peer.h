@@ -63,8 +63,7 @@ static bool dlocki_peer_is_old(dlocki_node *node)
         return false;
     }
 
-    bool is_usable =
-        node->link.state == DLOCKI_LINK_UP && !node->link.barrier && node->link.doubts == 0;
+    bool is_usable = node->link.state == DLOCKI_LINK_OPEN && !dlocki_is_doubted(&node->link);
     bool has_acquire =
         node->unsent[DLOCKI_POLLING].first != NULL || node->unsent[DLOCKI_QUEUEING].first != NULL;
     return is_usable && has_acquire && dlocki_link_has_room(&node->link);

@@ -20,7 +20,7 @@ static bool dlocki_part_is_near(const dlocki_record *part, int64_t span_ms)
     int64_t since =
         link->flight_count > 0 ? link->flights[link->flight_first].sent_at : link->opened_at;
     return DLOCKI_ACQUIRES(part->_phase) && link->failures == 0 &&
-           ((link->proven && link->flight_count == 0) ||
+           ((dlocki_is_proven(link) && link->flight_count == 0) ||
             link->node->factory->now - since <= 2 * span_ms);
 }
 

@@ -263,7 +263,7 @@ static int64_t dlocki_quorum_trip(const dlock_factory *factory)
 {
     int64_t trips[DLOCKI_QUORUM_MAX] = {0};
     DLOCKI_EACH_NODE (node, factory) {
-        trips[node->index] = node->link.proven ? node->link.trip_ms : INT64_MAX;
+        trips[node->index] = dlocki_is_proven(&node->link) ? node->link.trip_ms : INT64_MAX;
     }
     return dlocki_least(dlocki_middle(factory, trips), factory->command_timeout_ms / 4);
 }

@@ -14,7 +14,7 @@ enum dlocki_stage { DLOCKI_STAGE_DIALLED, DLOCKI_STAGE_ACCEPTED, DLOCKI_STAGE_AS
 
 static int dlocki_link_stage(const dlocki_link *link)
 {
-    if (link->state == DLOCKI_LINK_UP) {
+    if (dlocki_is_up(link)) {
         return DLOCKI_STAGE_ASKED;
     }
     return link->tls != NULL ? DLOCKI_STAGE_ACCEPTED : DLOCKI_STAGE_DIALLED;
@@ -60,7 +60,7 @@ static void dlocki_hearing_fail(dlocki_sentinel *sentinel, int os_errno)
 {
     dlocki_hearing *hearing = &sentinel->hearing;
     const dlocki_link *link = &sentinel->link;
-    bool is_up = link->state == DLOCKI_LINK_UP;
+    bool is_up = dlocki_is_up(link);
     if (is_up && os_errno == ETIMEDOUT) {
         dlocki_check_postpone(sentinel);
         return;
@@ -131,7 +131,7 @@ static void dlocki_absence_review(dlocki_sentinel *sentinel)
     const dlocki_node *node = sentinel->link.node;
     int64_t now = node->factory->now;
     bool was_idle = now < node->sentinels->resumes_until;
-    bool is_frozen = hearing->absence == DLOCKI_SILENT && sentinel->link.state == DLOCKI_LINK_UP;
+    bool is_frozen = hearing->absence == DLOCKI_SILENT && dlocki_is_up(&sentinel->link);
 
     if (dlocki_link_stage(&sentinel->link) > hearing->stage) {
         dlocki_hearing_restart(hearing);

@@ -54,6 +54,11 @@ none 'api/ looks into a set-up only to open and close a factory, and for the com
         -e 'dlocki_(cluster|quorum|sentinel)' src/api/*.h |
         grep -vE '^src/api/(settings|open|close|tool_[a-z]*)\.h'
 )"
+none 'only net/link_state.h changes the state of a link' "$(
+    grep -nE -e '(->|\.)(fate|proof|on_trial|needs_ping) [|&]?= ' \
+        -e '(link|inbox|connection)(->|\.)(state|doubts) [|&]?= ' -e ' = DLOCKI_LINK_' src/*/*.h |
+        grep -v '^src/net/link_state.h'
+)"
 none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/base/')"
 none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' src/*/*.h)"
 none 'nothing is decided by searching the text of an error' "$(

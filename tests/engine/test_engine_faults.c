@@ -346,7 +346,7 @@ static void waits_once(struct world *world, dlock_factory *factory)
     world_hold(world, "k", 100);
     assert_true(dlock_acquire(factory, &lock, "k", &patient));
     assert_true(dlock_release(&lock));
-    assert_int_equal(factory->node.inbox.state, DLOCKI_LINK_UP);
+    assert_int_equal(factory->node.inbox.state, DLOCKI_LINK_OPEN);
 }
 
 static void nothing_is_allocated_once_the_connections_stand(void **state)

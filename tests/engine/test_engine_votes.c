@@ -287,7 +287,7 @@ static void a_doubted_master_is_left_at_the_first_higher_epoch(void **state)
 
     crowd_run(crowd, FAR);
     assert_false(node->is_found);
-    assert_int_equal(node->link.state, DLOCKI_LINK_UP);
+    assert_int_equal(node->link.state, DLOCKI_LINK_OPEN);
     world_cut(world, ON_INBOX, NULL);
 
     crowd_run(crowd, FAR / 2);

@@ -449,7 +449,8 @@ static void a_handshake_is_written_byte_for_byte(void **state)
         dlocki_link *link = handshakes[i].inbox ? &factory->node.inbox : &factory->node.link;
         int flight;
         memcpy(factory->id, "0123456789abcdef", sizeof factory->id);
-        link->barrier = handshakes[i].barrier;
+        bool pings = handshakes[i].barrier && !handshakes[i].inbox;
+        link->state = pings ? DLOCKI_LINK_PINGING : DLOCKI_LINK_OPEN;
         link->purpose->greet(link);
         out.from = 0;
         out.to = link->out.to;

@@ -1,0 +1,268 @@
+/* What a connection may send, and whether its replies count. Four independent questions decide
+ * that, and each has its own member. Only this file writes them.
+ *
+ * `state`: how far has it got? Any failure leads to DOWN.
+ *   DOWN        dial                                    -> CONNECTING
+ *   CONNECTING  connected, and the node `probes`        -> PROBING
+ *               or the set-up checks its servers        -> CHECKING
+ *               or needs_ping, on trial, or unconfirmed -> PINGING
+ *               otherwise, and any inbox or sentinel    -> OPEN
+ *   PROBING     a lone PING has its reply               -> PINGING or CHECKING, with the handshake
+ *   CHECKING    the set-up accepts the greeting         -> OPEN
+ *   PINGING     the handshake's PING has its reply      -> OPEN; for a scout, CHECKING
+ *   OPEN        Only here are commands about locks sent.
+ *               a cluster asks for its map again        -> CHECKING
+ *               a break, after an idle time             -> PINGING
+ *
+ * `fate`: is it to be closed when its replies are in? This only grows.
+ *                           it sends           "not held" counts
+ *   KEPT                    everything         yes
+ *   STALE       a replica   everything         no; it is used until another may be dialled
+ *   REDIRECTED  the same    nothing            no; its commands go to the name's next address
+ *   REFUSED     no login    its own undos      no reply counts
+ *
+ * `doubts`: may the other end be the wrong server? These bits come and go one by one.
+ *   REMEMBERED, HEARSAY     extends, releases  no; that reply adds SUSPECT        net/trust.h
+ *   SUSPECT                 the same           no; the next address is tried      net/trust.h
+ *   UNLISTED                the same           yes                                net/moves.h
+ *   MOVED                   nothing            yes; it extends and releases while
+ *                                              no other may be dialled            net/moves.h
+ *
+ * `proof`: what has worked on it? This only grows, and limits nothing. It decides whether the end
+ * of the connection counts as a failure, and what the error says. */
+#pragma once
+#include "base/config.h"
+#include "factory/state.h"
+#include "factory/resources.h"
+
+/* --- questions */
+
+static inline bool dlocki_is_up(const dlocki_link *link)
+{
+    return link->state > DLOCKI_LINK_CONNECTING;
+}
+
+/* Is it connected, while commands about locks wait for the reply to something else? */
+static inline bool dlocki_is_barred(const dlocki_link *link)
+{
+    return dlocki_is_up(link) && link->state != DLOCKI_LINK_OPEN;
+}
+
+/* Has the set-up yet to accept its server? */
+static inline bool dlocki_is_unchecked(const dlocki_link *link)
+{
+    return link->state == DLOCKI_LINK_PROBING || link->state == DLOCKI_LINK_CHECKING;
+}
+
+static inline bool dlocki_is_stale(const dlocki_link *link)
+{
+    return link->fate == DLOCKI_FATE_STALE || link->fate == DLOCKI_FATE_REDIRECTED;
+}
+
+static inline bool dlocki_is_redirected(const dlocki_link *link)
+{
+    return link->fate == DLOCKI_FATE_REDIRECTED;
+}
+
+static inline bool dlocki_was_refused(const dlocki_link *link)
+{
+    return link->fate == DLOCKI_FATE_REFUSED;
+}
+
+static inline bool dlocki_is_doomed(const dlocki_link *link)
+{
+    return link->fate != DLOCKI_FATE_KEPT;
+}
+
+/* Has only the lone PING worked? */
+static inline bool dlocki_is_probed(const dlocki_link *link)
+{
+    return link->proof == DLOCKI_PROOF_PONG;
+}
+
+static inline bool dlocki_is_proven(const dlocki_link *link)
+{
+    return link->proof == DLOCKI_PROOF_LOCK;
+}
+
+static inline bool dlocki_has_doubt(const dlocki_link *link, unsigned doubts)
+{
+    return (link->doubts & doubts) != 0;
+}
+
+static inline bool dlocki_is_doubted(const dlocki_link *link)
+{
+    return link->doubts != 0;
+}
+
+/* May the other end be a stranger, for all that is known? */
+static inline bool dlocki_is_unconfirmed(const dlocki_link *link)
+{
+    return dlocki_has_doubt(link, DLOCKI_UNCONFIRMED);
+}
+
+static inline bool dlocki_has_moved(const dlocki_link *link)
+{
+    return dlocki_has_doubt(link, DLOCKI_MOVED);
+}
+
+static inline bool dlocki_is_unlisted(const dlocki_link *link)
+{
+    return dlocki_has_doubt(link, DLOCKI_UNLISTED);
+}
+
+/* Does it carry only extends and releases? */
+static inline bool dlocki_is_limited(const dlocki_link *link)
+{
+    return dlocki_has_doubt(link, DLOCKI_UNCONFIRMED | DLOCKI_UNLISTED);
+}
+
+/* May commands about locks be sent? Doubts decide which. */
+static inline bool dlocki_link_may_send(const dlocki_link *link)
+{
+    return link->state == DLOCKI_LINK_OPEN && link->fate <= DLOCKI_FATE_STALE;
+}
+
+static inline bool dlocki_is_scout(const dlocki_link *link)
+{
+    return link == link->node->scout;
+}
+
+/* --- the legal combinations */
+
+/* What a link that is not connected may have. An inbox can be condemned while it connects. */
+static inline bool dlocki_link_is_blank(const dlocki_link *link)
+{
+    return link->proof == DLOCKI_PROOF_NONE && !link->on_trial &&
+           link->fate <= (link->is_inbox ? DLOCKI_FATE_STALE : DLOCKI_FATE_KEPT) &&
+           !dlocki_has_doubt(link, ~DLOCKI_REMEMBERED);
+}
+
+/* What a link that carries no command about a lock may have. */
+static inline bool dlocki_link_is_simple(const dlocki_link *link)
+{
+    return link->proof == DLOCKI_PROOF_NONE && !link->on_trial && !link->needs_ping &&
+           !dlocki_is_redirected(link) && (!dlocki_is_barred(link) || dlocki_is_scout(link)) &&
+           !dlocki_has_doubt(link, ~(DLOCKI_REMEMBERED | DLOCKI_MOVED));
+}
+
+/* Runs after every change. */
+static inline void dlocki_state_check(const dlocki_link *link)
+{
+    DLOCK_ASSERT(dlocki_is_up(link) || dlocki_link_is_blank(link));
+    DLOCK_ASSERT(dlocki_is_command_link(link) || dlocki_link_is_simple(link));
+    DLOCK_ASSERT(link->state != DLOCKI_LINK_PROBING || link->proof == DLOCKI_PROOF_NONE);
+    DLOCK_ASSERT(!link->on_trial || (dlocki_is_barred(link) && !dlocki_is_proven(link)));
+
+    DLOCK_ASSERT(!dlocki_has_doubt(link, DLOCKI_SUSPECT) || dlocki_is_unconfirmed(link));
+    DLOCK_ASSERT(!dlocki_is_unlisted(link) || !dlocki_is_unconfirmed(link));
+    DLOCK_ASSERT(!(dlocki_is_unlisted(link) || dlocki_has_moved(link)) || link->missing_until != 0);
+    (void)link;
+}
+
+/* --- changes of `state` */
+
+static void dlocki_state_dial(dlocki_link *link)
+{
+    DLOCK_ASSERT(link->state == DLOCKI_LINK_DOWN);
+    link->state = DLOCKI_LINK_CONNECTING;
+    dlocki_state_check(link);
+}
+
+/* The socket is connected. The handshake may go on to PROBING or CHECKING. */
+static void dlocki_state_connect(dlocki_link *link, bool on_trial)
+{
+    DLOCK_ASSERT(link->state == DLOCKI_LINK_CONNECTING);
+    bool is_doubted = dlocki_is_command_link(link) && dlocki_is_unconfirmed(link);
+    bool pings = link->needs_ping || on_trial || is_doubted;
+
+    link->state = pings ? DLOCKI_LINK_PINGING : DLOCKI_LINK_OPEN;
+    link->on_trial = on_trial;
+    link->needs_ping = false;
+    dlocki_state_check(link);
+}
+
+/* Holds commands back until a reply comes. `state` is PROBING, CHECKING or PINGING. */
+static void dlocki_state_bar(dlocki_link *link, int state)
+{
+    DLOCK_ASSERT(dlocki_is_up(link));
+    link->state = state;
+    DLOCK_ASSERT(dlocki_is_barred(link));
+    dlocki_state_check(link);
+}
+
+static void dlocki_state_open(dlocki_link *link)
+{
+    DLOCK_ASSERT(dlocki_is_up(link));
+    link->state = DLOCKI_LINK_OPEN;
+    link->on_trial = false;
+    dlocki_state_check(link);
+}
+
+/* The connection ends with commands that the server may still run, so the next one pings first. */
+static void dlocki_state_leave_commands(dlocki_link *link)
+{
+    link->needs_ping = true;
+    dlocki_state_check(link);
+}
+
+/* A reply that the link or its next connection would wait for no longer matters. */
+static void dlocki_state_unbar(dlocki_link *link)
+{
+    link->needs_ping = false;
+    if (dlocki_is_up(link)) {
+        dlocki_state_open(link);
+    }
+}
+
+/* The socket is gone. A PING that had no reply is owed by the next connection. If the link was
+ * connected, dlocki_state_forget follows. */
+static void dlocki_state_hang_up(dlocki_link *link)
+{
+    link->needs_ping = link->needs_ping || (dlocki_is_barred(link) && dlocki_is_command_link(link));
+    link->state = DLOCKI_LINK_DOWN;
+}
+
+static void dlocki_state_forget(dlocki_link *link)
+{
+    const size_t from = offsetof(dlocki_link, queued);
+    memset((char *)link + from, 0, offsetof(dlocki_link, reader) - from);
+    dlocki_state_check(link);
+}
+
+/* --- changes of the other members */
+
+static void dlocki_fate_raise(dlocki_link *link, int fate)
+{
+    link->fate = fate > link->fate ? fate : link->fate;
+    dlocki_state_check(link);
+}
+
+/* A new attempt to connect does not share the fate of one that was dropped. */
+static void dlocki_fate_reset(dlocki_link *link)
+{
+    DLOCK_ASSERT(!dlocki_is_up(link));
+    link->fate = DLOCKI_FATE_KEPT;
+}
+
+static inline void dlocki_proof_raise(dlocki_link *link, int proof)
+{
+    DLOCK_ASSERT(proof >= link->proof);
+    link->proof = proof;
+    dlocki_state_check(link);
+}
+
+static void dlocki_doubts_add(dlocki_link *link, unsigned doubts)
+{
+    link->doubts |= doubts;
+    dlocki_state_check(link);
+}
+
+static void dlocki_doubts_remove(dlocki_link *link, unsigned doubts)
+{
+    link->doubts &= ~doubts;
+    if (!dlocki_is_unconfirmed(link)) {
+        link->doubts &= ~DLOCKI_SUSPECT;
+    }
+    dlocki_state_check(link);
+}
