@@ -201,7 +201,7 @@ static inline bool fuzz_share_is_own(const dlock_factory *factory, const dlocki_
 {
     for (int i = 0; i < factory->node_count; i++) {
         dlocki_link *link = &factory->nodes[i]->link;
-        for (int n = 0; n < link->flight_count; n++) {
+        for (int n = 0; n < link->connection.flight_count; n++) {
             const dlocki_text *other = dlocki_flight_at(link, n)->copy;
             if (other != NULL && other != share &&
                 (uintptr_t)other->bytes - (uintptr_t)share->bytes < share->size) {
@@ -215,11 +215,12 @@ static inline bool fuzz_share_is_own(const dlock_factory *factory, const dlocki_
 static inline void fuzz_link_check(dlocki_link *link)
 {
     const redisReader *reader = link->reader;
-    FUZZ_CHECK(link->flight_count >= 0 && link->flight_count <= DLOCKI_FLIGHT_MAX);
+    FUZZ_CHECK(link->connection.flight_count >= 0 &&
+               link->connection.flight_count <= DLOCKI_FLIGHT_MAX);
     FUZZ_CHECK(link->out.from <= link->out.to && link->out.to <= DLOCKI_OUT_MAX);
     FUZZ_CHECK((link->state == DLOCKI_LINK_DOWN) == (link->fd < 0));
     FUZZ_CHECK(link->address_count <= DLOCKI_ADDRESS_MAX);
-    for (int n = 0; n < link->flight_count; n++) {
+    for (int n = 0; n < link->connection.flight_count; n++) {
         const dlocki_text *share = dlocki_flight_at(link, n)->copy;
         FUZZ_CHECK(share == NULL || fuzz_share_is_own(link->node->factory, share));
     }

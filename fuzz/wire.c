@@ -452,13 +452,14 @@ static void crowd_try(dlocki_command command, size_t used)
     link->state = DLOCKI_LINK_OPEN;
     link->out.to = used;
     while (dlocki_launch(node, &command) != NULL) {
-        FUZZ_CHECK(link->flight_count + acks.count < DLOCKI_FLIGHT_MAX);
+        FUZZ_CHECK(link->connection.flight_count + acks.count < DLOCKI_FLIGHT_MAX);
     }
     while (dlocki_link_has_room(link)) {
         dlocki_put_ping(link);
     }
     dlocki_acks_request(node);
-    FUZZ_CHECK(link->flight_count <= DLOCKI_FLIGHT_MAX && link->out.to <= DLOCKI_OUT_MAX);
+    FUZZ_CHECK(link->connection.flight_count <= DLOCKI_FLIGHT_MAX &&
+               link->out.to <= DLOCKI_OUT_MAX);
 }
 
 /* Commands into a buffer that has bytes in it already, some of them sent. */

@@ -6,8 +6,8 @@
 
 static bool dlocki_has_answered_all(const dlocki_link *link)
 {
-    bool is_asked =
-        link->flight_count > 0 && link->flights[link->flight_first].kind != DLOCKI_COMMAND_PING;
+    bool is_asked = link->connection.flight_count > 0 &&
+                    link->flights[link->flight_first].kind != DLOCKI_COMMAND_PING;
     return dlocki_is_up(link) && !is_asked;
 }
 

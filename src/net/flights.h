@@ -44,7 +44,7 @@ static void dlocki_put_greeting(dlocki_link *link, int kind, const char *command
 /* Can a short command be added to a connection that is in use? */
 static bool dlocki_link_has_room(dlocki_link *link)
 {
-    return link->flight_count < DLOCKI_FLIGHT_MAX && dlocki_out_reserve(&link->out);
+    return link->connection.flight_count < DLOCKI_FLIGHT_MAX && dlocki_out_reserve(&link->out);
 }
 
 /* Runs before each connection, because passwords change and tokens expire within minutes. */
@@ -116,12 +116,13 @@ static void dlocki_put_id_question(dlocki_link *link, dlocki_text *copy)
 static void dlocki_link_ask_id(dlocki_link *link)
 {
     dlocki_node *node = link->node;
-    bool needs_id = link->id[0] == 0 && !node->factory->closing && dlocki_link_may_move(link);
+    bool needs_id =
+        link->connection.id[0] == 0 && !node->factory->closing && dlocki_link_may_move(link);
     if (!needs_id || !dlocki_link_has_room(link)) {
         return;
     }
 
-    if (node->id_source == DLOCKI_ID_BY_SCRIPT && !link->runs_scripts) {
+    if (node->id_source == DLOCKI_ID_BY_SCRIPT && !link->connection.runs_scripts) {
         node->id_source = DLOCKI_ID_BY_INFO;
     }
     dlocki_put_id_question(link, &node->identity);
@@ -137,7 +138,7 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *lin
         return;
     }
 
-    link->is_named = true;
+    link->connection.is_named = true;
     if (node->factory->own_name[0] != 0 && !node->name_unsafe && !node->factory->closing) {
         dlocki_put_request(link, DLOCKI_COMMAND_SETNAME, "CLIENT SETNAME", node->factory->own_name);
     }
@@ -146,7 +147,8 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *lin
 
 static void dlocki_commands_greet(dlocki_link *link)
 {
-    if (link->node->probes && link->proof == DLOCKI_PROOF_NONE) {   /* its reply leads here again */
+    if (link->node->probes &&
+        link->connection.proof == DLOCKI_PROOF_NONE) { /* its reply leads here again */
         dlocki_put_ping(link);
         dlocki_state_bar(link, DLOCKI_LINK_PROBING);
         link->node->trusted_until = 0;
@@ -211,23 +213,25 @@ static dlocki_flight *dlocki_launch(dlocki_node *node, dlocki_command *command)
         return NULL;
     }
     command->whole =
-        ((command->whole ? ~link->scripts_sent : link->scripts_missing) & script) != 0 ||
+        ((command->whole ? ~link->connection.scripts_sent : link->connection.scripts_missing) &
+         script) != 0 ||
         command->detour.asking; /* NOSCRIPT would use up the ASKING */
     /* Redis writes first to the client that it answered last. After a PING of ours, that is the
      * next owner, which then learns of the hand-off before we get our reply. */
-    if (command->crowded && link->flight_count == 0) {
+    if (command->crowded && link->connection.flight_count == 0) {
         dlocki_put_ping(link);
     }
-    if (link->flight_count + command->detour.asking + dlocki_acks_room(acks) >= DLOCKI_FLIGHT_MAX ||
+    if (link->connection.flight_count + command->detour.asking + dlocki_acks_room(acks) >=
+            DLOCKI_FLIGHT_MAX ||
         !dlocki_put_command(&link->out, command)) {
         return NULL;
     }
     dlocki_acks_note(acks, command->kind);
-    link->scripts_sent |= command->whole ? script : 0u;
-    link->scripts_missing &= ~script;
+    link->connection.scripts_sent |= command->whole ? script : 0u;
+    link->connection.scripts_missing &= ~script;
     if (command->detour.asking) {
         flight = dlocki_flight_add(link, DLOCKI_COMMAND_ASKING);
-        link->queued = flight->begins + sizeof DLOCKI_ASKING - 1;
+        link->connection.queued = flight->begins + sizeof DLOCKI_ASKING - 1;
     }
     flight = dlocki_flight_add(link, command->kind);
     flight->whole = command->whole;

@@ -31,7 +31,7 @@ static bool dlocki_hang_up_is_unclear(dlocki_node *node)
         return true;
     }
 
-    if (!node->spoke && !node->probes && node->link.sent > 0 && dlocki_asks_more(node)) {
+    if (!node->spoke && !node->probes && node->link.connection.sent > 0 && dlocki_asks_more(node)) {
         node->probes = true;
         return true;
     }

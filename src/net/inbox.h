@@ -60,7 +60,7 @@ static void dlocki_on_inbox_reply(dlocki_link *inbox)
 {
     dlocki_node *node = inbox->node;
     dlock_factory *factory = node->factory;
-    int asked = inbox->flight_count > 0 ? inbox->flights[inbox->flight_first].kind : -1;
+    int asked = inbox->connection.flight_count > 0 ? inbox->flights[inbox->flight_first].kind : -1;
     dlocki_message message = dlocki_judge_inbox(&inbox->reply, factory->id);
     DLOCK_ASSERT(node->subscription == 0 || node->subscription == inbox->generation);
     inbox->heard_at = factory->now;
@@ -86,7 +86,7 @@ static void dlocki_on_inbox_reply(dlocki_link *inbox)
     } else if (asked == DLOCKI_COMMAND_SUBSCRIBE && message.kind == DLOCKI_MESSAGE_SUBSCRIBED) {
         dlocki_flight_land(inbox);
         inbox->subscribed_at = factory->now;
-        node->before_inbox = node->link.flight_count;
+        node->before_inbox = node->link.connection.flight_count;
         node->subscription = inbox->generation;
         dlocki_feed_pending(node, DLOCKI_EVENT_SUBSCRIBED, true, NULL);
     } else if (asked == DLOCKI_COMMAND_PING && message.kind == DLOCKI_MESSAGE_PONG) {

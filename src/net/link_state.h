@@ -54,45 +54,51 @@ static inline bool dlocki_is_unchecked(const dlocki_link *link)
     return link->state == DLOCKI_LINK_PROBING || link->state == DLOCKI_LINK_CHECKING;
 }
 
+static inline bool dlocki_is_on_trial(const dlocki_link *link)
+{
+    return link->connection.on_trial;
+}
+
 static inline bool dlocki_is_stale(const dlocki_link *link)
 {
-    return link->fate == DLOCKI_FATE_STALE || link->fate == DLOCKI_FATE_REDIRECTED;
+    return link->connection.fate == DLOCKI_FATE_STALE ||
+           link->connection.fate == DLOCKI_FATE_REDIRECTED;
 }
 
 static inline bool dlocki_is_redirected(const dlocki_link *link)
 {
-    return link->fate == DLOCKI_FATE_REDIRECTED;
+    return link->connection.fate == DLOCKI_FATE_REDIRECTED;
 }
 
 static inline bool dlocki_was_refused(const dlocki_link *link)
 {
-    return link->fate == DLOCKI_FATE_REFUSED;
+    return link->connection.fate == DLOCKI_FATE_REFUSED;
 }
 
 static inline bool dlocki_is_doomed(const dlocki_link *link)
 {
-    return link->fate != DLOCKI_FATE_KEPT;
+    return link->connection.fate != DLOCKI_FATE_KEPT;
 }
 
 /* Has only the lone PING worked? */
 static inline bool dlocki_is_probed(const dlocki_link *link)
 {
-    return link->proof == DLOCKI_PROOF_PONG;
+    return link->connection.proof == DLOCKI_PROOF_PONG;
 }
 
 static inline bool dlocki_is_proven(const dlocki_link *link)
 {
-    return link->proof == DLOCKI_PROOF_LOCK;
+    return link->connection.proof == DLOCKI_PROOF_LOCK;
 }
 
 static inline bool dlocki_has_doubt(const dlocki_link *link, unsigned doubts)
 {
-    return (link->doubts & doubts) != 0;
+    return (link->connection.doubts & doubts) != 0;
 }
 
 static inline bool dlocki_is_doubted(const dlocki_link *link)
 {
-    return link->doubts != 0;
+    return link->connection.doubts != 0;
 }
 
 /* May the other end be a stranger, for all that is known? */
@@ -120,7 +126,7 @@ static inline bool dlocki_is_limited(const dlocki_link *link)
 /* May commands about locks be sent? Doubts decide which. */
 static inline bool dlocki_link_may_send(const dlocki_link *link)
 {
-    return link->state == DLOCKI_LINK_OPEN && link->fate <= DLOCKI_FATE_STALE;
+    return link->state == DLOCKI_LINK_OPEN && link->connection.fate <= DLOCKI_FATE_STALE;
 }
 
 static inline bool dlocki_is_scout(const dlocki_link *link)
@@ -130,34 +136,30 @@ static inline bool dlocki_is_scout(const dlocki_link *link)
 
 /* --- the legal combinations */
 
-/* What a link that is not connected may have. An inbox can be condemned while it connects. */
-static inline bool dlocki_link_is_blank(const dlocki_link *link)
-{
-    return link->proof == DLOCKI_PROOF_NONE && !link->on_trial &&
-           link->fate <= (link->is_inbox ? DLOCKI_FATE_STALE : DLOCKI_FATE_KEPT) &&
-           !dlocki_has_doubt(link, ~DLOCKI_REMEMBERED);
-}
-
-/* What a link that carries no command about a lock may have. */
-static inline bool dlocki_link_is_simple(const dlocki_link *link)
-{
-    return link->proof == DLOCKI_PROOF_NONE && !link->on_trial && !link->needs_ping &&
-           !dlocki_is_redirected(link) && (!dlocki_is_barred(link) || dlocki_is_scout(link)) &&
-           !dlocki_has_doubt(link, ~(DLOCKI_REMEMBERED | DLOCKI_MOVED));
-}
-
-/* Runs after every change. */
+/* Runs after every change. An inbox can become STALE while it is still connecting. */
 static inline void dlocki_state_check(const dlocki_link *link)
 {
-    DLOCK_ASSERT(dlocki_is_up(link) || dlocki_link_is_blank(link));
-    DLOCK_ASSERT(dlocki_is_command_link(link) || dlocki_link_is_simple(link));
-    DLOCK_ASSERT(link->state != DLOCKI_LINK_PROBING || link->proof == DLOCKI_PROOF_NONE);
-    DLOCK_ASSERT(!link->on_trial || (dlocki_is_barred(link) && !dlocki_is_proven(link)));
+    const dlocki_connection *connection = &link->connection;
+    if (!dlocki_is_up(link)) {
+        DLOCK_ASSERT(connection->proof == DLOCKI_PROOF_NONE);
+        DLOCK_ASSERT(connection->fate <= (link->is_inbox ? DLOCKI_FATE_STALE : DLOCKI_FATE_KEPT));
+        DLOCK_ASSERT(!dlocki_has_doubt(link, ~DLOCKI_REMEMBERED));
+    }
 
+    if (!dlocki_is_command_link(link)) {
+        DLOCK_ASSERT(connection->proof == DLOCKI_PROOF_NONE && !dlocki_is_redirected(link));
+        DLOCK_ASSERT(!connection->on_trial && !link->needs_ping);
+        DLOCK_ASSERT(!dlocki_is_barred(link) || dlocki_is_scout(link));
+        DLOCK_ASSERT(!dlocki_has_doubt(link, ~(DLOCKI_REMEMBERED | DLOCKI_MOVED)));
+    }
+
+    DLOCK_ASSERT(link->state != DLOCKI_LINK_PROBING || connection->proof == DLOCKI_PROOF_NONE);
+    DLOCK_ASSERT(!connection->on_trial || (dlocki_is_barred(link) && !dlocki_is_proven(link)));
     DLOCK_ASSERT(!dlocki_has_doubt(link, DLOCKI_SUSPECT) || dlocki_is_unconfirmed(link));
     DLOCK_ASSERT(!dlocki_is_unlisted(link) || !dlocki_is_unconfirmed(link));
-    DLOCK_ASSERT(!(dlocki_is_unlisted(link) || dlocki_has_moved(link)) || link->missing_until != 0);
-    (void)link;
+    DLOCK_ASSERT(!dlocki_has_doubt(link, DLOCKI_UNLISTED | DLOCKI_MOVED) ||
+                 connection->missing_until != 0);
+    (void)connection;
 }
 
 /* --- changes of `state` */
@@ -177,7 +179,7 @@ static void dlocki_state_connect(dlocki_link *link, bool on_trial)
     bool pings = link->needs_ping || on_trial || is_doubted;
 
     link->state = pings ? DLOCKI_LINK_PINGING : DLOCKI_LINK_OPEN;
-    link->on_trial = on_trial;
+    link->connection.on_trial = on_trial;
     link->needs_ping = false;
     dlocki_state_check(link);
 }
@@ -195,7 +197,7 @@ static void dlocki_state_open(dlocki_link *link)
 {
     DLOCK_ASSERT(dlocki_is_up(link));
     link->state = DLOCKI_LINK_OPEN;
-    link->on_trial = false;
+    link->connection.on_trial = false;
     dlocki_state_check(link);
 }
 
@@ -225,8 +227,7 @@ static void dlocki_state_hang_up(dlocki_link *link)
 
 static void dlocki_state_forget(dlocki_link *link)
 {
-    const size_t from = offsetof(dlocki_link, queued);
-    memset((char *)link + from, 0, offsetof(dlocki_link, reader) - from);
+    memset(&link->connection, 0, sizeof link->connection);
     dlocki_state_check(link);
 }
 
@@ -234,7 +235,7 @@ static void dlocki_state_forget(dlocki_link *link)
 
 static void dlocki_fate_raise(dlocki_link *link, int fate)
 {
-    link->fate = fate > link->fate ? fate : link->fate;
+    link->connection.fate = fate > link->connection.fate ? fate : link->connection.fate;
     dlocki_state_check(link);
 }
 
@@ -242,27 +243,27 @@ static void dlocki_fate_raise(dlocki_link *link, int fate)
 static void dlocki_fate_reset(dlocki_link *link)
 {
     DLOCK_ASSERT(!dlocki_is_up(link));
-    link->fate = DLOCKI_FATE_KEPT;
+    link->connection.fate = DLOCKI_FATE_KEPT;
 }
 
 static inline void dlocki_proof_raise(dlocki_link *link, int proof)
 {
-    DLOCK_ASSERT(proof >= link->proof);
-    link->proof = proof;
+    DLOCK_ASSERT(proof >= link->connection.proof);
+    link->connection.proof = proof;
     dlocki_state_check(link);
 }
 
 static void dlocki_doubts_add(dlocki_link *link, unsigned doubts)
 {
-    link->doubts |= doubts;
+    link->connection.doubts |= doubts;
     dlocki_state_check(link);
 }
 
 static void dlocki_doubts_remove(dlocki_link *link, unsigned doubts)
 {
-    link->doubts &= ~doubts;
+    link->connection.doubts &= ~doubts;
     if (!dlocki_is_unconfirmed(link)) {
-        link->doubts &= ~DLOCKI_SUSPECT;
+        link->connection.doubts &= ~DLOCKI_SUSPECT;
     }
     dlocki_state_check(link);
 }

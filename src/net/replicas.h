@@ -48,7 +48,8 @@ static void dlocki_acks_request(dlocki_node *node)
 {
     dlocki_acks *acks = node->acks;
     dlocki_link *link = &node->link;
-    bool is_full = link->flight_count == DLOCKI_FLIGHT_MAX || DLOCKI_OUT_MAX - link->out.to < 64;
+    bool is_full =
+        link->connection.flight_count == DLOCKI_FLIGHT_MAX || DLOCKI_OUT_MAX - link->out.to < 64;
     if (!acks->needed || acks->asked || !dlocki_is_up(link) || is_full) {
         return;
     }

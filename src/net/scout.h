@@ -65,7 +65,7 @@ static void dlocki_scout_put(dlocki_link *link, int kind, const char *name, cons
 static bool dlocki_inbox_marks_server(const dlocki_node *node)
 {
     const dlocki_link *inbox = &node->inbox;
-    bool is_alone = !dlocki_is_up(&node->link) && inbox->missing_until != 0;
+    bool is_alone = !dlocki_is_up(&node->link) && inbox->connection.missing_until != 0;
     bool is_beside =
         dlocki_is_up(&node->link) &&
         dlocki_is_address(dlocki_link_address(inbox), dlocki_link_address(&node->link));
@@ -90,7 +90,7 @@ static void dlocki_scout_ask(dlocki_scout *scout)
         dlocki_channel_write(node->factory, channel);
         dlocki_scout_put(link, DLOCKI_COMMAND_SELF, "PUBSUB NUMSUB", channel);
     }
-    if (node->link.id[0] != 0) {
+    if (node->link.connection.id[0] != 0) {
         dlocki_put_id_question(link, &scout->rest);
     }
     if (node->topology->inquire != NULL) {
@@ -148,8 +148,8 @@ static int dlocki_scout_identify(const dlocki_scout *scout)
 {
     const dlocki_node *node = scout->link.node;
     const char *id = dlocki_run_id_in(scout->replies);
-    if (id != NULL && node->link.id[0] != 0) {
-        bool is_same = memcmp(id, node->link.id, DLOCKI_ID_LENGTH) == 0;
+    if (id != NULL && node->link.connection.id[0] != 0) {
+        bool is_same = memcmp(id, node->link.connection.id, DLOCKI_ID_LENGTH) == 0;
         return is_same ? DLOCKI_FOUND_OURS : DLOCKI_FOUND_ANOTHER;
     }
 
@@ -192,7 +192,7 @@ static void dlocki_on_scout_reply(dlocki_link *link)
     dlocki_scout *scout = dlocki_scout_of(link);
     int kind = dlocki_flight_at(link, 0)->kind;
     const dlocki_verdict verdict = dlocki_judge(kind, false, 0, &link->reply);
-    if (link->flight_count == 0 || verdict.kind == DLOCKI_VERDICT_GARBAGE) {
+    if (link->connection.flight_count == 0 || verdict.kind == DLOCKI_VERDICT_GARBAGE) {
         dlocki_link_reject(link);
         return;
     }
@@ -211,7 +211,7 @@ static void dlocki_on_scout_reply(dlocki_link *link)
         dlocki_scout_keep(&scout->rest);
     }
 
-    if (link->flight_count == 0) {
+    if (link->connection.flight_count == 0) {
         dlocki_scout_conclude(scout);
     }
 }
@@ -317,7 +317,8 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) bool dlocki_scout_holds_up(const dlock
 {
     const dlocki_link *scout = node->scout;
     dlock_factory *factory = node->factory;
-    if (node->link.missing_until == 0 || factory->now - node->link.used_at < DLOCKI_SELDOM_MS) {
+    if (node->link.connection.missing_until == 0 ||
+        factory->now - node->link.used_at < DLOCKI_SELDOM_MS) {
         return false;
     }
 

@@ -41,8 +41,8 @@ static bool dlocki_link_vouch(dlocki_link *link, unsigned doubts)
         return false;
     }
 
-    if (dlocki_is_command_link(link) && link->id[0] != 0) {
-        memcpy(node->id, link->id, sizeof node->id);
+    if (dlocki_is_command_link(link) && link->connection.id[0] != 0) {
+        memcpy(node->id, link->connection.id, sizeof node->id);
     }
     if (dlocki_is_command_link(link) && !dlocki_is_stale(link)) {
         node->stranger.is_there = false;
@@ -74,10 +74,10 @@ static const char *dlocki_run_id_in(const char *info)
 static void dlocki_run_id_note(dlocki_node *node, const char *id)
 {
     dlocki_link *link = &node->link;
-    memcpy(link->id, id, DLOCKI_ID_LENGTH);
+    memcpy(link->connection.id, id, DLOCKI_ID_LENGTH);
     if (!dlocki_is_unconfirmed(link)) {
-        memcpy(node->id, link->id, sizeof node->id);
-    } else if (strcmp(link->id, node->id) == 0) {
+        memcpy(node->id, link->connection.id, sizeof node->id);
+    } else if (strcmp(link->connection.id, node->id) == 0) {
         dlocki_link_confirm(link);
     }
 }

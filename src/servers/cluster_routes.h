@@ -130,7 +130,7 @@ static int64_t dlocki_slow_at(const dlocki_node *node)
     if (!dlocki_is_up(&node->link)) {
         return dlocki_plus(node->link.opened_at, DLOCKI_SLOW_MS);
     }
-    if (dlocki_is_unchecked(&node->link) && node->link.flight_count > 0) {
+    if (dlocki_is_unchecked(&node->link) && node->link.connection.flight_count > 0) {
         return dlocki_plus(node->link.flights[node->link.flight_first].sent_at, DLOCKI_SLOW_MS);
     }
     return DLOCKI_NEVER;

@@ -17,10 +17,10 @@
 static bool dlocki_part_is_near(const dlocki_record *part, int64_t span_ms)
 {
     const dlocki_link *link = &part->_home->link;
-    int64_t since =
-        link->flight_count > 0 ? link->flights[link->flight_first].sent_at : link->opened_at;
+    int64_t since = link->connection.flight_count > 0 ? link->flights[link->flight_first].sent_at
+                                                      : link->opened_at;
     return DLOCKI_ACQUIRES(part->_phase) && link->failures == 0 &&
-           ((dlocki_is_proven(link) && link->flight_count == 0) ||
+           ((dlocki_is_proven(link) && link->connection.flight_count == 0) ||
             link->node->factory->now - since <= 2 * span_ms);
 }
 

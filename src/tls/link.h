@@ -82,7 +82,7 @@ static const char *dlocki_tls_explain(dlocki_tls *tls, long verified, int reason
 static bool dlocki_tls_enter(dlocki_link *link)
 {
     if (!dlocki_tls_usable()) {
-        link->tls_says = dlocki_says_shut_down;
+        link->connection.tls_says = dlocki_says_shut_down;
         return false;
     }
     ERR_clear_error();   /* SSL_get_error would mistake the program's errors for ours */
@@ -107,9 +107,10 @@ static long dlocki_tls_result(dlocki_link *link, int done, int wants, bool *want
     if (error != SSL_ERROR_ZERO_RETURN) {
         const dlock_factory *factory = link->node->factory;
         long verified = factory->tls_insecure ? X509_V_OK : SSL_get_verify_result(tls);
-        link->tls_says = dlocki_tls_explain((dlocki_tls *)factory->tls, verified, reason);
+        link->connection.tls_says =
+            dlocki_tls_explain((dlocki_tls *)factory->tls, verified, reason);
     }
-    if (link->tls_says != NULL) {
+    if (link->connection.tls_says != NULL) {
         return -EPROTO;
     }
     return error == SSL_ERROR_ZERO_RETURN || link->tls_ended || link->tls_errno != 0

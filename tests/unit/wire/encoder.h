@@ -456,8 +456,8 @@ static void a_handshake_is_written_byte_for_byte(void **state)
         out.to = link->out.to;
         memcpy(out.bytes, link->out.bytes, out.to);
         check_out(handshakes[i].bytes, handshakes[i].length);
-        assert_int_equal(link->flight_count, strlen(handshakes[i].flights));
-        for (flight = 0; flight < link->flight_count; flight++) {
+        assert_int_equal(link->connection.flight_count, strlen(handshakes[i].flights));
+        for (flight = 0; flight < link->connection.flight_count; flight++) {
             assert_int_equal("ASNRPL"[link->flights[flight].kind], handshakes[i].flights[flight]);
         }
         dlock_close(factory);
