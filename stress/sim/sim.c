@@ -195,6 +195,7 @@ static struct run {
     int64_t began_ms;
     int64_t shown_ms;
     int broken;           /* lives */
+    char replays[BROKEN_MAX][64];   /* the options that repeat each of them */
 } run;
 
 static volatile sig_atomic_t interrupted;   /* the signal that ends it early */
@@ -261,12 +262,15 @@ static void live(uint64_t seed, enum kind kind, bool names)
     if (world_live(run.world, seed, kind, NULL)) {
         return;
     }
-    run.broken++;
+
+    char *replay = run.replays[run.broken++];
+    (void)snprintf(replay, sizeof *run.replays, "--seed %" PRIu64 "%s", seed, option);
+
     clear_progress();
     printf("FAILED seed %" PRIu64 "%s: %s\n", seed, option, run.world->finding);
     if (run.broken == 1) {
         show_end(seed, kind);
-        printf("all of it: sim --seed %" PRIu64 "%s\n\n", seed, option);
+        printf("all of it: sim %s\n\n", replay);
     }
     fflush(stdout);
 }
@@ -396,12 +400,22 @@ static void print_table(void)
            counts->excused, counts->late, counts->forgotten, counts->doubled);
 }
 
+/* A log may show only the last line, and a run with --seconds never draws the same seeds again. */
+static void print_broken(void)
+{
+    printf("verdict: BAD: a rule was broken in %d %s", run.broken,
+           run.broken == 1 ? "life" : "lives");
+    for (int i = 0; i < run.broken; i++) {
+        printf("%s%s", i == 0 ? ": " : ", ", run.replays[i]);
+    }
+    printf("\n");
+}
+
 static int say_verdict(void)
 {
     print_table();
     if (run.broken > 0) {
-        printf("verdict: BAD: a rule was broken in %d %s\n", run.broken,
-               run.broken == 1 ? "life" : "lives");
+        print_broken();
         return VIOLATED;
     }
     printf("verdict: good: no rule was broken\n");

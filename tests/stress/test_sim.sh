@@ -152,6 +152,10 @@ broken() {
             -lm -lpthread >"$out" 2>&1
 }
 
+# The options that repeat each failed life, one life on a line.
+failed_seeds() { sed -n 's/^FAILED seed \([^:]*\):.*/--seed \1/p' "$out"; }
+seeds_in_verdict() { tail -n 1 "$out" | sed 's/.*: //; s/, /,/g' | tr , '\n'; }
+
 # finds NAME SED [OPTION]: the simulator reports the defect, and again with the seed that it names.
 finds() {
     defect=$1
@@ -162,12 +166,16 @@ finds() {
     check "$defect: says what" says '^FAILED seed [0-9]*( --[^:]*)?: '
     check "$defect: shows it" says '  BROKEN: '
     check "$defect: stops at the first" says 'broken in 1 li'
+    check "$defect: the last line names the seed" is "$(seeds_in_verdict)" "$(failed_seeds)"
     # shellcheck disable=SC2046 # the seed, and perhaps the kind of life
-    run 300 "$work/$defect/sim" --seed $(sed -n 's/^FAILED seed \([^:]*\):.*/\1/p' "$out")
+    run 300 "$work/$defect/sim" $(failed_seeds)
     check "$defect: again, with its seed" is "$status" 1
 }
 
 finds drift 's/^    return expiry_ms \/ 100 + 2;/    return -expiry_ms \/ 10;/'
+run 300 "$work/drift/sim" --seeds 1000
+check 'drift: the run ends with the tenth life' says 'broken in 10 lives'
+check 'drift: the last line names all ten' is "$(seeds_in_verdict)" "$(failed_seeds)"
 finds undo 's/^#define DLOCKI_DO_UNDO 2u /#define DLOCKI_DO_UNDO 0u /'
 finds silence 's/? DLOCKI_LOOK_MS + stagger :/? DLOCKI_NEVER :/'
 finds deafness 's/^\( *\)\(factory->inbox\.\|inbox->\)stale = true;/\1(void)0;/'
