@@ -255,6 +255,8 @@ void hand_prepare(struct hand *hand, enum asks asks)
     client->hurries = client->hurries || hand->options.expiry_ms < QUICK_MS;
     hand->refusals = 0;
     hand->denied_until = 0;
+    hand->replica_until = 0;
+    hand->asked_at = world->now;
     judge_wait_begins(hand);
     hand->renews = false;
     hand->unheard = false;

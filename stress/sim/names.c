@@ -22,6 +22,9 @@ static enum shape draw_shape(struct world *world, int pod)
     if (world->fleet.stands && pod >= HOSTS && pod < HOSTS + SENTINELS) {
         return one_in(world, 2) ? SHAPE_FAMILIES : SHAPE_SINGLE;
     }
+    if (!world->fleet.stands && world->pace_us[FAULT_SLOW_LOGIN] > 0 && one_in(world, 2)) {
+        return SHAPE_SEVERAL;
+    }
     if (world->fleet.stands || one_in(world, 2)) {
         return SHAPE_SINGLE;
     }
@@ -45,6 +48,7 @@ void names_begin(struct world *world)
         names->pods[i].shape = draw_shape(world, i);
         tell(world, "name %d has shape %d", i, (int)names->pods[i].shape);
     }
+    wrong_answers_begin(world);
 }
 
 const char *names_run_id(struct world *world, const struct socket *socket)
@@ -168,7 +172,7 @@ static int server_of(const struct world *world, int pod)
 static void hinder_pod(struct world *world, int client, int pod, int64_t until)
 {
     bool leads_on = world->fleet.stands || world->cluster.stands;
-    hinder(world, client, leads_on ? ALL : pod, until);
+    hinder_dial(world, client, leads_on ? ALL : pod, until);
 }
 
 /* No client can tell a cached answer from a true one. So the squatter does not appear while the
@@ -191,12 +195,22 @@ static bool is_squatted(const struct client *client, struct address address)
            !world->calm && world->now >= pod->cached_until && !is_fresh(client, address);
 }
 
+static bool leads_to_replica(const struct world *world, struct address address)
+{
+    const struct pod *pod = &world->names.pods[address.pod];
+    bool is_left = address.generation < pod->generation && pod->remains == REMAINS_REPLICA;
+    bool is_old_master =
+        (is_left || world->now < pod->replica_until) && address.variant < VARIANT_FROZEN;
+    return (is_old_master || address.variant == VARIANT_REPLICA) && !world->calm;
+}
+
 static bool leads_to_pod(const struct world *world, struct address address)
 {
     const struct pod *pod = &world->names.pods[address.pod];
     bool is_foreign = world->fleet.stands && address.pod == FOREIGN_MASTER;
     bool is_alive = address.generation == pod->generation || pod->remains == REMAINS_SERVER;
-    return is_alive && !is_foreign && address.variant < VARIANT_FROZEN;
+    return is_alive && !is_foreign && address.variant < VARIANT_FROZEN &&
+           !leads_to_replica(world, address);
 }
 
 static int connect_to_pod(struct client *client, struct address address, bool counts)
@@ -211,7 +225,15 @@ static int connect_to_pod(struct client *client, struct address address, bool co
     return net_connect(client, address.pod, counts);
 }
 
-static int connect_elsewhere(struct client *client, struct address address)
+/* Does the address accept connections, and then turn out to be of no use? */
+static bool is_useless(const struct world *world, struct address address)
+{
+    bool is_current = address.generation == world->names.pods[address.pod].generation;
+    bool is_pod = address.variant == VARIANT_FROZEN || address.variant == VARIANT_LOADING;
+    return ((is_pod && is_current) || address.variant >= VARIANT_MUTE) && !world->calm;
+}
+
+static int connect_elsewhere(struct client *client, struct address address, enum role role)
 {
     struct world *world = client->world;
     int number = net_connect(client, server_of(world, address.pod), false);
@@ -220,33 +242,49 @@ static int connect_elsewhere(struct client *client, struct address address)
     }
 
     struct socket *socket = &world->sockets[number];
-    bool is_current = address.generation == world->names.pods[address.pod].generation;
-    bool is_useless = is_current && address.variant >= VARIANT_FROZEN && !world->calm;
-    socket->route.is_squatted = is_useless || is_squatted(client, address);
-    socket->served = socket->route.is_squatted;
+    struct route *route = &socket->route;
+    bool is_silent = address.variant == VARIANT_SILENT && !world->calm;
+    bool may_be_squatted = address.variant < VARIANT_REFUSING && is_squatted(client, address);
+    route->is_replica = leads_to_replica(world, address);
+    route->is_squatted = route->is_replica || is_useless(world, address) || may_be_squatted;
+    socket->served = route->is_squatted;
     socket->connect_errno = socket->served ? 0 : ECONNREFUSED;
+    socket->connects_at += is_silent ? 60 * SECOND : 0;
     socket->model.machine = MODEL_STRANGER;
     socket->discredited = true;
 
     /* A frozen address costs a time-out, and each failure costs a pause. */
-    hinder_pod(world, client->number, address.pod, world->now + (is_useless ? 3 : 1) * SECOND);
+    int64_t until = world->now + (is_silent || is_useless(world, address) ? 3 : 1) * SECOND;
+    if (role != ROLE_SCOUT) {
+        hinder_pod(world, client->number, address.pod, until);
+        client->knowledge.misled_until = most(client->knowledge.misled_until, until);
+    }
     return number;
 }
 
-int names_connect(struct client *client, struct address address, bool counts)
+int names_connect(struct client *client, struct address address, bool counts, enum role role)
 {
-    int number = leads_to_pod(client->world, address) ? connect_to_pod(client, address, counts)
-                                                      : connect_elsewhere(client, address);
+    struct world *world = client->world;
+    bool is_ours = leads_to_pod(world, address);
+    int number = is_ours ? connect_to_pod(client, address, counts)
+                         : connect_elsewhere(client, address, role);
     if (number < 0) {
         return number;
     }
 
-    struct world *world = client->world;
     struct socket *socket = &world->sockets[number];
     int name = world->names.headless && socket->server >= SENTINEL ? HEADLESS : address.pod;
     socket->route.address = address;
+    socket->route.role = role;
     socket->route.vouched_at = client->knowledge.found_at[name];
-    if (address.generation > 0 || world->names.pods[address.pod].shape == SHAPE_ROTATING) {
+    socket->route.follows_failure = world->now < client->knowledge.misled_until;
+    if (is_ours) {
+        slow_login_apply(world, socket);
+    }
+
+    bool has_moved =
+        address.generation > 0 || world->names.pods[address.pod].shape == SHAPE_ROTATING;
+    if (has_moved && role != ROLE_SCOUT) {
         client->knowledge.moved_at = world->now;
     }
     return number;
@@ -272,6 +310,7 @@ static void replace_process(struct world *world, int pod)
         }
     }
 
+    hinder(world, ALL, server_of(world, pod), world->now); /* even a client without a connection */
     world->names.pods[pod].process++;
     for (int i = 0; i < world->client_count; i++) {
         world->clients[i].knowledge.has_run_id[pod] = false;
@@ -282,21 +321,42 @@ static void replace_process(struct world *world, int pod)
     }
 }
 
-void names_strike(struct world *world, int fault)
+/* The master crashes, and a replica with all the data takes over. The old master is back at once,
+ * as a replica without data. The name, or a proxy at its address, follows later. */
+static void return_as_replica(struct world *world, int number)
 {
-    int number = draw_pod(world);
     struct pod *pod = &world->names.pods[number];
-    if (world->now < pod->missing_until) {
-        return;
+    int64_t span = pick(world, one_in(world, 2) ? 20 * SECOND : SECOND);
+    int64_t follows_at = least(world->calm_at, world->now + span);
+    bool has_proxy = one_in(world, 2);
+    tell(world, "fault: server %d returns as an empty replica; its %s follows at %lld ms", number,
+         has_proxy ? "proxy" : "name", (long long)(follows_at / MS));
+
+    if (has_proxy) {
+        pod->replica_until = follows_at;
+    } else {
+        pod->generation++;
+        pod->remains = REMAINS_REPLICA;
+        pod->cached_until = follows_at;
+        pod->missing_until = follows_at;
     }
 
+    replace_process(world, number);
+    model_forget_scripts(world->servers[number].model);
+}
+
+static void move_name(struct world *world, int number, int fault)
+{
+    struct pod *pod = &world->names.pods[number];
     int64_t missing_us = pick(world, one_in(world, 2) ? 20 * SECOND : SECOND);
     pod->generation++;
     pod->cached_until = least(world->calm_at, world->now + pick(world, world->names.cache_us));
     pod->missing_until = pod->cached_until;
     if (fault == FAULT_NAME_MOVES) {
-        tell(world, "fault: name %d moves, and its old address stays up", number);
         pod->remains = REMAINS_SERVER;
+        pod->apart_from = one_in(world, 3) ? pod->apart_from : pod->generation;
+        tell(world, "fault: name %d moves%s, and its old address stays up", number,
+             pod->apart_from == pod->generation ? "" : " within one server");
         return;
     }
 
@@ -307,4 +367,19 @@ void names_strike(struct world *world, int fault)
          (long long)(pod->cached_until / MS), (long long)(pod->missing_until / MS));
     replace_process(world, number);
     hinder_pod(world, ALL, number, pod->missing_until + SECOND);
+}
+
+void names_strike(struct world *world, int fault)
+{
+    int number = draw_pod(world);
+    bool is_changing = world->now < world->names.pods[number].missing_until;
+    if (fault == FAULT_WRONG_ANSWER) {
+        wrong_answers_strike(world);
+    } else if (fault == FAULT_SLOW_LOGIN) {
+        slow_login_strike(world, number);
+    } else if (fault == FAULT_EMPTY_REPLICA && !is_changing) {
+        return_as_replica(world, number);
+    } else if (!is_changing) {
+        move_name(world, number, fault);
+    }
 }

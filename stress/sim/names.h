@@ -24,7 +24,9 @@ enum {
     HEADLESS = 8,       /* with sentinels: the name that leads to all three   */
     FOREIGN_MASTER = 9, /* and the host that a foreign sentinel names         */
     ANSWER_MAX = 6,
-    FRESH_US = 2500000 /* a client may dial an address this long after an answer gave it */
+    FRESH_US = 2500000,   /* a client may dial an address this long after an answer gave it */
+    REFRESH_US = 6000000, /* a name in use is looked up every 5 s, and that takes a moment  */
+    MISSING_US = 31000000 /* no acquire is sent to an address that its name lacks for 30 s  */
 };
 
 enum shape {
@@ -36,7 +38,17 @@ enum shape {
     SHAPES
 };
 
-enum variant { VARIANT_IPV6 = 3, VARIANT_FROZEN, VARIANT_LOADING };
+enum variant {
+    VARIANT_IPV6 = 3,
+    VARIANT_FROZEN,
+    VARIANT_LOADING,
+    VARIANT_REFUSING, /* from here on, the addresses in wrong answers */
+    VARIANT_SILENT,   /* it does not accept a connection              */
+    VARIANT_MUTE,     /* it does, and never replies                   */
+    VARIANT_REPLICA,  /* of another master                            */
+    VARIANT_LOCKED,   /* it wants a login that we do not have         */
+    VARIANTS
+};
 
 struct address {
     int pod;
@@ -50,7 +62,7 @@ struct answer {
 };
 
 /* What is at the addresses of earlier generations. */
-enum remains { REMAINS_NOTHING, REMAINS_SQUATTER, REMAINS_SERVER };
+enum remains { REMAINS_NOTHING, REMAINS_SQUATTER, REMAINS_SERVER, REMAINS_REPLICA };
 
 struct pod {
     enum shape shape;
@@ -60,6 +72,10 @@ struct pod {
     int rotation;
     int64_t cached_until;  /* answers have the last generation until then, */
     int64_t missing_until; /* and then the name is missing until then      */
+    int64_t replica_until; /* its proxy leads to an empty replica           */
+    int64_t slow_until;    /* its logins are slow,                          */
+    int64_t login_us;      /* and take this long                            */
+    int apart_from;        /* this generation began with a real move: scout.c */
     char run_id[48];
 };
 
@@ -70,6 +86,8 @@ struct knowledge {
     bool has_run_id[PODS];
     int64_t unproven_until; /* it may be unable to confirm a connection     */
     int64_t moved_at;       /* it last dialled a name that rotates or moved */
+    int64_t misled_until;   /* an address that is of no use may hold it up  */
+    bool was_misdirected;   /* it has sent a command to a wrong answer's address */
     int64_t busy_at;        /* it last had a call or a lock                 */
     bool was_busy;          /* after its last turn                          */
     int64_t in_use_since;   /* it has been waiting or renewing; 0 = is not  */
@@ -82,10 +100,23 @@ struct names {
     struct pod pods[PODS];
 };
 
+/* What the library has made a connection for. */
+enum role { ROLE_COMMANDS, ROLE_MESSAGES, ROLE_SCOUT };
+
 /* Where a connection leads. */
 struct route {
     struct address address;
+    enum role role;
     bool is_squatted;
+    bool is_replica;        /* and the squatter is an empty replica                        */
+    bool has_worked;        /* a master has executed an acquire, or extended a lock        */
+    bool has_lock_commands; /* the client has sent one                                     */
+    bool logs_in_slowly;
+    bool follows_failure;   /* a moment ago the client dialled an address that is no use   */
+    bool says_stay;         /* a reply to this scout was a reason not to move              */
+    int64_t wrong_since;    /* each answer for its name has been wrong; 0 = the last was not */
+    int late_answers;       /* such answers after MISSING_US, a refresh apart              */
+    int64_t late_answer_at; /* the next one counts from then on                            */
     int64_t vouched_at; /* a lookup gives the client this address then; NEVER = none has yet */
     int late_asks; /* since the name has left this address */
     int64_t late_ask_at;
@@ -101,7 +132,7 @@ struct answer names_answer(struct world *world, int name);
 void names_note_answer(struct client *client, int name, const struct answer *answer, int64_t at);
 
 /* -errno, or the number of a socket. `counts`: it begins an attempt, of which there is a limit. */
-int names_connect(struct client *client, struct address address, bool counts);
+int names_connect(struct client *client, struct address address, bool counts, enum role role);
 
 /* The id of the process at the other end. */
 const char *names_run_id(struct world *world, const struct socket *socket);

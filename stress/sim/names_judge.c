@@ -7,9 +7,8 @@
 #include "stress/sim/world.h"
 
 enum {
-    REFRESH_US = 6000000, /* a name in use is looked up every 5 s, and that takes a moment */
-    IDLE_US = 10000000,   /* by then a client has sent what its last call has left to do   */
-    LATE_ASKS = 3         /* one begins the lookup, one collects it, one finds no reply due */
+    IDLE_US = 10000000, /* by then a client has sent what its last call has left to do   */
+    LATE_ASKS = 3       /* one begins the lookup, one collects it, one finds no reply due */
 };
 
 static bool is_acquire(const struct order *order)
@@ -53,8 +52,8 @@ void judge_named_degraded(struct world *world, const struct hand *hand)
     for (int i = 0; i < world->socket_count && has_one_server(world); i++) {
         const struct socket *socket = &world->sockets[i];
         bool is_its_own = socket->client == hand->client->number && socket->server == hand->server;
-        bool is_stranger =
-            socket->route.is_squatted && socket->route.address.variant < VARIANT_FROZEN;
+        bool is_stranger = socket->route.is_squatted && !socket->route.is_replica &&
+                           socket->route.address.variant < VARIANT_FROZEN;
         bool answers = socket->open && socket->heard > 0 && net_is_sound(socket);
         if (is_its_own && is_stranger && answers && socket->connects_at < hand->began_at) {
             find(world, "client %d.%d goes on without the lock, while an unproven server answers",
@@ -88,7 +87,8 @@ static bool is_connected(const struct client *client, int pod)
 {
     for (int i = 0; i < client->world->socket_count; i++) {
         const struct socket *socket = &client->world->sockets[i];
-        if (socket->open && socket->client == client->number && socket->route.address.pod == pod) {
+        bool is_its_own = socket->open && socket->client == client->number;
+        if (is_its_own && socket->route.address.pod == pod && socket->route.role != ROLE_SCOUT) {
             return true;
         }
     }
@@ -106,12 +106,15 @@ void judge_lookup(const struct client *client, int name)
     }
 }
 
-/* Only acquires that are a refresh apart count, because an idle factory learns nothing. */
+/* Only acquires that are a refresh apart count, because an idle factory learns nothing. A scout
+ * that finds a reason to stay begins the count again. */
 static void judge_late_ask(struct world *world, struct socket *socket)
 {
     struct route *route = &socket->route;
     const struct pod *pod = &world->names.pods[route->address.pod];
-    int64_t known_at = most(pod->missing_until, world->clients[socket->client].resolver.until);
+    const struct client *client = &world->clients[socket->client];
+    int64_t answers_at = most(client->resolver.until, client->wrong_answers.until);
+    int64_t known_at = most(pod->missing_until, answers_at);
     bool has_moved = route->address.generation < pod->generation;
     if (!has_moved || socket->given_up_at != 0 || world->fleet.stands) {
         return;
@@ -136,7 +139,8 @@ void judge_named_command(struct world *world, struct socket *socket, const struc
     const struct request *request = &order->request;
     bool asks_identity = order->command == COMMAND_OTHER &&
                          (word_is(request, 0, "INFO") || word_is(request, 0, "EVAL"));
-    if (asks_identity && !client->no_info && socket->open && net_is_sound(socket)) {
+    bool may_learn = !client->no_info && socket->route.role != ROLE_SCOUT;
+    if (asks_identity && may_learn && socket->open && net_is_sound(socket)) {
         client->knowledge.has_run_id[socket->route.address.pod] = true;
     }
 

@@ -9,7 +9,8 @@
 static struct socket *socket_to(struct world *world, int pod)
 {
     world->strict_at = 0;
-    return &world->sockets[names_connect(&world->clients[0], (struct address){.pod = pod}, true)];
+    struct address address = {.pod = pod};
+    return &world->sockets[names_connect(&world->clients[0], address, true, ROLE_COMMANDS)];
 }
 
 static bool writes_to_a_stranger(struct world *world, bool excuse)

@@ -40,6 +40,12 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_LOOKUP) {
         return true;
     }
+    if (fault == FAULT_EMPTY_REPLICA || fault == FAULT_SLOW_LOGIN) {
+        /* Only a single server is replaced through its name. A fleet's names have one address. */
+        bool is_single = !world->cluster.stands && world->quorum.need == 0;
+        return world->names.move && !world->fleet.stands &&
+               (is_single || fault == FAULT_SLOW_LOGIN);
+    }
     if (fault >= FAULT_POD_REPLACED) {
         return world->names.move;
     }
@@ -525,7 +531,7 @@ static void heal_sockets(struct world *world)
             socket->ends_at = least(socket->ends_at, world->now);
             socket->leaves_at = least(socket->leaves_at, world->now);
         }
-        if (socket->open && !socket->is_inbox) {
+        if (socket->open && !socket->is_inbox && socket->route.role != ROLE_SCOUT) {
             hinder(world, socket->client, socket->server,
                    most(socket->up.held_until, socket->down.held_until));
         }

@@ -129,7 +129,9 @@ static bool names_a_lock(const char *bytes, size_t count)
 
 long net_send(struct world *world, struct socket *socket, const void *bytes, size_t count)
 {
-    judge_sender(world, socket, !socket->used && !names_a_lock(bytes, count));
+    bool *has_lock_commands = &socket->route.has_lock_commands;
+    *has_lock_commands = *has_lock_commands || names_a_lock(bytes, count);
+    judge_sender(world, socket, !socket->used && !*has_lock_commands);
     socket->used = socket->used || count > 0;
     socket->warnings.has_given_flags = false;
     if (socket->server >= SENTINEL && count > strlen(PING)) {
@@ -159,7 +161,7 @@ long net_receive(struct world *world, struct socket *socket, void *bytes, size_t
 
 bool net_carries_requests(const struct socket *socket)
 {
-    return !socket->is_inbox || socket->server >= SENTINEL;
+    return (!socket->is_inbox || socket->server >= SENTINEL) && socket->route.role != ROLE_SCOUT;
 }
 
 /* Does it carry everything, in both directions, and will it? */
@@ -174,6 +176,7 @@ void net_close(struct world *world, struct socket *socket)
 {
     int64_t due = most(stream_last(&socket->up.stream), world->now + travel_us(world, socket));
     socket->open = false;
+    judge_harm_close(world, socket);
     pause_for_lookup(&world->clients[socket->client], socket);
     if (socket->is_retired) {
         pause_until(&world->clients[socket->client], world->now);

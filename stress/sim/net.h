@@ -16,7 +16,7 @@ void net_close(struct world *world, struct socket *socket);
 /* What the client has sent, and has not arrived, never will. */
 void net_abort(struct world *world, struct socket *socket);
 
-/* False for an inbox, whose faults do not keep a client from asking. */
+/* False for an inbox and a scout, whose faults do not keep a client from asking. */
 bool net_carries_requests(const struct socket *socket);
 bool net_is_sound(const struct socket *socket);
 int64_t net_readable_at(const struct socket *socket);

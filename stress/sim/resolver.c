@@ -45,8 +45,8 @@ static bool names_are_servers(const struct world *world)
 /* The pause before the next connection is excused too. */
 static void excuse(const struct client *client, int host, int64_t until)
 {
-    hinder(client->world, client->number, names_are_servers(client->world) ? host : ALL,
-           until + SECOND);
+    hinder_dial(client->world, client->number, names_are_servers(client->world) ? host : ALL,
+                until + SECOND);
 }
 
 static void excuse_lookup(struct client *client, const struct lookups *lookups,
@@ -88,6 +88,7 @@ struct lookup *resolver_begin(struct client *client, struct lookups *lookups, in
     if (is_affected(client, host) && client->resolver.fails) {
         lookup->answer.count = 0;
     }
+    wrong_answers_apply(client, host, &lookup->answer);
     tell(world, "client %d looks up name %d: %d addresses at %lld ms", client->number, host,
          lookup->answer.count, (long long)(lookup->ends_at / MS));
 

@@ -202,6 +202,7 @@ static void switch_for(struct world *world, struct server *server, const struct 
     model_switches(server->model)->no_epoch = world->clients[socket->client].no_epoch;
     model_switches(server->model)->no_info = world->clients[socket->client].no_info;
     model_switches(server->model)->watched = true;
+    model_switches(server->model)->run_id = NULL;
     model_switches(server->model)->master_id = "0000000000000000000000000000000000000000";
     if (socket->model.machine != MODEL_SERVER) {
         model_switches(server->model)->read_only = true;
@@ -240,6 +241,9 @@ static void server_execute(struct world *world, struct server *server, struct so
         net_reply(world, socket, denial, sizeof denial - 1);
         return;
     }
+    if (scout_executes(world, socket, order, model_switches(server->model))) {
+        return;
+    }
     if (word_is(&order->request, 0, "SUBSCRIBE")) {
         socket->is_inbox = true;
         socket->subscribed_at = world->now;
@@ -256,6 +260,8 @@ static void server_execute(struct world *world, struct server *server, struct so
     digest(world, &world->now, sizeof world->now);
     digest(world, reply->bytes, reply->length);
     net_reply(world, socket, reply->bytes, reply->length);
+    judge_harm_reply(world, socket, order, reply->bytes);
+    scout_replied(socket, order, reply);
     if (server->number == OLD_MASTER) {
         judge_astray(world, server, order);
     } else if (server->number >= SENTINEL) {
@@ -407,7 +413,7 @@ void server_move(struct world *world, struct server *server)
         if (socket->server == server->number && socket->served &&
             socket->model.machine == MODEL_SERVER) {
             socket->model.machine = MODEL_REPLICA;
-            if (socket->open && !socket->is_inbox && !socket->proven) {
+            if (socket->open && net_carries_requests(socket) && !socket->proven) {
                 hinder(world, socket->client, server->number, world->now);   /* it backs off */
             }
         }

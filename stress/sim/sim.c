@@ -347,6 +347,16 @@ static void print_maintenance(const struct maintenance_counts *counts)
            counts->rolled, counts->rolled_within);
 }
 
+static void print_harm(const struct harm_counts *counts)
+{
+    printf("answers    %" PRIu64 " wrong; %" PRIu64 " extends meanwhile, %" PRIu64
+           " of them after 30 s; %" PRIu64 " scouts\n",
+           counts->wrong_answers, counts->extends, counts->late_extends, counts->scouts);
+    printf("servers    %" PRIu64 " slow logins; %" PRIu64
+           " extends and releases at an empty replica\n",
+           counts->slow_logins, counts->replica_asks);
+}
+
 static void print_table(void)
 {
 #define CODE(name, number, text) #name,
@@ -390,6 +400,9 @@ static void print_table(void)
     print_counts("faults", &faults[0].name, sizeof faults[0], counts->faults, FAULT_COUNT);
     if (counts->maintenance.begun > 0) {
         print_maintenance(&counts->maintenance);
+    }
+    if (counts->named_lives > 0) {
+        print_harm(&counts->harm);
     }
     print_counts("machine", states, sizeof *states, counts->states, STATE_COUNT);
     printf("           %d of %d states, %d ways from one to another\n", seen, STATE_COUNT, steps);

@@ -8,6 +8,9 @@
 /* Until then it is no wonder if a client's questions to a server have no answer. ALL: whoever. */
 void hinder(struct world *world, int client, int server, int64_t until);
 
+/* The same, but only if it needs a new connection. */
+void hinder_dial(struct world *world, int client, int server, int64_t until);
+
 /* Forgets all about its last wait. */
 void judge_wait_begins(struct hand *hand);
 

@@ -1,5 +1,6 @@
 /* What answers at an address that is not our server's: an empty Redis that would grant any lock, a
- * sentinel of another set with a higher epoch, a node of another cluster, or a useless pod. */
+ * sentinel of another set with a higher epoch, a node of another cluster, a useless pod, an empty
+ * replica, or a server that wants a login. */
 #include "stress/sim/kernel.h"
 #include "stress/sim/net.h"
 #include "stress/sim/server.h"
@@ -8,9 +9,9 @@
 #define ID "eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee"
 #define MASTER_ID "dddddddddddddddddddddddddddddddddddddddd"
 
-static void reply_as_stranger(struct world *world, struct socket *socket,
-                              const struct request *request)
+static void reply_as_stranger(struct world *world, struct socket *socket, const struct order *order)
 {
+    const struct request *request = &order->request;
     static const struct model_master master = {MASTER_NAME, "host9", 6379, 1000};
     struct model *model = model_open(world->lua, NULL, NULL);
     const struct model_node self = {model, "", 6379, ID, NULL};
@@ -23,15 +24,20 @@ static void reply_as_stranger(struct world *world, struct socket *socket,
     switches->master_id = MASTER_ID;
     switches->watched = true;
     switches->no_info = world->clients[socket->client].no_info;
-    switches->cluster = world->cluster.stands ? &alone : NULL;
-    switches->master = socket->server >= SENTINEL ? &master : NULL;
+    switches->read_only = socket->route.is_replica;
+    if (!socket->route.is_replica) {
+        switches->cluster = world->cluster.stands ? &alone : NULL;
+        switches->master = socket->server >= SENTINEL ? &master : NULL;
+    }
 
     struct model_reply *reply = &world->servers[socket->server].reply;
     struct model_client nobody = {0};
-    reply->length = 0;
-    model_execute(model, &nobody, request->count, request->words, request->lengths,
-                  world->now + 86400 * SECOND, reply);
-    net_reply(world, socket, reply->bytes, reply->length);
+    if (!scout_executes(world, socket, order, switches)) {
+        reply->length = 0;
+        model_execute(model, &nobody, request->count, request->words, request->lengths,
+                      world->now + 86400 * SECOND, reply);
+        net_reply(world, socket, reply->bytes, reply->length);
+    }
     model_close(model);
 }
 
@@ -53,25 +59,47 @@ static void reply_as_subscribed(struct world *world, struct socket *socket,
     net_reply(world, socket, server->reply.bytes, server->reply.length);
 }
 
+static const char *squatter_name(const struct route *route)
+{
+    if (route->is_replica) {
+        return "an empty replica at an address";
+    }
+    return route->address.variant >= VARIANT_FROZEN ? "a useless address"
+                                                    : "a stranger at an address";
+}
+
 bool squatter_executes(struct world *world, struct socket *socket, const struct order *order)
 {
     static const char loading[] = "-LOADING Redis is loading the dataset in memory\r\n";
+    static const char locked[] = "-NOAUTH Authentication required.\r\n";
     const struct request *request = &order->request;
     int variant = socket->route.address.variant;
     if (!socket->route.is_squatted) {
         return false;
     }
 
-    tell(world, "%s of name %d <- client %d: %.*s",
-         variant >= VARIANT_FROZEN ? "a useless address" : "a stranger at an address",
+    tell(world, "%s of name %d <- client %d: %.*s", squatter_name(&socket->route),
          socket->route.address.pod, socket->client, (int)request->lengths[0], request->words[0]);
+    if (variant == VARIANT_FROZEN || variant == VARIANT_MUTE) {
+        return true;
+    }
+
+    if (variant >= VARIANT_REFUSING && net_carries_requests(socket)) {
+        world->clients[socket->client].knowledge.was_misdirected = true;
+    }
+
     if (variant == VARIANT_LOADING) {
         net_reply(world, socket, loading, sizeof loading - 1);
-    } else if (variant != VARIANT_FROZEN && is_about_subscriptions(request)) {
+    } else if (variant == VARIANT_LOCKED) {
+        net_reply(world, socket, locked, sizeof locked - 1);
+    } else if (is_about_subscriptions(request)) {
         reply_as_subscribed(world, socket, request);
-    } else if (variant != VARIANT_FROZEN) {
+    } else if (socket->route.is_replica) {
+        judge_replica_command(world, order);
+        reply_as_stranger(world, socket, order);
+    } else {
         judge_squatted_command(world, socket, order);
-        reply_as_stranger(world, socket, request);
+        reply_as_stranger(world, socket, order);
     }
     return true;
 }

@@ -529,5 +529,6 @@ bool trials_run(struct world *world, FILE *out)
     all &= trials_try(world, KIND_QUORUM_5, quorum_trials, out);
     all &= trials_try(world, KIND_PLAIN, names_trials, out);
     all &= trials_try(world, KIND_SENTINELS, sentinel_names_trials, out);
+    all &= trials_try(world, KIND_PLAIN, harm_trials, out);
     return all;
 }

@@ -12,6 +12,7 @@ struct trial {
 extern const struct trial quorum_trials[];
 extern const struct trial names_trials[];
 extern const struct trial sentinel_names_trials[];
+extern const struct trial harm_trials[];
 
 /* Prints a line for each trial; false: the judge was wrong in one. */
 bool trials_run(struct world *world, FILE *out);

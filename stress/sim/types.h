@@ -3,6 +3,7 @@
 #define SIM_TYPES_H
 
 #include "dlock.h"
+#include "stress/sim/harm.h"
 #include "stress/sim/maintenance.h"
 #include "stress/sim/names.h"
 #include "stress/sim/resolver.h"
@@ -117,7 +118,11 @@ enum kind {
     X(PLANNED, "planned-failover", "SENTINEL FAILOVER or CLUSTER FAILOVER; it may stick or abort") \
     X(POD_REPLACED, "pod-replaced", "a server gets a new address; its name is missing at first") \
     X(ADDRESS_REUSED, "address-reused", "the same, and its old address goes to a stranger") \
-    X(NAME_MOVES, "name-moves", "a name gets a new address, and the old one stays up")
+    X(NAME_MOVES, "name-moves", "a name gets a new address, and the old one stays up") \
+    X(WRONG_ANSWER, "wrong-answer", "lookups give an address at which the server is not") \
+    X(EMPTY_REPLICA, "empty-replica", \
+      "a master returns empty, as a replica, at an address in use") \
+    X(SLOW_LOGIN, "slow-login", "the first reply on a connection takes most of the timeout")
 
 #define FAULT(name, text, means) FAULT_##name,
 enum fault { FAULTS(FAULT) FAULT_COUNT };
@@ -169,6 +174,7 @@ struct counts {
     uint64_t excused;                             /* locks lost by a fault outside the promise */
     uint64_t late;                                /* asks that came in after they were undone  */
     struct maintenance_counts maintenance;
+    struct harm_counts harm;
     uint64_t faults[FAULT_COUNT];
     uint64_t states[STATE_COUNT];
     uint64_t steps[STATE_COUNT][STATE_COUNT];     /* from one state into another               */
@@ -325,6 +331,7 @@ struct hand {
     enum asks asks;
     int64_t acts_at;
     int64_t began_at;                             /* the call                                  */
+    int64_t asked_at;                             /* the acquire                               */
     int64_t cancel_at;
     int64_t served_at;                            /* the first grant of any server             */
     int64_t issued_at;                            /* the same, over all rounds of a call; 0    */
@@ -336,6 +343,7 @@ struct hand {
     int64_t leave_at;
     int64_t stays_until;                          /* a fault needs it as a holder until then   */
     int64_t denied_until;                         /* its validity, when it asked a stranger    */
+    int64_t replica_until;                        /* and when it asked an empty replica        */
     int64_t valid_before;                         /* the call began: until then, for certain   */
     dlock_options options;
     int limit;                                    /* of holders, including itself              */
@@ -426,6 +434,8 @@ struct client {
     int stranger_at;                              /* at this host                              */
     int64_t strays_until[SERVERS];                /* who subscribes; 0: never                  */
     int64_t hindered_until[MACHINES];             /* what it asks                              */
+    int64_t disturbed_until[MACHINES];            /* the same, even on an open connection      */
+    int64_t works_since[SERVERS];                 /* a connection to that master; 0 = none does */
     int busy;                                     /* in calls that are about something else    */
     int dawdles[CALLBACKS];                       /* so many of the next ones will take long   */
     int64_t dawdles_until;
@@ -434,6 +444,7 @@ struct client {
     struct hand hands[HANDS];
     dlock_lock locks[HANDS];
     struct resolver resolver;
+    struct wrong_answers wrong_answers;
     struct knowledge knowledge;
     struct offer offer;
     struct watch *watches;                        /* what it waits for                         */

@@ -111,9 +111,14 @@ done
 run 300 "$sim" --seeds 44 --names
 check '--names: status 0' is "$status" 0
 check '--names: as many lives' says '^44 lives, seeds 1 to 44, '
-for fault in pod-replaced address-reused name-moves; do
+for fault in pod-replaced address-reused name-moves wrong-answer empty-replica slow-login; do
     check "--names: $fault strikes" says " $fault [1-9]"
 done
+check '--names: logins are slow, and holders ask empty replicas' \
+    says '^servers +[1-9][0-9]* slow logins; [1-9]'
+run 300 "$sim" --seeds 100 --names --faults wrong-answer
+check 'wrong-answer: status 0' is "$status" 0
+check 'wrong-answer: locks are extended for over 30 s' says ' [1-9][0-9]* of them after 30 s; [1-9]'
 
 run 300 "$sim" --seeds 50 --faults none
 check '--faults none: status 0' is "$status" 0
