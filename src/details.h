@@ -106,6 +106,9 @@ THREADS
     it while dlock creates a descriptor or looks up a name. A child that is forked meanwhile keeps
     the placeholder until it closes it or calls exec().
 
+    With glibc, fork() waits up to 100 ms for a lookup of a host name, so that the child does not
+    inherit the resolver's locks. For this, dlock calls pthread_atfork() when it is loaded.
+
     A callback may fork, and return in the child too. No further callback runs there, and the call
     that ran the callback fails. If one of dlock's threads ran it, the child exits with status 0.
 
@@ -143,10 +146,11 @@ MEMORY
     dlock_open() allocates room for 64 locks, or for config.reserve_locks. Once connected, a call
     allocates only if more locks and calls are in use at once than ever before. An expired lock does
     not count, even if it was never released. hiredis (with malloc) and the name lookup allocate for
-    each new connection, and OpenSSL can allocate at any time. The backlog for on_event holds up to
-    4096 events. A factory has room for DLOCK_DEBT_MAX debts, and allocates further ones when they
-    arise; if that fails, the lock or the place in the queue is left to expire. Memory for replies
-    is bounded, whatever the server sends. A release wipes the owner from its handle, and owners and
+    each new connection, and OpenSSL can allocate at any time. A server whose name gets other
+    addresses needs one more allocation, to try them. The backlog for on_event holds up to 4096
+    events. A factory has room for DLOCK_DEBT_MAX debts, and allocates further ones when they arise;
+    if that fails, the lock or the place in the queue is left to expire. Memory for replies is
+    bounded, whatever the server sends. A release wipes the owner from its handle, and owners and
     passwords are wiped from a factory before it is freed.
 
     dlock_list() needs 4 MB plus the keys. The server's list of clients, or a reply to

@@ -51,16 +51,16 @@
 #define DLOCKI_LUA_TEXT_MAX 64  /* bytes of a holder or a label in the reply of inspect */
 
 #define DLOCKI_LUA_ACQUIRE_SHA1 "690a0787dc05ac00e9eafb472b4fe58ce0570af5"
-#define DLOCKI_LUA_ADOPT_SHA1 "f6be57d5e9854a8faa578bafae9d919e4847a6a4"
+#define DLOCKI_LUA_ADOPT_SHA1 "ef7f40d5d5b1ce165960b60655893a5356b1c0ed"
 #define DLOCKI_LUA_BREAK_SHA1 "91d0e6e8f676e73164ede9561dec34349a6564d5"
 #define DLOCKI_LUA_CLIENTS_SHA1 "a05cbd7f91d74aca7052cd20265dd443cdfcaf5d"
 #define DLOCKI_LUA_EVICTION_SHA1 "649a94f9f64820a326ba2c85b6156eea519117b1"
-#define DLOCKI_LUA_EXTEND_SHA1 "9d63c27c7f6dfdcfb74705bd8f835160c92b12f8"
+#define DLOCKI_LUA_EXTEND_SHA1 "a2fd2a696ee60d1520087de8ec869faadf223eb8"
 #define DLOCKI_LUA_INSPECT_SHA1 "13a8958ab4f0150677472eda2e107294fb2d625e"
 #define DLOCKI_LUA_JOIN_SHA1 "0a40007426e30960aa3740a7bad9801cfa67f8a7"
-#define DLOCKI_LUA_ONCE_SHA1 "0ced976640a133d550bb4f4c41031ffb2da04abd"
+#define DLOCKI_LUA_ONCE_SHA1 "7880f8acaf0334df323cb055973a7cc95c0cd1f5"
 #define DLOCKI_LUA_ONCE_RIGHTS_SHA1 "f2459037bbb965bf4435672544a3cc126389fd00"
-#define DLOCKI_LUA_PROLONG_SHA1 "7fa8c04a4b7d4908d0dc89afeed6332b0edd950b"
+#define DLOCKI_LUA_PROLONG_SHA1 "d9ab51e42c97648f827614253c482462ede97bf4"
 #define DLOCKI_LUA_RELEASE_SHA1 "c0884a3af9c3a4780b1f1b5e51d815de82659f66"
 #define DLOCKI_LUA_RUN_ID_SHA1 "a1281cbf30ed90aea64bd8ffc8e9ab552fa4eca7"
 #define DLOCKI_LUA_SCAN_SHA1 "2c98d4f40b712f1798d4dfad8e4f64d6ae057cdd"
@@ -158,7 +158,7 @@ static const struct dlocki_script {
     /* It cannot acquire a free lock, so it is harmless if it is repeated or arrives late. */
     /* KEYS: lock, queue, fence; label if there is one, or an adopter. */
     /* ARGV: owner, expiry, label, kind; with a fence also '' and the expiry of its key. */
-    /* dlock_adopt always passes all six, and then the id of the adopter's factory. */
+    /* dlock_adopt always passes all six, and then '' and the id of the adopter's factory. */
     DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
     DLOCKI_INCLUDE_MARK "\035"  /* common_fence */
     DLOCKI_INCLUDE_MARK "\036"  /* seat_of */
@@ -172,7 +172,7 @@ static const struct dlocki_script {
       DLOCKI_INCLUDE_MARK "\013"  /* prolong */
     "end\n"
 
-    "local owner, label, kind, fence_span, adopter = ARGV[1], ARGV[3], ARGV[4], ARGV[6], ARGV[7]\n"
+    "local owner, label, kind, fence_span, adopter = ARGV[1], ARGV[3], ARGV[4], ARGV[6], ARGV[8]\n"
     "local now, failure = read_clock()\n"
     "if not now and kind ~= 'n' then return failure end\n"
     "if common_fence(owner) then return 0 end\n"  /* a shared lock's value is no owner */
@@ -372,7 +372,7 @@ static const struct dlocki_script {
     /* Makes the lease at least `expiry`, or exactly that. Never recreates the lock. */
     /* KEYS: lock; queue and fence if the fence key is used; label if there is one. */
     /* ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember */
-    /* (0: none; '': no quorum), and the expiry of the fence key. */
+    /* (0: none; '': no quorum), the expiry of the fence key, and the holder's fence or ''. */
     /* Replies 1, or 0 if not held. Fails on a replica, or if the lock cannot be read or */
     /* written. */
     /* In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time, */
@@ -381,7 +381,14 @@ static const struct dlocki_script {
     "local exactly = ARGV[4] == 'exactly'\n"
 
     "local holder = try('GET', lock_key)\n"
-    "if holder ~= owner then\n"
+    "local is_held = holder == owner\n"
+
+    /* A replica that took over may have served the same ticket again, with another fence. */
+    "if is_held and ARGV[7] and ARGV[7] ~= '' then\n"
+      "local stored = tonumber(try('ZSCORE', fence_key, 'f'))\n"
+      "is_held = not stored or stored == ARGV[7] + 0\n"
+    "end\n"
+    "if not is_held then\n"
       DLOCKI_INCLUDE_MARK "\037"  /* is_unknown */
       DLOCKI_INCLUDE_MARK "\041"  /* replica_error */
       "return is_unknown(holder) and holder or replica_error() or 0\n"
@@ -689,11 +696,12 @@ static const struct dlocki_script {
   {DLOCKI_LUA_PROLONG_SHA1,   /* src/scripts/prolong.lua */
     DLOCKI_INCLUDE_MARK "\020"  /* prelude */
     /* Extend for a sharer. KEYS: lock, queue, fence; label if there is one. */
-    /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', and the expiry of */
-    /* the fence key. Replies as extend does. */
+    /* ARGV: owner, expiry; optionally label, 'exactly', the seat or '', the expiry of the */
+    /* fence key, and the holder's fence or ''. Replies as extend does. */
     "local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3]\n"
     "local exactly = ARGV[4] == 'exactly'\n"
     "local expected_seat = ARGV[5] and tonumber(ARGV[5])\n"
+    "local expected_fence = ARGV[7] ~= '' and ARGV[7]\n"
     "local label_key = label ~= '' and KEYS[4]\n"
 
     DLOCKI_INCLUDE_MARK "\021"  /* read_clock */
@@ -710,9 +718,11 @@ static const struct dlocki_script {
       "old_end, seat = -(call('ZSCORE', fence_key, owner) or 0), seat_of(owner)\n"
     "end\n"
 
-    /* The seat is compared because a replica that took over may have served the same */
-    /* ticket again. */
-    "if old_end <= now or expected_seat and seat ~= expected_seat then\n"
+    /* The fence and the seat are compared because a replica that took over may have served */
+    /* the same ticket again. */
+    "local is_other_grant = expected_fence and expected_fence ~= common_fence(holder) or\n"
+      "expected_seat and seat ~= expected_seat\n"
+    "if old_end <= now or is_other_grant then\n"
       DLOCKI_INCLUDE_MARK "\037"  /* is_unknown */
       DLOCKI_INCLUDE_MARK "\041"  /* replica_error */
       "return is_unknown(holder) and holder or replica_error() or 0\n"

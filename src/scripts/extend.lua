@@ -1,7 +1,7 @@
 -- Makes the lease at least `expiry`, or exactly that. Never recreates the lock.
 -- KEYS: lock; queue and fence if the fence key is used; label if there is one.
 -- ARGV: owner, expiry; optionally label, 'exactly', a quorum's fence to remember
--- (0: none; '': no quorum), and the expiry of the fence key.
+-- (0: none; '': no quorum), the expiry of the fence key, and the holder's fence or ''.
 -- Replies 1, or 0 if not held. Fails on a replica, or if the lock cannot be read or
 -- written.
 -- In a quorum, a break's mark turns the 1 into {MARKED, its sum, ms until its time,
@@ -10,7 +10,14 @@ local owner, expiry, label = ARGV[1], ARGV[2], ARGV[3] or ''
 local exactly = ARGV[4] == 'exactly'
 
 local holder = try('GET', lock_key)
-if holder ~= owner then
+local is_held = holder == owner
+
+-- A replica that took over may have served the same ticket again, with another fence.
+if is_held and ARGV[7] and ARGV[7] ~= '' then
+  local stored = tonumber(try('ZSCORE', fence_key, 'f'))
+  is_held = not stored or stored == ARGV[7] + 0
+end
+if not is_held then
   local is_unknown = include 'shared/is_unknown'
   local replica_error = include 'shared/replica_error'
   return is_unknown(holder) and holder or replica_error() or 0
