@@ -186,6 +186,12 @@ static bool read_settings(int argc, char **argv, int *status)
 
 /* -------------------------------------------------------------------------------------- the run */
 
+struct life {
+    uint64_t seed;
+    enum kind kind;
+    bool names;
+};
+
 static struct run {
     struct counts counts;
     struct world *world;
@@ -195,7 +201,7 @@ static struct run {
     int64_t began_ms;
     int64_t shown_ms;
     int broken;           /* lives */
-    char replays[BROKEN_MAX][64];   /* the options that repeat each of them */
+    struct life broken_lives[BROKEN_MAX];
 } run;
 
 static volatile sig_atomic_t interrupted;   /* the signal that ends it early */
@@ -251,26 +257,35 @@ static void show_end(uint64_t seed, enum kind kind)
     (void)fclose(trace);
 }
 
+/* The seed, and the options that give it this life. */
+static void print_life(const char *before, const struct life *life)
+{
+    bool needs_plain = life->names && life->kind == KIND_PLAIN; /* or the seed would choose */
+    printf("%s %" PRIu64 "%s%s", before, life->seed, life->names ? " --names" : "",
+           needs_plain ? " --plain" : kinds[life->kind].option);
+    if (strcmp(settings.faults, "all") != 0) {
+        printf(" --faults %s", settings.faults);
+    }
+}
+
 static void live(uint64_t seed, enum kind kind, bool names)
 {
-    char option[32];
-    bool needs_plain = names && kind == KIND_PLAIN; /* or the seed would choose the kind */
-    (void)snprintf(option, sizeof option, "%s%s", names ? " --names" : "",
-                   needs_plain ? " --plain" : kinds[kind].option);
     run.world->names.move = names;
     run.lives++;
     if (world_live(run.world, seed, kind, NULL)) {
         return;
     }
 
-    char *replay = run.replays[run.broken++];
-    (void)snprintf(replay, sizeof *run.replays, "--seed %" PRIu64 "%s", seed, option);
+    const struct life life = {seed, kind, names};
+    run.broken_lives[run.broken++] = life;
 
     clear_progress();
-    printf("FAILED seed %" PRIu64 "%s: %s\n", seed, option, run.world->finding);
+    print_life("FAILED seed", &life);
+    printf(": %s\n", run.world->finding);
     if (run.broken == 1) {
         show_end(seed, kind);
-        printf("all of it: sim %s\n\n", replay);
+        print_life("all of it: sim --seed", &life);
+        printf("\n\n");
     }
     fflush(stdout);
 }
@@ -419,7 +434,7 @@ static void print_broken(void)
     printf("verdict: BAD: a rule was broken in %d %s", run.broken,
            run.broken == 1 ? "life" : "lives");
     for (int i = 0; i < run.broken; i++) {
-        printf("%s%s", i == 0 ? ": " : ", ", run.replays[i]);
+        print_life(i == 0 ? ": --seed" : "; --seed", &run.broken_lives[i]);
     }
     printf("\n");
 }

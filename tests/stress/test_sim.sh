@@ -159,7 +159,7 @@ broken() {
 
 # The options that repeat each failed life, one life on a line.
 failed_seeds() { sed -n 's/^FAILED seed \([^:]*\):.*/--seed \1/p' "$out"; }
-seeds_in_verdict() { tail -n 1 "$out" | sed 's/.*: //; s/, /,/g' | tr , '\n'; }
+seeds_in_verdict() { tail -n 1 "$out" | sed 's/.*: //; s/; /;/g' | tr ';' '\n'; }
 
 # finds NAME SED [OPTION]: the simulator reports the defect, and again with the seed that it names.
 finds() {
@@ -195,6 +195,12 @@ finds first-vote '/^static void dlocki_votes_count/,/^}/{
 check 'first-vote: an old master is asked' says 'asks the old master'
 finds unwarned 's/"SUBSCRIBE +try-failover"/"SUBSCRIBE +try-nothing"/' --sentinels
 check 'unwarned: a planned failover loses a lock' says 'which a planned failover has lost'
+finds credulous '/^static void dlocki_commands_leave/,/^}/{
+    s/if (dlocki_is_unconfirmed(link))/if (true)/
+    }' --names --sentinels --faults wrong-answer
+check 'credulous: a wrong answer does harm' says 'although its connection'
+finds hasty 's/ && factory->now < link->node->shares_until//' --names --faults slow-login
+check 'hasty: a slow login is skipped' says 'gives up a slow login'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
