@@ -186,6 +186,12 @@ static bool read_settings(int argc, char **argv, int *status)
 
 /* -------------------------------------------------------------------------------------- the run */
 
+struct life {
+    uint64_t seed;
+    enum kind kind;
+    bool names;
+};
+
 static struct run {
     struct counts counts;
     struct world *world;
@@ -195,6 +201,7 @@ static struct run {
     int64_t began_ms;
     int64_t shown_ms;
     int broken;           /* lives */
+    struct life broken_lives[BROKEN_MAX];
 } run;
 
 static volatile sig_atomic_t interrupted;   /* the signal that ends it early */
@@ -250,23 +257,35 @@ static void show_end(uint64_t seed, enum kind kind)
     (void)fclose(trace);
 }
 
+/* The seed, and the options that give it this life. */
+static void print_life(const char *before, const struct life *life)
+{
+    bool needs_plain = life->names && life->kind == KIND_PLAIN; /* or the seed would choose */
+    printf("%s %" PRIu64 "%s%s", before, life->seed, life->names ? " --names" : "",
+           needs_plain ? " --plain" : kinds[life->kind].option);
+    if (strcmp(settings.faults, "all") != 0) {
+        printf(" --faults %s", settings.faults);
+    }
+}
+
 static void live(uint64_t seed, enum kind kind, bool names)
 {
-    char option[32];
-    bool needs_plain = names && kind == KIND_PLAIN; /* or the seed would choose the kind */
-    (void)snprintf(option, sizeof option, "%s%s", names ? " --names" : "",
-                   needs_plain ? " --plain" : kinds[kind].option);
     run.world->names.move = names;
     run.lives++;
     if (world_live(run.world, seed, kind, NULL)) {
         return;
     }
-    run.broken++;
+
+    const struct life life = {seed, kind, names};
+    run.broken_lives[run.broken++] = life;
+
     clear_progress();
-    printf("FAILED seed %" PRIu64 "%s: %s\n", seed, option, run.world->finding);
+    print_life("FAILED seed", &life);
+    printf(": %s\n", run.world->finding);
     if (run.broken == 1) {
         show_end(seed, kind);
-        printf("all of it: sim --seed %" PRIu64 "%s\n\n", seed, option);
+        print_life("all of it: sim --seed", &life);
+        printf("\n\n");
     }
     fflush(stdout);
 }
@@ -343,6 +362,16 @@ static void print_maintenance(const struct maintenance_counts *counts)
            counts->rolled, counts->rolled_within);
 }
 
+static void print_harm(const struct harm_counts *counts)
+{
+    printf("answers    %" PRIu64 " wrong; %" PRIu64 " extends meanwhile, %" PRIu64
+           " of them after 30 s; %" PRIu64 " scouts\n",
+           counts->wrong_answers, counts->extends, counts->late_extends, counts->scouts);
+    printf("servers    %" PRIu64 " slow logins; %" PRIu64
+           " extends and releases at an empty replica\n",
+           counts->slow_logins, counts->replica_asks);
+}
+
 static void print_table(void)
 {
 #define CODE(name, number, text) #name,
@@ -387,6 +416,9 @@ static void print_table(void)
     if (counts->maintenance.begun > 0) {
         print_maintenance(&counts->maintenance);
     }
+    if (counts->named_lives > 0) {
+        print_harm(&counts->harm);
+    }
     print_counts("machine", states, sizeof *states, counts->states, STATE_COUNT);
     printf("           %d of %d states, %d ways from one to another\n", seen, STATE_COUNT, steps);
     printf("excused    %" PRIu64 " locks, lost by faults outside the promise; %" PRIu64
@@ -396,12 +428,22 @@ static void print_table(void)
            counts->excused, counts->late, counts->forgotten, counts->doubled);
 }
 
+/* A log may show only the last line, and a run with --seconds never draws the same seeds again. */
+static void print_broken(void)
+{
+    printf("verdict: BAD: a rule was broken in %d %s", run.broken,
+           run.broken == 1 ? "life" : "lives");
+    for (int i = 0; i < run.broken; i++) {
+        print_life(i == 0 ? ": --seed" : "; --seed", &run.broken_lives[i]);
+    }
+    printf("\n");
+}
+
 static int say_verdict(void)
 {
     print_table();
     if (run.broken > 0) {
-        printf("verdict: BAD: a rule was broken in %d %s\n", run.broken,
-               run.broken == 1 ? "life" : "lives");
+        print_broken();
         return VIOLATED;
     }
     printf("verdict: good: no rule was broken\n");

@@ -111,9 +111,14 @@ done
 run 300 "$sim" --seeds 44 --names
 check '--names: status 0' is "$status" 0
 check '--names: as many lives' says '^44 lives, seeds 1 to 44, '
-for fault in pod-replaced address-reused name-moves; do
+for fault in pod-replaced address-reused name-moves wrong-answer empty-replica slow-login; do
     check "--names: $fault strikes" says " $fault [1-9]"
 done
+check '--names: logins are slow, and holders ask empty replicas' \
+    says '^servers +[1-9][0-9]* slow logins; [1-9]'
+run 300 "$sim" --seeds 100 --names --faults wrong-answer
+check 'wrong-answer: status 0' is "$status" 0
+check 'wrong-answer: locks are extended for over 30 s' says ' [1-9][0-9]* of them after 30 s; [1-9]'
 
 run 300 "$sim" --seeds 50 --faults none
 check '--faults none: status 0' is "$status" 0
@@ -152,6 +157,10 @@ broken() {
             -lm -lpthread >"$out" 2>&1
 }
 
+# The options that repeat each failed life, one life on a line.
+failed_seeds() { sed -n 's/^FAILED seed \([^:]*\):.*/--seed \1/p' "$out"; }
+seeds_in_verdict() { tail -n 1 "$out" | sed 's/.*: //; s/; /;/g' | tr ';' '\n'; }
+
 # finds NAME SED [OPTION]: the simulator reports the defect, and again with the seed that it names.
 finds() {
     defect=$1
@@ -162,12 +171,16 @@ finds() {
     check "$defect: says what" says '^FAILED seed [0-9]*( --[^:]*)?: '
     check "$defect: shows it" says '  BROKEN: '
     check "$defect: stops at the first" says 'broken in 1 li'
+    check "$defect: the last line names the seed" is "$(seeds_in_verdict)" "$(failed_seeds)"
     # shellcheck disable=SC2046 # the seed, and perhaps the kind of life
-    run 300 "$work/$defect/sim" --seed $(sed -n 's/^FAILED seed \([^:]*\):.*/\1/p' "$out")
+    run 300 "$work/$defect/sim" $(failed_seeds)
     check "$defect: again, with its seed" is "$status" 1
 }
 
 finds drift 's/^    return expiry_ms \/ 100 + 2;/    return -expiry_ms \/ 10;/'
+run 300 "$work/drift/sim" --seeds 1000
+check 'drift: the run ends with the tenth life' says 'broken in 10 lives'
+check 'drift: the last line names all ten' is "$(seeds_in_verdict)" "$(failed_seeds)"
 finds undo 's/^#define DLOCKI_DO_UNDO 2u /#define DLOCKI_DO_UNDO 0u /'
 finds silence 's/? DLOCKI_LOOK_MS + stagger :/? DLOCKI_NEVER :/'
 finds deafness 's/^\( *\)\(factory->inbox\.\|inbox->\)stale = true;/\1(void)0;/'
@@ -182,6 +195,12 @@ finds first-vote '/^static void dlocki_votes_count/,/^}/{
 check 'first-vote: an old master is asked' says 'asks the old master'
 finds unwarned 's/"SUBSCRIBE +try-failover"/"SUBSCRIBE +try-nothing"/' --sentinels
 check 'unwarned: a planned failover loses a lock' says 'which a planned failover has lost'
+finds credulous '/^static void dlocki_commands_leave/,/^}/{
+    s/if (dlocki_is_unconfirmed(link))/if (true)/
+    }' --names --sentinels --faults wrong-answer
+check 'credulous: a wrong answer does harm' says 'although its connection'
+finds hasty 's/ && factory->now < link->node->shares_until//' --names --faults slow-login
+check 'hasty: a slow login is skipped' says 'gives up a slow login'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
