@@ -66,7 +66,7 @@ files_of() {
     case $1 in
     configuration) echo 'dlock.h base/config.h' ;;
     platform) echo 'base/kernel.h base/threads.h base/numbers.h base/system.h base/posix.h
-        base/linux.h base/bsd.h' ;;
+        base/linux.h base/bsd.h base/forks.h' ;;
     text) echo 'base/errors.h base/scan.h url protocol/keys.h' ;;
     scripts) echo 'scripts protocol/scripts.h' ;;
     wire) echo 'protocol/commands.h protocol/replies.h protocol/verdict_types.h

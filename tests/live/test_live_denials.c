@@ -142,12 +142,14 @@ static void a_master_says_not_held_and_writes_nothing(void **state)
     for (size_t i = 0; i < COUNT(contents); i++) {
         store(server, contents[i]);
         int64_t size = server_info(server, "persistence", "aof_current_size");
+        int64_t exists = server_integer(server, "EXISTS k");
         for (size_t j = 0; j < COUNT(denials); j++) {
             if (!must_write(&denials[j], contents[i])) {
                 assert_reply(user, &denials[j], false);
             }
         }
         assert_int_equal(server_info(server, "persistence", "aof_current_size"), size);
+        assert_int_equal(server_integer(server, "EXISTS k"), exists);
 
         for (size_t j = 0; j < COUNT(denials); j++) {
             assert_reply(user, &denials[j], false);

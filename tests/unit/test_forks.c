@@ -91,7 +91,8 @@ static int setup(void **state)
     watchdog(60);
     main_thread = pthread_self();
     clock_ms += 2 * AGES;
-    hangs_until = entered = left = other_naps = 0;
+    hangs_until = 0;
+    entered = left = other_naps = 0;
     in_lookup = in_fork = in_nap = NULL;
     return 0;
 }
