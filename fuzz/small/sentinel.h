@@ -76,7 +76,7 @@ static inline void sentinel_stranger_check(const dlocki_node *node)
     dlocki_peer peer = {.run_id = DICE_WORD(NULL, "0123456789abcdef", "fedcba9876543210")};
     peer.uptime = dice(4);
     const bool has_other_id = peer.run_id != NULL && peer.run_id[0] == 'f';
-    FUZZ_CHECK(dlocki_master_is_other(node, &peer) == (has_other_id && peer.uptime == 3));
+    FUZZ_CHECK(dlocki_master_is_other(node, &peer, "") == (has_other_id && peer.uptime == 3));
 }
 
 static inline void sentinel_announcement_check(dlocki_sentinel *sentinel)
