@@ -183,7 +183,7 @@ check 'drift: the run ends with the tenth life' says 'broken in 10 lives'
 check 'drift: the last line names all ten' is "$(seeds_in_verdict)" "$(failed_seeds)"
 finds undo 's/^#define DLOCKI_DO_UNDO 2u /#define DLOCKI_DO_UNDO 0u /'
 finds silence 's/? DLOCKI_LOOK_MS + stagger :/? DLOCKI_NEVER :/'
-finds deafness 's/^\( *\)\(factory->inbox\.\|inbox->\)stale = true;/\1(void)0;/'
+finds deafness 's/dlocki_fate_raise(inbox, DLOCKI_FATE_STALE);/(void)0;/'
 finds untruth '/^static .* dlocki_answer_collect/,/^}/{
     s/^    if (/&false \&\& /
     }'
@@ -199,6 +199,9 @@ finds credulous '/^static void dlocki_commands_leave/,/^}/{
     s/if (dlocki_is_unconfirmed(link))/if (true)/
     }' --names --sentinels --faults wrong-answer
 check 'credulous: a wrong answer does harm' says 'although its connection'
+finds settled 's/(scout->finding == DLOCKI_FOUND_OURS)/(scout->finding != DLOCKI_FOUND_NOTHING)/' \
+    --names --plain --faults name-moves
+check 'settled: a real move is not followed' says 'stays at an address that name'
 finds hasty 's/ && factory->now < link->node->shares_until//' --names --faults slow-login
 check 'hasty: a slow login is skipped' says 'gives up a slow login'
 
