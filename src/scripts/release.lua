@@ -17,14 +17,14 @@ else
   local is_unknown = include 'shared/is_unknown'
   local common_fence = include 'shared/common_fence'
   if is_unknown(holder) then return holder end
+  fence = common_fence(holder)
+  if removed == 1 and not fence then return flags end  -- it has written: this is a master
 
-  -- A waiter that has removed its ticket has written, and needs no other test.
   local function not_held()
     if type(removed) == 'table' then return removed end
     local replica_error = include 'shared/replica_error'
-    return removed ~= 1 and replica_error() or flags
+    return replica_error() or flags
   end
-  fence = common_fence(holder)
   if not fence then return not_held() end
 
   -- The lock is shared. A waiter that leaves also serves: those after it may fit.

@@ -182,6 +182,21 @@ static void a_master_that_rejects_writes_still_says_not_held(void **state)
 
     server_do(server, "CONFIG SET min-replicas-to-write 1");
     check_master(user);
+    server_do(server, "CONFIG SET min-replicas-to-write 0");
+
+    /* No snapshot can replace a folder, so writes get MISCONF. */
+    char snapshot[SERVER_PATH_MAX + 32];
+    (void)snprintf(snapshot, sizeof snapshot, "%s/data/dump.rdb", server->directory);
+    assert_int_equal(mkdir(snapshot, 0700), 0);
+    server_do(server, "CONFIG SET save %s", "3600 1");
+    server_do(server, "BGSAVE");
+    const char *fails = "return type(redis.pcall('DEL', 'k')) == 'table' and 1 or 0";
+    while (server_integer(server, "EVAL %s 0", fails) == 0) {   /* the watchdog ends this wait */
+        pause_ms(1);
+    }
+    check_master(user);
+
+    assert_int_equal(rmdir(snapshot), 0);
     redisFree(user);
     live_end(live);
 }
