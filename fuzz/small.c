@@ -12,6 +12,7 @@
 #include "fuzz/small/info.h"
 #include "fuzz/small/message.h"
 #include "fuzz/small/scan.h"
+#include "fuzz/small/scout.h"
 #include "fuzz/small/search.h"
 #include "fuzz/small/sentinel.h"
 #include "fuzz/small/slip.h"
@@ -34,6 +35,7 @@ static const struct parser {
     {'r', 0, NULL, copy_case},        /* reply    */
     {'c', 0, NULL, cluster_case},     /* cluster  */
     {'s', 0, NULL, sentinel_case},    /* sentinel */
+    {'n', 0, NULL, scout_case},       /* new      */
     {'u', 0, NULL, url_case},         /* url      */
     {'w', 0, NULL, slip_case},        /* wrong    */
 };

@@ -31,7 +31,7 @@
 /* ------------------------------------------------------------------ public: linkage and limits */
 
 #define DLOCK_VERSION_MAJOR 0
-#define DLOCK_VERSION_MINOR 7
+#define DLOCK_VERSION_MINOR 8
 #define DLOCK_VERSION_PATCH 0
 #define DLOCK_VERSION \
     (DLOCK_VERSION_MAJOR * 10000 + DLOCK_VERSION_MINOR * 100 + DLOCK_VERSION_PATCH)
@@ -484,7 +484,8 @@ DLOCK_DEF bool dlock_progress_get(const dlock_lock *lock, dlock_progress *progre
 /* Lua to put before your own script, for data on the lock's server and in its database. Pass the
  * key as it is stored as KEYS[1], and dlock_owner() as ARGV[1]. Your script then runs only if that
  * owner holds the lock, alone or with others. Otherwise the reply is an error that starts with
- * LOST. Do not use it with a quorum, where no single server knows the holder.
+ * LOST. Run it on the master: a replica may lack the lock. Do not use it with a quorum, where no
+ * single server knows the holder.
  * The text is one line, and has no character that a format or a shell's double quotes expand. */
 #define DLOCK_IF_HELD \
     "do local key, owner = KEYS[1], ARGV[1] local holder = redis.call('GET', key) " \

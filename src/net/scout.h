@@ -1,8 +1,7 @@
 /* The scout: a short connection that finds out what is at a name's new addresses, while the node's
  * other connections go on working. net/moves.h decides when one is sent, and acts on its finding.
  *
- * It logs in, sends PING, and then asks the server about itself. As in servers/peer.h, what a
- * server does not say counts for it. */
+ * It logs in, sends PING, and then asks the server about itself. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -17,16 +16,9 @@
 #include "net/link.h"
 #include "net/flights.h"
 #include "net/failure.h"
-#include "net/trust.h"
 #include "net/connect.h"
 #include "net/locate.h"
-
-enum dlocki_finding {
-    DLOCKI_FOUND_NOTHING,      /* no master that we can use                             */
-    DLOCKI_FOUND_OURS,         /* the server of the open connections                    */
-    DLOCKI_FOUND_ANOTHER,      /* a master that is known to be another one              */
-    DLOCKI_FOUND_EITHER        /* a master that does not show which of the two it is    */
-};
+#include "net/scout_replies.h"
 
 typedef struct dlocki_scout {
     dlocki_link link;          /* first, so that each is found from the other           */
@@ -61,17 +53,6 @@ static void dlocki_scout_put(dlocki_link *link, int kind, const char *name, cons
     dlocki_put_request(link, kind, name, argument)->copy = &dlocki_scout_of(link)->rest;
 }
 
-/* Would a server that sees our subscription be the one that has all our connections? */
-static bool dlocki_inbox_marks_server(const dlocki_node *node)
-{
-    const dlocki_link *inbox = &node->inbox;
-    bool is_alone = !dlocki_is_up(&node->link) && inbox->connection.missing_until != 0;
-    bool is_beside =
-        dlocki_is_up(&node->link) &&
-        dlocki_is_address(dlocki_link_address(inbox), dlocki_link_address(&node->link));
-    return node->subscription != 0 && (is_alone || is_beside);
-}
-
 /* HELLO needs no right. Some proxies hang up on it, so the questions follow the PING's reply. */
 static void dlocki_scout_ask(dlocki_scout *scout)
 {
@@ -100,71 +81,6 @@ static void dlocki_scout_ask(dlocki_scout *scout)
 
 /* --- the replies */
 
-/* Ends the latest reply with a line break, and lets the next one begin after it. */
-static void dlocki_scout_keep(dlocki_text *rest)
-{
-    if (rest->length + 1 < rest->size) {
-        rest->bytes[rest->length++] = '\n';
-    }
-
-    rest->bytes += rest->length;
-    rest->size -= rest->length;
-    rest->length = 0;
-    rest->bytes[0] = 0;
-}
-
-/* Only the login and the database are required. Any other command may be denied or unknown. */
-static bool dlocki_scout_is_turned_away(int kind, const dlocki_verdict *verdict)
-{
-    int cause = verdict->cause;
-    bool is_missing =
-        cause == DLOCKI_CAUSE_DENIED || cause == DLOCKI_CAUSE_FORBIDDEN || dlocki_is_vague(cause);
-    bool is_optional = kind != DLOCKI_COMMAND_AUTH && kind != DLOCKI_COMMAND_SELECT;
-    if (dlocki_is_query(kind)) {
-        return verdict->kind == DLOCKI_VERDICT_LATER;
-    }
-    return verdict->kind != DLOCKI_VERDICT_FINE && !(is_optional && is_missing);
-}
-
-/* Returns the cause if the replies show a server that the command connection could not use. */
-static int dlocki_scout_objection(const dlocki_scout *scout)
-{
-    const dlocki_node *node = scout->link.node;
-    const char *replies = scout->replies;
-    if (strstr(replies, "vmode\nvsentinel") != NULL) {
-        return DLOCKI_CAUSE_SENTINEL;
-    }
-    if (strstr(replies, "vrole\nvreplica") != NULL || strstr(replies, "vrole\nvslave") != NULL) {
-        return DLOCKI_CAUSE_REPLICA;
-    }
-    if (node->topology->objection != NULL) {
-        return node->topology->objection(node, replies);
-    }
-    return DLOCKI_CAUSE_NONE;
-}
-
-/* Which master is it? Its run id or our subscription tells. */
-static int dlocki_scout_identify(const dlocki_scout *scout)
-{
-    const dlocki_node *node = scout->link.node;
-    const char *id = dlocki_run_id_in(scout->replies);
-    if (id != NULL && node->link.connection.id[0] != 0) {
-        bool is_same = memcmp(id, node->link.connection.id, DLOCKI_ID_LENGTH) == 0;
-        return is_same ? DLOCKI_FOUND_OURS : DLOCKI_FOUND_ANOTHER;
-    }
-
-    char channel[DLOCKI_CHANNEL_SIZE];
-    dlocki_channel_write(node->factory, channel);
-    const char *count = strstr(scout->replies, channel);
-    if (count == NULL || !dlocki_inbox_marks_server(node)) {
-        return DLOCKI_FOUND_EITHER;
-    }
-
-    count += strlen(channel);
-    bool is_subscribed = count[0] == '\n' && count[1] >= '1' && count[1] <= '9';
-    return is_subscribed ? DLOCKI_FOUND_OURS : DLOCKI_FOUND_ANOTHER;
-}
-
 static void dlocki_scout_fail(dlocki_link *link, int cause)
 {
     dlock_error why;
@@ -175,7 +91,7 @@ static void dlocki_scout_fail(dlocki_link *link, int cause)
 /* All replies are in. */
 static void dlocki_scout_conclude(dlocki_scout *scout)
 {
-    int cause = dlocki_scout_objection(scout);
+    int cause = dlocki_scout_objection(scout->link.node, scout->replies);
     if (cause != DLOCKI_CAUSE_NONE) {
         dlocki_scout_fail(&scout->link, cause);
         return;
@@ -183,7 +99,7 @@ static void dlocki_scout_conclude(dlocki_scout *scout)
 
     dlock_error why;
     dlocki_say_ok(&why);
-    scout->finding = dlocki_scout_identify(scout);
+    scout->finding = dlocki_scout_identify(scout->link.node, scout->replies);
     dlocki_link_replace(&scout->link, &why);
 }
 
@@ -205,10 +121,7 @@ static void dlocki_on_scout_reply(dlocki_link *link)
     if (kind == DLOCKI_COMMAND_PING) {
         dlocki_scout_ask(scout);
     } else if (link->state == DLOCKI_LINK_CHECKING) {
-        if (verdict.kind != DLOCKI_VERDICT_FINE) {
-            scout->rest.length = 0;   /* an error may quote the question */
-        }
-        dlocki_scout_keep(&scout->rest);
+        dlocki_scout_keep(&scout->rest, &verdict);
     }
 
     if (link->connection.flight_count == 0) {

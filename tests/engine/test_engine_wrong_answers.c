@@ -366,6 +366,27 @@ static void the_scout_tries_each_address(void **state)
     }
 }
 
+/* The program has started during wrong answers. The right server is not ready yet. */
+static void a_connection_that_has_never_worked_is_not_kept(void **state)
+{
+    (void)state;
+    pods_build(2, 1);
+    answers_go_wrong(HAS_OTHER_PASSWORD);
+    dns_join("redis://db");
+    struct call *refused = ask_for(0, ONCE);
+    assert_fails(SETTLE, refused, DLOCK_REFUSED);
+
+    name_moves(NEW, OLD);
+    server_at(OLD)->now_errno = ECONNREFUSED;
+    run(FOLLOWS);
+    (void)within(SETTLE, ask_for(0, ONCE));
+    run(BOUND);
+
+    server_at(OLD)->now_errno = 0;
+    locks_at(OLD);
+    pods_end();
+}
+
 /* Its timeouts would keep the scout at the wrong address for longer than that. */
 static void a_silent_wrong_address_does_not_delay_the_right_one(void **state)
 {
@@ -529,6 +550,7 @@ int main(void)
         cmocka_unit_test(acquires_work_again_within_a_second),
         cmocka_unit_test(a_failover_of_a_cluster_is_still_noticed),
         cmocka_unit_test(the_scout_tries_each_address),
+        cmocka_unit_test(a_connection_that_has_never_worked_is_not_kept),
         cmocka_unit_test(a_silent_wrong_address_does_not_delay_the_right_one),
         cmocka_unit_test(a_proxy_that_rejects_the_questions_is_followed),
         cmocka_unit_test(a_user_with_few_rights_follows_as_soon),
