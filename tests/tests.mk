@@ -23,6 +23,7 @@ $(call SUITES,test_engine_tls test_live_tls test_live_tls_exit test_live_tls_fil
 $(call SUITES,test_live_sentinel,sentinel-servers openssl $(NEEDS_certificates))
 $(call SUITES,test_live_cluster test_live_quorum,node-servers openssl $(NEEDS_certificates))
 $(call SUITES,test_live_listing,node-servers)
+$(call SUITES,test_live_lookups,sentinel-servers)
 $(call SUITES,$(call TESTS_IN,stress),stress-mutex)
 $(call PART,any-judge,stress/any/judge.c)
 $(call SUITES,test_any_judge,stress-mutex any-judge)

@@ -1,10 +1,12 @@
-/* The threads that look up host names. The resolver is a fake, in which every name is 127.0.0.1. */
+/* The threads that look up host names, and names that move to real servers. The resolver is a fake,
+ * in which every name is 127.0.0.1. A name moves by getting another port. */
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 
 static atomic_int hangs;       /* lookups wait while this is set */
@@ -13,6 +15,7 @@ static atomic_int lookups;
 static atomic_int unmasked;    /* lookups that a signal could have interrupted */
 static atomic_int started;     /* threads */
 static atomic_int threadless;
+static atomic_int moved_to;    /* the port of every answer; 0 = the one that was asked for */
 
 static int fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
                             struct addrinfo **list)
@@ -27,7 +30,10 @@ static int fake_getaddrinfo(const char *host, const char *service, const struct 
             (void)poll(NULL, 0, 1);
         }
     }
-    return getaddrinfo("127.0.0.1", service, hints, list);
+
+    char port[16];
+    (void)snprintf(port, sizeof port, "%d", moved_to);
+    return getaddrinfo("127.0.0.1", moved_to != 0 ? port : service, hints, list);
 }
 
 static int fake_pthread_create(pthread_t *thread, const pthread_attr_t *attributes,
@@ -42,6 +48,9 @@ static int fake_pthread_create(pthread_t *thread, const pthread_attr_t *attribut
 #define DLOCK_IMPLEMENTATION   /* its own copy, because it replaces functions of the system */
 #include "tests/support/library.h"
 
+#include "tests/servers/fleet.h"
+
+static struct fleet fleet;
 static dlock_lock lock;
 static struct guest guest;
 
@@ -49,7 +58,7 @@ static struct live *begin(void **state, const char *host)
 {
     struct live *live = live_of(state);
     char url[64];
-    hangs = takes_ms = lookups = unmasked = started = threadless = 0;
+    hangs = takes_ms = lookups = unmasked = started = threadless = moved_to = 0;
     server_stop(&live->server);
     server_start(&live->server, true, NULL);
     (void)snprintf(url, sizeof url, "redis://%s:%d", host, live->server.port);
@@ -167,6 +176,62 @@ static void neither_parent_nor_child_waits_for_a_lookup_to_close(void **state)
     await_threads(during - 1);
 }
 
+/* Makes the next lookup due at once. No thread of the library uses this factory. */
+static void name_move(dlock_factory *factory, int port)
+{
+    moved_to = port;
+    factory->names.first->began_at -= DLOCKI_LOOKUP_AGAIN_MS;
+    dlocki_names_remind(factory, 0);
+}
+
+static bool scout_has_failed_with(const dlock_factory *factory, int cause)
+{
+    dlocki_link *scout = factory->node.scout;
+    return scout != NULL &&
+           strstr(dlocki_scout_of(scout)->why.text, dlocki_cause_says(cause)) != NULL;
+}
+
+/* The extends drive the lookup and the scout. The watchdog ends this wait. */
+static void holder_stays(dlock_factory *factory, const struct member *wrong, int cause)
+{
+    name_move(factory, wrong->port);
+    while (!scout_has_failed_with(factory, cause)) {
+        assert_yes(dlock_extend(&lock, 0), &lock);
+        pause_ms(1);
+    }
+
+    assert_yes(dlock_extend(&lock, 0), &lock);
+    assert_int_equal(stats_of(factory).disconnects, 0);
+}
+
+static void a_holder_follows_its_name_only_to_another_master(void **state)
+{
+    static const dlock_options lasting = {.expiry_ms = AMPLE_MS};
+    static const struct fleet_plan calm = {.down_after_ms = AMPLE_MS};
+    if (!fleet_open(&fleet, &calm)) {
+        fail_msg("%s", fleet.why);
+    }
+
+    struct live *live = begin(state, "db.test");
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &lasting), &lock);
+    holder_stays(live->factory, &fleet.members[1], DLOCKI_CAUSE_REPLICA);
+    holder_stays(live->factory, &fleet.members[FLEET_SERVERS], DLOCKI_CAUSE_SENTINEL);
+
+    name_move(live->factory, fleet.members[0].port);
+    while (dlock_extend(&lock, 0)) {   /* the watchdog ends this wait */
+        pause_ms(1);
+    }
+    assert_int_equal(dlock_why(&lock)->code, DLOCK_LOST);
+    assert_int_equal(server_integer(&live->server, "EXISTS k"), 1);
+}
+
+static int fleet_teardown(void **state)
+{
+    int result = live_closing_teardown(state);
+    fleet_close(&fleet);
+    return result;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +241,8 @@ int main(void)
         LIVE_CLOSED(a_loop_runs_during_a_lookup_which_leaves_no_thread),
         LIVE_CLOSED(the_renewer_reconnects_while_a_lookup_hangs),
         LIVE_CLOSED(neither_parent_nor_child_waits_for_a_lookup_to_close),
+        cmocka_unit_test_setup_teardown(a_holder_follows_its_name_only_to_another_master,
+                                        live_setup, fleet_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
