@@ -10,14 +10,18 @@
 #include "factory/lists.h"
 #include "factory/calls.h"
 
-/* Is this a lock that the node stores, and whose loss the program wants to hear of? A home
- * without links of its own depends on all nodes. */
+/* A home without links of its own depends on all nodes. */
+static bool dlocki_is_at(const dlocki_record *lock, const dlocki_node *node)
+{
+    return lock->_home == node || lock->_home->link_count == 0;
+}
+
+/* Is this a lock that the node stores, and whose loss the program wants to hear of? */
 static bool dlocki_is_held_at(const dlocki_record *lock, const dlocki_node *node)
 {
     bool is_stored = DLOCKI_HOLDS(lock->_phase) && lock->_phase != DLOCKI_PHASE_DEGRADED;
-    bool is_here = lock->_home == node || lock->_home->link_count == 0;
     bool has_timer = lock->_due_at < DLOCKI_NEVER;
-    return is_stored && is_here && has_timer;
+    return is_stored && dlocki_is_at(lock, node) && has_timer;
 }
 
 static bool dlocki_has_holders(const dlocki_node *node)

@@ -1,7 +1,7 @@
 /* The scout: a short connection that finds out what is at a name's new addresses, while the node's
  * other connections go on working. net/moves.h decides when one is sent, and acts on its finding.
  *
- * It logs in, sends PING, and then asks the server about itself. */
+ * It logs in, sends PING and a harmless extend, and then asks the server about itself. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -15,15 +15,19 @@
 #include "net/addresses.h"
 #include "net/link.h"
 #include "net/flights.h"
+#include "net/holders.h"
 #include "net/failure.h"
 #include "net/connect.h"
 #include "net/locate.h"
 #include "net/scout_replies.h"
 
+#define DLOCKI_NO_OWNER "dl1-scout-00000000000000000000000000"
+
 typedef struct dlocki_scout {
     dlocki_link link;          /* first, so that each is found from the other           */
     int finding;               /* enum dlocki_finding, for the current address          */
     bool was_cut_off;          /* the last connection to this address ended in CHECKING */
+    bool is_sure;              /* a fresh answer has given its addresses                */
     dlock_error why;           /* the last address was of no use                        */
     dlocki_text rest;          /* the part of `replies` that the next reply goes into   */
     char replies[DLOCKI_GREETING_MAX];   /* to the questions, one after the other       */
@@ -41,10 +45,48 @@ static inline bool dlocki_is_scouting(const dlocki_node *node)
 
 /* --- the questions */
 
+/* Finds a lock that is held or wanted at this node. NULL: there is none. */
+static const dlocki_record *dlocki_lock_at(const dlocki_node *node)
+{
+    const dlocki_handles *handles = &node->factory->handles;
+    const dlocki_list *lists[2] = {&handles->held, &handles->pending};
+    for (int i = 0; i < 2; i++) {
+        DLOCKI_EACH_LOCK (lock, _in_phase, lists[i]->first) {
+            bool is_in_use = DLOCKI_HOLDS(lock->_phase) || DLOCKI_ACQUIRES(lock->_phase);
+            if (is_in_use && dlocki_is_at(lock, node)) {
+                return lock;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* A proxy may answer PING without its server, and a user may lack the rights for a lock. So the
+ * scout extends one of our keys, for an owner that no client has. A master replies "not held". */
+static void dlocki_scout_try_lock(dlocki_link *link)
+{
+    const dlocki_record *lock = dlocki_lock_at(link->node);
+    if (lock == NULL || !link->node->link.connection.runs_scripts) {
+        return;
+    }
+
+    dlocki_command command = DLOCK_INIT;
+    command.kind = DLOCKI_COMMAND_EXTEND;
+    command.whole = true;
+    command.owner = DLOCKI_NO_OWNER;
+    command.expiry_ms = 1;
+    command.key = lock->_key;
+    command.key_length = lock->_key_length;
+    if (dlocki_put_command(&link->out, &command)) {
+        dlocki_flight_add(link, command.kind);
+    }
+}
+
 static void dlocki_scout_greet(dlocki_link *link)
 {
     dlocki_put_handshake(link);
     dlocki_put_ping(link);
+    dlocki_scout_try_lock(link);
     dlocki_state_bar(link, DLOCKI_LINK_PINGING);
 }
 
@@ -53,7 +95,7 @@ static void dlocki_scout_put(dlocki_link *link, int kind, const char *name, cons
     dlocki_put_request(link, kind, name, argument)->copy = &dlocki_scout_of(link)->rest;
 }
 
-/* HELLO needs no right. Some proxies hang up on it, so the questions follow the PING's reply. */
+/* HELLO needs no right. Some proxies hang up on it, so the questions follow the other replies. */
 static void dlocki_scout_ask(dlocki_scout *scout)
 {
     dlocki_link *link = &scout->link;
@@ -118,24 +160,24 @@ static void dlocki_on_scout_reply(dlocki_link *link)
     }
 
     dlocki_flight_land(link);
-    if (kind == DLOCKI_COMMAND_PING) {
-        dlocki_scout_ask(scout);
-    } else if (link->state == DLOCKI_LINK_CHECKING) {
+    bool is_last = link->connection.flight_count == 0;
+    if (link->state == DLOCKI_LINK_CHECKING) {
         dlocki_scout_keep(&scout->rest, &verdict);
-    }
-
-    if (link->connection.flight_count == 0) {
-        dlocki_scout_conclude(scout);
+        if (is_last) {
+            dlocki_scout_conclude(scout);
+        }
+    } else if (is_last) {
+        dlocki_scout_ask(scout);
     }
 }
 
 /* --- from address to address */
 
-/* Closes the scout's connection. True: it tries another one, and has no finding yet.
+/* Closes the scout's connection. True: it has its finding, and tries no other address.
  *
  * A server that hangs up on the questions twice in a row is a proxy that works. It is of no use to
  * a set-up that has questions of its own. */
-static bool dlocki_scout_goes_on(dlocki_scout *scout, const dlocki_ending *end)
+static bool dlocki_scout_end(dlocki_scout *scout, const dlocki_ending *end)
 {
     dlocki_link *link = &scout->link;
     const dlocki_node *node = link->node;
@@ -146,21 +188,48 @@ static bool dlocki_scout_goes_on(dlocki_scout *scout, const dlocki_ending *end)
     }
 
     scout->was_cut_off = is_cut_off;
+    scout->is_sure = scout->is_sure && !dlocki_is_unconfirmed(link);
     dlocki_link_close(link);
     if (scout->finding != DLOCKI_FOUND_NOTHING) {
-        return false;
+        return true;
     }
 
     scout->why = *end->why;
     link->address_next -= is_cut_off;
     if (link->address_next >= link->address_count) {
         dlocki_backoff_rest(link, DLOCKI_LOOKUP_FRESH_MS);
-        return false;
+        return true;
     }
 
     link->connect_ends = dlocki_plus(node->factory->now, node->factory->connect_timeout_ms);
     dlocki_connect_next(link, 0);
-    return true;
+    return false;
+}
+
+/* Has the scout just seen a master work, at an address that needs no confirmation? */
+static bool dlocki_scout_has_led(dlocki_node *node)
+{
+    if (node->scout == NULL) {
+        return false;
+    }
+
+    const dlocki_scout *scout = dlocki_scout_of(node->scout);
+    return scout->finding != DLOCKI_FOUND_NOTHING && scout->is_sure &&
+           node->factory->now - scout->link.worked_at <= DLOCKI_LOOKUP_FRESH_MS;
+}
+
+/* Connects a link to that master at once. A later connection would need another lookup, whose
+ * answer may be wrong. */
+static void dlocki_scout_follow(dlocki_link *link)
+{
+    dlocki_node *node = link->node;
+    memcpy(link->addresses, node->scout->addresses, sizeof link->addresses);
+    link->address_count = node->scout->address_count;
+    node->good = *dlocki_link_address(node->scout);
+
+    link->naming = DLOCKI_NAMING_NONE;
+    link->opened_at = node->factory->now;
+    dlocki_addresses_try(link, 0);
 }
 
 /* Has the scout just found that no address works? */
@@ -204,6 +273,7 @@ static void dlocki_scout_send(dlocki_node *node, const dlocki_host *name,
     dlocki_link_close(link);
     scout->finding = DLOCKI_FOUND_NOTHING;
     scout->was_cut_off = false;
+    scout->is_sure = true;
 
     dlocki_node_activate(node);
     link->naming = DLOCKI_NAMING_ANSWERED;
@@ -212,37 +282,55 @@ static void dlocki_scout_send(dlocki_node *node, const dlocki_host *name,
 
 /* --- calls that wait for it */
 
-/* Until when may these acquires wait for the scout? Each keeps half of its time for itself. */
-static int64_t dlocki_asks_wait_until(const dlocki_list *asks, int64_t until)
+/* Until when may this handle's command wait for the scout? An acquire, or an extend that the program
+ * has called, keeps half of its time for itself. Other commands do not wait. */
+static int64_t dlocki_call_waits_until(const dlocki_record *lock, int64_t step_at, int64_t step_ms)
 {
-    DLOCKI_EACH_LOCK (lock, _in_unsent, asks->first) {
-        const dlocki_record *call = lock->_whole != NULL ? lock->_whole : lock;
-        int64_t span_ms = dlocki_least(dlocki_plus(call->_deadline, -call->_began_at),
-                                       call->_factory->connect_timeout_ms);
-        until = dlocki_least(until, dlocki_plus(call->_began_at, span_ms / 2));
+    const dlocki_record *call = lock->_whole != NULL ? lock->_whole : lock;
+    const dlock_factory *factory = call->_factory;
+    int64_t began_at = call->_began_at;
+    int64_t ends_at = call->_deadline;
+    if (call->_phase == DLOCKI_PHASE_EXTEND) {
+        began_at = call->_deadline - factory->connect_timeout_ms - factory->reply_timeout_ms;
+        ends_at = call->_valid_until;
+    } else if (call->_phase != DLOCKI_PHASE_ASK) {
+        return 0;
     }
-    return until;
+
+    int64_t span_ms = dlocki_least(dlocki_plus(ends_at, -began_at), factory->connect_timeout_ms);
+    return dlocki_least(dlocki_plus(began_at, span_ms / 2),
+                        dlocki_plus(dlocki_most(step_at, began_at), step_ms));
 }
 
-/* In a program that seldom calls, nothing drives the scout between two calls. So its acquires wait
- * while the scout gets on promptly. */
+/* In a program that seldom calls, nothing drives the scout between two calls. So its calls wait
+ * while the scout gets on promptly, and after 30 s also for a slow one. */
 static DLOCKI_ATTRIBUTE((cold, noinline)) bool dlocki_scout_holds_up(const dlocki_node *node)
 {
+    const dlocki_link *link = &node->link;
     const dlocki_link *scout = node->scout;
     dlock_factory *factory = node->factory;
-    if (node->link.connection.missing_until == 0 ||
-        factory->now - node->link.used_at < DLOCKI_SELDOM_MS) {
+    if (link->connection.missing_until == 0 || factory->now - link->used_at < DLOCKI_SELDOM_MS) {
         return false;
     }
 
     int64_t step_at = dlocki_most(scout->opened_at, dlocki_most(scout->dialled_at, scout->used_at));
-    int64_t until = dlocki_plus(step_at, DLOCKI_LOOKUP_SLOW_MS + dlocki_prompt_ms(node));
-    until = dlocki_asks_wait_until(&node->unsent[DLOCKI_POLLING], until);
-    until = dlocki_asks_wait_until(&node->unsent[DLOCKI_QUEUEING], until);
+    int64_t step_ms =
+        dlocki_is_unlisted(link) ? DLOCKI_NEVER : DLOCKI_LOOKUP_SLOW_MS + dlocki_prompt_ms(node);
+    int64_t until = DLOCKI_NEVER;
+    for (int i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
+        DLOCKI_EACH_LOCK (lock, _in_unsent, node->unsent[i].first) {
+            until = dlocki_least(until, dlocki_call_waits_until(lock, step_at, step_ms));
+        }
+    }
     if (factory->now >= until) {
         return false;
     }
 
     dlocki_names_wake(factory, until);
     return true;
+}
+
+static inline bool dlocki_awaits_scout(const dlocki_node *node)
+{
+    return dlocki_is_scouting(node) && dlocki_scout_holds_up(node);
 }

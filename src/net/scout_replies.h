@@ -45,13 +45,18 @@ static void dlocki_scout_keep(dlocki_text *rest, const dlocki_verdict *verdict)
     rest->bytes[0] = 0;
 }
 
-/* Only the login and the database are required. Any other command may be denied or unknown. */
+/* The login, the database and the extend are required, although a cluster may redirect that. Any
+ * other command may be denied or unknown. */
 static bool dlocki_scout_is_turned_away(int kind, const dlocki_verdict *verdict)
 {
     int cause = verdict->cause;
     bool is_missing =
         cause == DLOCKI_CAUSE_DENIED || cause == DLOCKI_CAUSE_FORBIDDEN || dlocki_is_vague(cause);
     bool is_optional = kind != DLOCKI_COMMAND_AUTH && kind != DLOCKI_COMMAND_SELECT;
+    if (kind == DLOCKI_COMMAND_EXTEND) {
+        return verdict->kind != DLOCKI_VERDICT_FLAGS && cause != DLOCKI_CAUSE_MOVED &&
+               cause != DLOCKI_CAUSE_ASK;
+    }
     if (dlocki_is_query(kind)) {
         return verdict->kind == DLOCKI_VERDICT_LATER;
     }

@@ -11,7 +11,7 @@
 
 enum { REPLY_MAX = 1000 };
 
-/* The model does not know HELLO. This is the reply of Redis 7.0. */
+/* The whole reply of Redis 7.0; the model's has only two fields. */
 static void reply_to_hello(struct world *world, struct socket *socket,
                            const struct model_switches *switches)
 {
@@ -94,7 +94,9 @@ void scout_replied(struct socket *socket, const struct order *order,
     (void)snprintf(text, sizeof text, "%.*s", (int)reply->length, reply->bytes);
     bool has_run_id = strstr(text, "run_id:") != NULL && strstr(text, OTHER_ID) == NULL;
     bool is_subscribed = word_is(&order->request, 0, "PUBSUB") && strstr(text, "\n:1\r") != NULL;
-    socket->route.says_stay = socket->route.says_stay || has_run_id || is_subscribed;
+    bool is_redirected = strncmp(text, "-MOVED", 6) == 0 || strncmp(text, "-ASK", 4) == 0;
+    bool fails_locks = word_is(&order->request, 0, "EVAL") && text[0] == '-' && !is_redirected;
+    socket->route.says_stay = socket->route.says_stay || has_run_id || is_subscribed || fails_locks;
 }
 
 static bool has_met_a_fault(const struct world *world, const struct socket *scout)

@@ -2,7 +2,16 @@
 #include "tests/engine/pods.h"
 
 enum { OLD, NEW, THIRD, MINUTE = 60000, MISSING = 30000 };
-enum { IS_REPLICA = FLAWS, HAS_OTHER_PASSWORD, LACKS_DATABASE, WRONG_ANSWERS, NO_FLAW };
+enum {
+    IS_REPLICA = FLAWS,
+    HIDES_REPLICA,
+    HAS_OTHER_PASSWORD,
+    LACKS_DATABASE,
+    DENIES_SCRIPTS,
+    LACKS_BACKEND,
+    WRONG_ANSWERS,
+    NO_FLAW
+};
 
 #define BRIEF (&(dlock_options){.expiry_ms = 600, .auto_renew = true})
 #define LONG (&(dlock_options){.expiry_ms = AGES, .auto_renew = true})
@@ -19,9 +28,17 @@ static dlock_factory *begin(const char *url)
 static void answers_go_wrong(int flaw)
 {
     spoil(NEW, flaw);
-    world_switches(on(NEW))->read_only = flaw == IS_REPLICA;
+    world_switches(on(NEW))->read_only = flaw == IS_REPLICA || flaw == HIDES_REPLICA;
+    world_switches(on(NEW))->no_scripts = flaw == DENIES_SCRIPTS;
     world_switches(on(NEW))->databases = flaw == LACKS_DATABASE ? 1 : 0;
     server_at(NEW)->password = flaw == HAS_OTHER_PASSWORD ? "other" : NULL;
+
+    if (flaw == HIDES_REPLICA || flaw == LACKS_BACKEND) {   /* a proxy answers PING itself */
+        several_answer(NEW, DLOCKI_COMMAND_SELF, "-ERR unknown\r\n")->times = 0;
+    }
+    if (flaw == LACKS_BACKEND) {
+        several_answer(NEW, REQUEST_SCOUT_EXTEND, "-ERR Connection refused\r\n")->times = 0;
+    }
     name_moves(OLD, NEW);
 }
 
@@ -74,17 +91,47 @@ static void answers_that_are_often_wrong_cost_nothing(void **state)
     pods_end();
 }
 
+/* Without scripts, only the questions show what a server is. */
+static dlock_factory *begin_without_scripts(void)
+{
+    pods_build(2, 1);
+    for (int server = OLD; server <= NEW; server++) {
+        world_switches(on(server))->lacks_scripts = true;
+        world_switches(on(server))->has_set_ifeq = true;
+        world_switches(on(server))->has_delifeq = true;
+    }
+    return dns_join("redis://db");
+}
+
+#define PLAIN \
+    (&(dlock_options){.expiry_ms = 600, .auto_renew = true, .no_fence = true, .no_queue = true})
+
+static void a_holder_without_scripts_keeps_its_lock_too(void **state)
+{
+    static const int flaws[] = {IS_REPLICA, IS_OTHER_KIND, HAS_OTHER_PASSWORD};
+    (void)state;
+    for (size_t i = 0; i < COUNT(flaws); i++) {
+        begin_without_scripts();
+        struct call *holder = crowd_take(&the_crowd, 0, "k", PLAIN);
+        answers_go_wrong(flaws[i]);
+
+        run_unlogged(2 * FOLLOWS);
+        assert_true(dlock_is_acquired(&holder->lock));
+        pods_end();
+    }
+}
+
 /* A cut is not taken for a proxy that hangs up on the question. */
 static void a_replica_that_hangs_up_once_is_asked_again(void **state)
 {
     (void)state;
-    begin("redis://db");
-    struct call *holder = holder_in(0, BRIEF);
+    begin_without_scripts();
+    struct call *holder = crowd_take(&the_crowd, 0, "k", PLAIN);
     answers_go_wrong(IS_REPLICA);
     several_fault(NEW, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SELF);
 
     run(FOLLOWS + 1000);
-    assert_int_equal(server_at(NEW)->connects, 2);
+    assert_int_equal(several_seen(NEW, DLOCKI_COMMAND_PING), 2);
     assert_true(dlock_is_acquired(&holder->lock));
     pods_end();
 }
@@ -125,20 +172,96 @@ static void the_program_hears_of_no_connection_of_the_scout(void **state)
     pods_end();
 }
 
-/* -------------------------------------------------------------------------------------- set-ups */
-
-static void a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move(void **state)
+/* Its lease is shorter than an acquire's wait for the scout. */
+static void a_renewal_never_waits_for_the_scout(void **state)
 {
     (void)state;
+    begin("redis://db");
+    struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 330, .auto_renew = true});
+    answers_go_wrong(IS_FROZEN);
+
+    run_unlogged(4 * FOLLOWS);
+    assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
+/* Here the connection breaks, so the client does meet the wrong server. */
+static void a_release_outlasts_a_wrong_server_that_wants_a_password(void **state)
+{
+    (void)state;
+    begin("redis://db");
+    struct call *holder = holder_in(0, LONG);
+    answers_go_wrong(HAS_OTHER_PASSWORD);
+    several_cut(OLD, ANY_SIDE);
+    crowd_release(holder);
+    run(1000);
+
+    name_moves(NEW, OLD);
+    run(FOLLOWS);
+    assert_string_equal(world_holder(on(OLD), "k"), "");
+    pods_end();
+}
+
+/* The second call ends before another connection may be begun. */
+static void a_refused_login_is_no_outage(void **state)
+{
+    static const char *const urls[] = {"redis://db", "redis://:wrong@db"};
+    const dlock_options hasty = {.expiry_ms = LEASE, .wait_ms = 50, .fail_open = true};
+    (void)state;
+    for (size_t i = 0; i < COUNT(urls); i++) {
+        pods_build(1, 1);
+        server_at(OLD)->password = "right";
+        dlock_factory *factory = dns_join(urls[i]);
+
+        for (int call = 0; call < 10; call++) {
+            dlock_lock lock = DLOCK_INIT;
+            assert_false(dlock_acquire(factory, &lock, "k", &hasty));
+            assert_mentions(dlock_why(&lock)->text, "password");
+        }
+        pods_end();
+    }
+}
+
+/* -------------------------------------------------------------------------------------- set-ups */
+
+/* A master with a host name, and three sentinels that know its run id. */
+static void sentinels_begin(void)
+{
     sentinels_build(3, NULL);
     server_at(MASTER)->name = "db";
     for (int i = FIRST_SENTINEL; i < FIRST_SENTINEL + 3; i++) {
         sentinel_names(i, MASTER, 1);
         world_switches(on(i))->master_id = world_switches(on(MASTER))->run_id;
     }
+    dns_join("redis+sentinel://s3,s4,s5/led");
+}
+
+static void no_busy_loop_while_no_master_is_known(void **state)
+{
+    (void)state;
+    sentinels_begin();
+    ghost_hold(on(MASTER), "k", AGES);
+    ask_for(0, PATIENT);
+    run(SETTLE);
+    spoil(FOREIGN, REFUSES);
+    name_moves(MASTER, FOREIGN);
+    run_unlogged(MISSING - 1000);
+
+    for (int i = FIRST_SENTINEL; i < FIRST_SENTINEL + 3; i++) {
+        several_stop(i);
+    }
+    int waits = the_world.waits;
+    run_unlogged(4 * FOLLOWS);
+    assert_in_range(the_world.waits - waits, 0, 2000);
+    pods_end();
+}
+
+static void a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move(void **state)
+{
+    (void)state;
+    sentinels_begin();
     world_switches(on(FOREIGN))->watched = false;
     world_switches(on(FOREIGN))->no_info = true;
-    dns_join("redis+sentinel://s3,s4,s5/led");
     struct call *holder = holder_in(0, BRIEF);
     name_moves(MASTER, FOREIGN);
 
@@ -300,6 +423,23 @@ static void a_waiter_is_then_handed_no_lock_by_the_old_server(void **state)
     pods_end();
 }
 
+/* The new inbox can subscribe at the replica, again and again. */
+static void a_waiter_then_causes_no_storm_of_renewals(void **state)
+{
+    (void)state;
+    begin("redis://db");
+    crowd_take(&the_crowd, 0, "held", LONG);
+    ghost_hold(on(OLD), "k", AGES);
+    ask_for(0, PATIENT);
+    answers_go_wrong(IS_REPLICA);
+    run_unlogged(MISSING + 2 * FOLLOWS);
+
+    the_world.log_count = 0;
+    run(2 * FOLLOWS);
+    assert_int_equal(seen_count(EXTEND), 0);
+    pods_end();
+}
+
 /* The name returns, or its new address begins to work. No call waits for the next regular lookup. */
 static void acquires_work_again_within_a_second(void **state)
 {
@@ -366,27 +506,6 @@ static void the_scout_tries_each_address(void **state)
     }
 }
 
-/* The program has started during wrong answers. The right server is not ready yet. */
-static void a_connection_that_has_never_worked_is_not_kept(void **state)
-{
-    (void)state;
-    pods_build(2, 1);
-    answers_go_wrong(HAS_OTHER_PASSWORD);
-    dns_join("redis://db");
-    struct call *refused = ask_for(0, ONCE);
-    assert_fails(SETTLE, refused, DLOCK_REFUSED);
-
-    name_moves(NEW, OLD);
-    server_at(OLD)->now_errno = ECONNREFUSED;
-    run(FOLLOWS);
-    (void)within(SETTLE, ask_for(0, ONCE));
-    run(BOUND);
-
-    server_at(OLD)->now_errno = 0;
-    locks_at(OLD);
-    pods_end();
-}
-
 /* Its timeouts would keep the scout at the wrong address for longer than that. */
 static void a_silent_wrong_address_does_not_delay_the_right_one(void **state)
 {
@@ -400,6 +519,131 @@ static void a_silent_wrong_address_does_not_delay_the_right_one(void **state)
     name_moves(NEW, THIRD);
     run(FOLLOWS);
     locks_at(THIRD);
+    pods_end();
+}
+
+/* Nothing drives the factory between its calls. The new server may be slow to connect to. */
+static void a_holder_that_seldom_extends_follows_a_move(void **state)
+{
+    static const struct {
+        int64_t pause_ms, lookup_ms, connect_ms, within_ms;
+    } cases[] = {{2000, 20, 0, 10000},
+                 {3000, 20, 0, 10000},
+                 {10000, 20, 0, 20100},
+                 {10000, 400, 0, 30500},
+                 {10000, 20, 500, 60000}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        dlock_factory *factory = begin("redis://db");
+        dlock_lock lock = DLOCK_INIT;
+        assert_yes(dlock_acquire(factory, &lock, "k", &(dlock_options){.expiry_ms = MINUTE}),
+                   &lock);
+        dns.takes_ms = cases[i].lookup_ms;
+        server_at(NEW)->delay_ms = cases[i].connect_ms;
+        name_moves(OLD, NEW);
+
+        const int64_t moved_at = the_world.now;
+        do {
+            assert_in_range(the_world.now - moved_at, 0, cases[i].within_ms);
+            world_sleep(&the_world, cases[i].pause_ms);
+        } while (dlock_extend(&lock, 0));
+        assert_int_equal(connections_to(OLD), 0);
+        (void)dlock_release(&lock);
+        pods_end();
+    }
+}
+
+/* Only one answer has the new address. No command follows until the release. */
+static void the_address_that_the_scout_has_seen_is_dialled_at_once(void **state)
+{
+    (void)state;
+    begin("redis://db");
+    struct call *holder = crowd_take(&the_crowd, 0, "held", &(dlock_options){.expiry_ms = AGES});
+    carry_all(-1, OLD, NEW);
+    name_moves(OLD, NEW);
+    run(FOLLOWS);
+    (void)dlock_inspect(the_crowd.factories[0], "k", 0, NULL, NULL);
+    run(SETTLE);
+
+    spoil(THIRD, REFUSES);
+    name_moves(NEW, THIRD);
+    run(FOLLOWS);
+    crowd_release(holder);
+    assert_succeeds(SETTLE, holder);
+    assert_string_equal(world_holder(on(NEW), "held"), "");
+    pods_end();
+}
+
+/* By the time that the program calls again, the scout's address is another server's. */
+static void an_old_finding_needs_a_lookup(void **state)
+{
+    (void)state;
+    for (int is_slow = 0; is_slow < 2; is_slow++) {
+        dlock_factory *factory = begin("redis://db");
+        name_moves(OLD, NEW);
+        world_sleep(&the_world, FOLLOWS);
+        dns.takes_ms = 50;
+        works_again(factory, "k");   /* it begins the lookup */
+        if (!is_slow) {
+            reply_late(DLOCKI_COMMAND_SELF, 500);
+            world_sleep(&the_world, 200);
+            works_again(factory, "k");   /* it leaves the scout's last reply unread */
+        }
+
+        name_moves(NEW, THIRD);
+        dns.takes_ms = is_slow ? 400 : 0;
+        world_sleep(&the_world, 2000);
+        locks_at(THIRD);
+        assert_int_equal(acquires_at(NEW), 0);
+        pods_end();
+    }
+}
+
+/* The scout has used the last connection that the limit allows, so the move itself takes another. */
+static void a_release_waits_for_the_new_connection(void **state)
+{
+    (void)state;
+    pods_build(2, 1);
+    dlock_factory *factory = dns_join("redis://db");
+    struct call *holder = holder_in(0, LONG);
+    carry_all(-1, OLD, NEW);
+    name_moves(OLD, NEW);
+    run_until_connects(NEW, 1);
+    for (int i = 0; i < DLOCKI_DIALS_MAX; i++) {
+        factory->node.dials[i] = the_world.now + 500;
+    }
+    factory->node.dials[(factory->node.dial_next + 1) % DLOCKI_DIALS_MAX] += 500;
+
+    run(499);
+    world_sleep(&the_world, 1);
+    crowd_release(holder);
+    assert_succeeds(BOUND, holder);
+    assert_string_equal(world_holder(on(NEW), "k"), "");
+    pods_end();
+}
+
+static void a_server_without_scripts_is_followed(void **state)
+{
+    (void)state;
+    begin_without_scripts();
+    struct call *holder = crowd_take(&the_crowd, 0, "k", PLAIN);
+    name_moves(OLD, NEW);
+
+    run_unlogged(FOLLOWS);
+    assert_int_equal(holder->lost, 1);
+    pods_end();
+}
+
+static void a_node_that_redirects_works(void **state)
+{
+    (void)state;
+    begin("redis://db");
+    holder_in(0, LONG);
+    several_answer(NEW, REQUEST_SCOUT_EXTEND, "-MOVED 7629 s2:6379\r\n");
+    name_moves(OLD, NEW);
+
+    run(FOLLOWS);
+    assert_int_equal(connections_to(OLD), 0);
     pods_end();
 }
 
@@ -535,9 +779,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_holder_keeps_its_lock_for_as_long_as_the_answers_are_wrong),
         cmocka_unit_test(answers_that_are_often_wrong_cost_nothing),
+        cmocka_unit_test(a_holder_without_scripts_keeps_its_lock_too),
         cmocka_unit_test(a_replica_that_hangs_up_once_is_asked_again),
         cmocka_unit_test(an_inbox_alone_stays_too),
         cmocka_unit_test(the_program_hears_of_no_connection_of_the_scout),
+        cmocka_unit_test(a_renewal_never_waits_for_the_scout),
+        cmocka_unit_test(a_release_outlasts_a_wrong_server_that_wants_a_password),
+        cmocka_unit_test(a_refused_login_is_no_outage),
+        cmocka_unit_test(no_busy_loop_while_no_master_is_known),
         cmocka_unit_test(a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move),
         cmocka_unit_test(another_member_of_the_quorum_is_no_reason_to_move),
         cmocka_unit_test(a_plain_server_is_no_reason_to_leave_a_node_of_a_cluster),
@@ -547,11 +796,17 @@ int main(void)
         cmocka_unit_test(the_error_says_what_is_wrong_with_the_new_address),
         cmocka_unit_test(fail_open_does_not_apply_then),
         cmocka_unit_test(a_waiter_is_then_handed_no_lock_by_the_old_server),
+        cmocka_unit_test(a_waiter_then_causes_no_storm_of_renewals),
         cmocka_unit_test(acquires_work_again_within_a_second),
         cmocka_unit_test(a_failover_of_a_cluster_is_still_noticed),
         cmocka_unit_test(the_scout_tries_each_address),
-        cmocka_unit_test(a_connection_that_has_never_worked_is_not_kept),
         cmocka_unit_test(a_silent_wrong_address_does_not_delay_the_right_one),
+        cmocka_unit_test(a_holder_that_seldom_extends_follows_a_move),
+        cmocka_unit_test(the_address_that_the_scout_has_seen_is_dialled_at_once),
+        cmocka_unit_test(an_old_finding_needs_a_lookup),
+        cmocka_unit_test(a_release_waits_for_the_new_connection),
+        cmocka_unit_test(a_server_without_scripts_is_followed),
+        cmocka_unit_test(a_node_that_redirects_works),
         cmocka_unit_test(a_proxy_that_rejects_the_questions_is_followed),
         cmocka_unit_test(a_user_with_few_rights_follows_as_soon),
         cmocka_unit_test(a_holder_learns_of_a_second_move_at_once),

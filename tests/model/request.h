@@ -117,7 +117,8 @@ enum {
     REQUEST_SLOTS,
     REQUEST_INFO_SERVER,
     REQUEST_DELETE_IF,
-    REQUEST_SET_IF
+    REQUEST_SET_IF,
+    REQUEST_SCOUT_EXTEND
 };
 
 /* One of those, or of enum dlocki_command_kind; -1: the library has no such command. */
@@ -153,6 +154,9 @@ static inline int request_kind(const struct request *request)
     const struct script *script = request_script(request);
     if (word_is(request, 0, "SET") && word_is(request, 3, "IFEQ")) {
         return REQUEST_SET_IF;
+    }
+    if (script != NULL && word_is(request, 4, DLOCKI_NO_OWNER)) {
+        return REQUEST_SCOUT_EXTEND;
     }
     for (size_t i = 0; i < sizeof plain / sizeof plain[0] && script == NULL; i++) {
         if (word_is(request, 0, plain[i].name) &&

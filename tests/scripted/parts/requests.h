@@ -61,7 +61,9 @@ static inline void request_look(const struct request *request, struct seen *seen
     memset(seen, 0, sizeof *seen);
     seen->kind = request_kind(request);
     assert_int_not_equal(seen->kind, -1);
-    if (script != NULL && script->kind != DLOCKI_COMMAND_SELF) {
+    if (seen->kind == REQUEST_SCOUT_EXTEND) {
+        assert_int_equal(script->kind, DLOCKI_COMMAND_EXTEND);
+    } else if (script != NULL && script->kind != DLOCKI_COMMAND_SELF) {
         int keys = (int)number_at(request, 2);   /* there may be one more, for the label */
         bool extends = seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_ADOPT;
         bool labels = seen->kind == DLOCKI_COMMAND_ASK && request->count == 3 + keys + 7;
