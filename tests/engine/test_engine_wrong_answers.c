@@ -176,13 +176,16 @@ static void the_program_hears_of_no_connection_of_the_scout(void **state)
 static void a_renewal_never_waits_for_the_scout(void **state)
 {
     (void)state;
-    begin("redis://db");
-    struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 330, .auto_renew = true});
-    answers_go_wrong(IS_FROZEN);
+    for (int64_t offset_ms = 0; offset_ms < 120; offset_ms += 10) {
+        begin("redis://db");
+        run(offset_ms);
+        struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 360, .auto_renew = true});
+        answers_go_wrong(IS_FROZEN);
 
-    run_unlogged(4 * FOLLOWS);
-    assert_true(dlock_is_acquired(&holder->lock));
-    pods_end();
+        run_unlogged(2 * FOLLOWS);
+        assert_true(dlock_is_acquired(&holder->lock));
+        pods_end();
+    }
 }
 
 /* Here the connection breaks, so the client does meet the wrong server. */
@@ -245,8 +248,11 @@ static void no_busy_loop_while_no_master_is_known(void **state)
     run(SETTLE);
     spoil(FOREIGN, REFUSES);
     name_moves(MASTER, FOREIGN);
-    run_unlogged(MISSING - 1000);
+    run_unlogged(MISSING + 2 * FOLLOWS);
 
+    dns.name = "s3";   /* the waiter's calls wait for this lookup */
+    dns.takes_ms = HANGS;
+    several_cut(FIRST_SENTINEL, ANY_SIDE);
     for (int i = FIRST_SENTINEL; i < FIRST_SENTINEL + 3; i++) {
         several_stop(i);
     }
@@ -553,23 +559,49 @@ static void a_holder_that_seldom_extends_follows_a_move(void **state)
     }
 }
 
+/* The new server is slow, and has not worked for the first 30 s. */
+static void after_30_s_an_extend_waits_for_a_slow_scout(void **state)
+{
+    (void)state;
+    dlock_factory *factory = begin("redis://db");
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(factory, &lock, "k", &(dlock_options){.expiry_ms = MINUTE}), &lock);
+    answers_go_wrong(REFUSES);
+    dns.takes_ms = 20;
+    for (int call = 0; call < 6; call++) {
+        world_sleep(&the_world, 10000);
+        assert_yes(dlock_extend(&lock, 0), &lock);
+    }
+
+    server_at(NEW)->now_errno = 0;
+    server_at(NEW)->delay_ms = 500;
+    bool is_held = true;
+    for (int call = 0; call < 2 && is_held; call++) {   /* the first may only begin the lookup */
+        world_sleep(&the_world, 10000);
+        is_held = dlock_extend(&lock, 0);
+    }
+    assert_no(is_held, &lock, DLOCK_LOST);
+    (void)dlock_release(&lock);
+    pods_end();
+}
+
 /* Only one answer has the new address. No command follows until the release. */
 static void the_address_that_the_scout_has_seen_is_dialled_at_once(void **state)
 {
     (void)state;
-    begin("redis://db");
-    struct call *holder = crowd_take(&the_crowd, 0, "held", &(dlock_options){.expiry_ms = AGES});
+    dlock_factory *factory = begin("redis://db");
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(factory, &lock, "held", &(dlock_options){.expiry_ms = AGES}), &lock);
     carry_all(-1, OLD, NEW);
     name_moves(OLD, NEW);
     run(FOLLOWS);
-    (void)dlock_inspect(the_crowd.factories[0], "k", 0, NULL, NULL);
+    (void)dlock_inspect(factory, "k", 0, NULL, NULL);
     run(SETTLE);
 
     spoil(THIRD, REFUSES);
     name_moves(NEW, THIRD);
     run(FOLLOWS);
-    crowd_release(holder);
-    assert_succeeds(SETTLE, holder);
+    assert_yes(dlock_release(&lock), &lock);
     assert_string_equal(world_holder(on(NEW), "held"), "");
     pods_end();
 }
@@ -599,12 +631,13 @@ static void an_old_finding_needs_a_lookup(void **state)
     }
 }
 
-/* The scout has used the last connection that the limit allows, so the move itself takes another. */
+/* The move uses the last connection that the limit allows. The release must follow the login. */
 static void a_release_waits_for_the_new_connection(void **state)
 {
     (void)state;
     pods_build(2, 1);
-    dlock_factory *factory = dns_join("redis://db");
+    server_at(OLD)->password = server_at(NEW)->password = "right";
+    dlock_factory *factory = dns_join("redis://:right@db");
     struct call *holder = holder_in(0, LONG);
     carry_all(-1, OLD, NEW);
     name_moves(OLD, NEW);
@@ -802,6 +835,7 @@ int main(void)
         cmocka_unit_test(the_scout_tries_each_address),
         cmocka_unit_test(a_silent_wrong_address_does_not_delay_the_right_one),
         cmocka_unit_test(a_holder_that_seldom_extends_follows_a_move),
+        cmocka_unit_test(after_30_s_an_extend_waits_for_a_slow_scout),
         cmocka_unit_test(the_address_that_the_scout_has_seen_is_dialled_at_once),
         cmocka_unit_test(an_old_finding_needs_a_lookup),
         cmocka_unit_test(a_release_waits_for_the_new_connection),
