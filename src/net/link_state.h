@@ -5,11 +5,11 @@
  *   DOWN        dial                                    -> CONNECTING
  *   CONNECTING  connected, and the node `probes`        -> PROBING
  *               or the set-up checks its servers        -> CHECKING
- *               or needs_ping, on trial, or unconfirmed -> PINGING
+ *               or needs_ping, on trial, or unconfirmed -> PINGING, and so does any scout
  *               otherwise, and any inbox or sentinel    -> OPEN
  *   PROBING     a lone PING has its reply               -> PINGING or CHECKING, with the handshake
  *   CHECKING    the set-up accepts the greeting         -> OPEN
- *   PINGING     the handshake's PING has its reply      -> OPEN; for a scout, CHECKING
+ *   PINGING     the handshake has its last reply        -> OPEN; for a scout, CHECKING
  *   OPEN        Only here are commands about locks sent.
  *               a cluster asks for its map again        -> CHECKING
  *               a break, after an idle time             -> PINGING

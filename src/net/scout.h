@@ -21,6 +21,7 @@
 #include "net/locate.h"
 #include "net/scout_replies.h"
 
+/* It is as long as an owner, and is none: those have only hex digits. */
 #define DLOCKI_NO_OWNER "dl1-scout-00000000000000000000000000"
 
 typedef struct dlocki_scout {
@@ -282,8 +283,8 @@ static void dlocki_scout_send(dlocki_node *node, const dlocki_host *name,
 
 /* --- calls that wait for it */
 
-/* Until when may this handle's command wait for the scout? An acquire, or an extend that the program
- * has called, keeps half of its time for itself. Other commands do not wait. */
+/* Until when may this handle's command wait for the scout? An acquire, or an extend that the
+ * program has called, keeps half of its time for itself. Other commands do not wait. */
 static int64_t dlocki_call_waits_until(const dlocki_record *lock, int64_t step_at, int64_t step_ms)
 {
     const dlocki_record *call = lock->_whole != NULL ? lock->_whole : lock;
