@@ -446,7 +446,7 @@ static void a_waiter_then_causes_no_storm_of_renewals(void **state)
     pods_end();
 }
 
-/* The name returns, or its new address begins to work. No call waits for the next regular lookup. */
+/* The name returns, or its new address begins to work. No call waits for the regular lookup. */
 static void acquires_work_again_within_a_second(void **state)
 {
     (void)state;
