@@ -7,12 +7,14 @@
 #include "base/numbers.h"
 #include "base/errors.h"
 #include "protocol/causes.h"
+#include "protocol/verdicts.h"
 #include "machine/rules.h"
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "factory/events.h"
 #include "factory/backoff.h"
 #include "net/link_state.h"
+#include "net/addresses.h"
 
 /* Reports once that notifications do not work, until they have worked again. */
 static void dlocki_mute_note(dlocki_node *node, dlock_error *why)
@@ -28,6 +30,22 @@ static void dlocki_mute_note(dlocki_node *node, dlock_error *why)
     if (event != NULL) {
         event->node = node->index;
     }
+}
+
+/* May a wrong answer have caused this failure of the inbox? It may at an address that the command
+ * link does not have, unless the server there has denied SUBSCRIBE or hung up on it. */
+static bool dlocki_inbox_was_misled(const dlocki_link *inbox, const dlocki_ending *end)
+{
+    dlocki_verdict last = DLOCK_INIT;
+    if (dlocki_was_refused(inbox)) {
+        dlocki_classify(inbox->reply.text, &last);
+    }
+    bool is_denied = last.cause == DLOCKI_CAUSE_DENIED || dlocki_is_vague(last.cause);
+
+    const dlocki_link *commands = &inbox->node->link;
+    bool is_elsewhere = !dlocki_address_is_in(commands->addresses, commands->address_count,
+                                              dlocki_link_address(inbox));
+    return is_elsewhere && !is_denied && end->event != DLOCKI_EVENT_CUT;
 }
 
 /* The inbox has failed before it was subscribed. Without a refusal, that says something about

@@ -276,6 +276,9 @@ int names_connect(struct client *client, struct address address, bool counts, en
     int name = world->names.headless && socket->server >= SENTINEL ? HEADLESS : address.pod;
     socket->route.address = address;
     socket->route.role = role;
+    if (world->fleet.stands && address.pod == FOREIGN_MASTER) {
+        client->works_since[0] = 0;   /* a majority of foreign sentinels looks like a failover */
+    }
     socket->route.vouched_at = client->knowledge.found_at[name];
     socket->route.follows_failure = world->now < client->knowledge.misled_until;
     if (is_ours) {

@@ -205,6 +205,29 @@ static void a_release_outlasts_a_wrong_server_that_wants_a_password(void **state
     pods_end();
 }
 
+/* Only the inbox meets the wrong server, or both connections do. */
+static void notifications_work_again_when_the_answers_are_right(void **state)
+{
+    static const int flaws[] = {IS_FROZEN, HAS_OTHER_PASSWORD, HAS_OTHER_PASSWORD};
+    (void)state;
+    for (size_t i = 0; i < COUNT(flaws); i++) {
+        begin("redis://db");
+        holder_in(0, &(dlock_options){.expiry_ms = 3 * MINUTE, .auto_renew = true});
+        answers_go_wrong(flaws[i]);
+        several_cut(OLD, i < 2 ? ON_INBOX : ANY_SIDE);
+        for (int ms = 0; ms < 20000; ms += 1000) {
+            (void)dlock_inspect(the_crowd.factories[0], "k", 0, NULL, NULL);
+            run(1000);
+        }
+
+        int subscriptions = several_seen(OLD, DLOCKI_COMMAND_SUBSCRIBE);
+        name_moves(NEW, OLD);
+        run(2500);
+        assert_int_equal(several_seen(OLD, DLOCKI_COMMAND_SUBSCRIBE), subscriptions + 1);
+        pods_end();
+    }
+}
+
 /* The second call ends before another connection may be begun. */
 static void a_refused_login_is_no_outage(void **state)
 {
@@ -767,6 +790,7 @@ static int extends_under_rotation(int lacks, bool is_busy)
     }
     int extends = seen_count(EXTEND) - before;
     assert_in_range(the_world.connects - connects, 1, MINUTE / 1000);
+    assert_in_range(seen_count(DLOCKI_COMMAND_SUBSCRIBE), 1, 16);
     pods_end();
     return extends;
 }
@@ -787,6 +811,26 @@ static void it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized(void 
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         assert_int_equal(extends_under_rotation(CHANNELS | INFO, is_busy), 2 * 10);
         assert_int_equal(extends_under_rotation(PUBSUB | INFO, is_busy), 2 * 10);
+    }
+}
+
+/* Each try would be an entry in ACL LOG. The command connection stays at its address. */
+static void a_denied_channel_is_seldom_tried_at_any_address(void **state)
+{
+    (void)state;
+    for (int hangs_up = 0; hangs_up < 2; hangs_up++) {
+        begin("redis://db");
+        world_switches(on(OLD))->no_channels = true;
+        if (hangs_up) {
+            world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
+        }
+        dns.second_family[OLD] = AF_INET;
+        dns.has_only_second = true;
+        holder_in(0, &(dlock_options){.expiry_ms = 3000, .auto_renew = true});
+
+        run(MINUTE);
+        assert_in_range(seen_count(DLOCKI_COMMAND_SUBSCRIBE), 1, 12);
+        pods_end();
     }
 }
 
@@ -818,6 +862,7 @@ int main(void)
         cmocka_unit_test(the_program_hears_of_no_connection_of_the_scout),
         cmocka_unit_test(a_renewal_never_waits_for_the_scout),
         cmocka_unit_test(a_release_outlasts_a_wrong_server_that_wants_a_password),
+        cmocka_unit_test(notifications_work_again_when_the_answers_are_right),
         cmocka_unit_test(a_refused_login_is_no_outage),
         cmocka_unit_test(no_busy_loop_while_no_master_is_known),
         cmocka_unit_test(a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move),
@@ -846,6 +891,7 @@ int main(void)
         cmocka_unit_test(a_holder_learns_of_a_second_move_at_once),
         cmocka_unit_test(a_rotating_name_causes_no_renewals),
         cmocka_unit_test(it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized),
+        cmocka_unit_test(a_denied_channel_is_seldom_tried_at_any_address),
         cmocka_unit_test(our_server_at_the_new_address_sets_no_limit_of_30_s),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
