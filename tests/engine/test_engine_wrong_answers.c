@@ -608,6 +608,52 @@ static void after_30_s_an_extend_waits_for_a_slow_scout(void **state)
     pods_end();
 }
 
+/* In some rounds, a call ends at the moment at which the scout has connected. */
+static void a_scout_that_a_call_leaves_behind_does_not_time_out(void **state)
+{
+    (void)state;
+    for (int64_t delay_ms = 0; delay_ms <= 2 * TRIP; delay_ms++) {
+        dlock_factory *factory = begin("redis://db");
+        server_at(NEW)->delay_ms = delay_ms;
+        name_moves(OLD, NEW);
+        world_sleep(&the_world, FOLLOWS);
+        for (int call = 0; factory->node.scout == NULL || !dlocki_is_up(factory->node.scout);
+             call++) {
+            assert_true(call < 10);
+            (void)dlock_inspect(factory, "k", 0, NULL, NULL);
+        }
+
+        world_sleep(&the_world, 2000);
+        assert_int_equal(several_seen(NEW, DLOCKI_COMMAND_PING), 1);
+        locks_at(NEW);
+        pods_end();
+    }
+}
+
+/* The last call has left a scout at a silent address, and the answers are right again since. */
+static void an_old_failure_of_the_scout_fails_no_call(void **state)
+{
+    (void)state;
+    for (int returns = 0; returns < 2; returns++) {
+        const dlock_options hasty = {.expiry_ms = LEASE, .wait_ms = 100};
+        dlock_factory *factory = begin("redis://db");
+        answers_go_wrong(IS_FROZEN);
+        dns.takes_ms = 20;
+        for (int call = 0; call < 6; call++) {
+            dlock_lock lock = DLOCK_INIT;
+            world_sleep(&the_world, 10000);
+            if (dlock_acquire(factory, &lock, "k", &hasty)) {
+                assert_yes(dlock_release(&lock), &lock);
+            }
+        }
+
+        name_moves(NEW, returns ? OLD : THIRD);
+        world_sleep(&the_world, 10000);
+        locks_at(returns ? OLD : THIRD);
+        pods_end();
+    }
+}
+
 /* Only one answer has the new address. No command follows until the release. */
 static void the_address_that_the_scout_has_seen_is_dialled_at_once(void **state)
 {
@@ -881,6 +927,8 @@ int main(void)
         cmocka_unit_test(a_silent_wrong_address_does_not_delay_the_right_one),
         cmocka_unit_test(a_holder_that_seldom_extends_follows_a_move),
         cmocka_unit_test(after_30_s_an_extend_waits_for_a_slow_scout),
+        cmocka_unit_test(a_scout_that_a_call_leaves_behind_does_not_time_out),
+        cmocka_unit_test(an_old_failure_of_the_scout_fails_no_call),
         cmocka_unit_test(the_address_that_the_scout_has_seen_is_dialled_at_once),
         cmocka_unit_test(an_old_finding_needs_a_lookup),
         cmocka_unit_test(a_release_waits_for_the_new_connection),
