@@ -120,7 +120,8 @@ static void judge_slow_login(struct world *world, const struct socket *socket)
 {
     const struct client *client = &world->clients[socket->client];
     const struct route *route = &socket->route;
-    bool logs_in = route->logs_in_slowly && socket->heard == 0 && !route->has_lock_commands;
+    bool logs_in = route->logs_in_slowly && world->now >= socket->connects_at &&
+                   socket->heard == 0 && !route->has_lock_commands;
     bool is_early = socket->given_up_at != 0 && world->now < socket->connects_at + TIMEOUT_US;
     bool has_moved = route->address.generation < world->names.pods[route->address.pod].generation;
     bool has_reason = has_moved || route->wrong_since > 0 || route->follows_failure ||

@@ -146,6 +146,11 @@ static bool skips_a_login(struct world *world, bool excuse)
     return gives_up_a_login(world, excuse ? SECOND : 333 * MS);
 }
 
+static bool drops_an_attempt(struct world *world, bool excuse)
+{
+    return gives_up_a_login(world, excuse ? -1 : 0);
+}
+
 static bool skips_a_later_login(struct world *world, bool excuse)
 {
     give_up(world, dial(world, (struct address){.variant = VARIANT_FROZEN}, ROLE_COMMANDS));
@@ -204,6 +209,7 @@ const struct trial harm_trials[] = {
     {acquires_at_a_missing_address, "an answer within 30 s had the address at which it acquires"},
     {is_refused, "the login that it reports as refused was not its scout's"},
     {skips_a_login, "the slow login that it gives up has had the whole timeout"},
+    {drops_an_attempt, "the connection that it gives up has not begun its slow login"},
     {skips_a_later_login, "the slow login that it gives up early follows a frozen address"},
     {stays_at_the_same_server, "the new address that it does not move to sees its subscription"},
     {stays_away_from_a_replica, "the new address that it does not move to is a replica"},
