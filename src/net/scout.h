@@ -27,7 +27,7 @@
 typedef struct dlocki_scout {
     dlocki_link link;          /* first, so that each is found from the other           */
     int finding;               /* enum dlocki_finding, for the current address          */
-    bool was_cut_off;          /* the last connection to this address ended in CHECKING */
+    bool was_cut_off;          /* in CHECKING, so this address is tried again           */
     bool is_sure;              /* a fresh answer has given its addresses                */
     dlock_error why;           /* the last address was of no use                        */
     dlocki_text rest;          /* the part of `replies` that the next reply goes into   */
@@ -181,14 +181,14 @@ static void dlocki_on_scout_reply(dlocki_link *link)
 static bool dlocki_scout_end(dlocki_scout *scout, const dlocki_ending *end)
 {
     dlocki_link *link = &scout->link;
-    const dlocki_node *node = link->node;
+    dlocki_node *node = link->node;
     bool is_cut_off = link->state == DLOCKI_LINK_CHECKING && end->kind != DLOCKI_END_REPLACED &&
                       end->event == DLOCKI_EVENT_CUT && node->topology->greet == NULL;
     if (is_cut_off && scout->was_cut_off) {
         scout->finding = DLOCKI_FOUND_EITHER;
     }
 
-    scout->was_cut_off = is_cut_off;
+    scout->was_cut_off = is_cut_off && node->factory->now >= dlocki_dial_at(link);
     scout->is_sure = scout->is_sure && !dlocki_is_unconfirmed(link);
     dlocki_link_close(link);
     if (scout->finding != DLOCKI_FOUND_NOTHING) {
@@ -196,7 +196,10 @@ static bool dlocki_scout_end(dlocki_scout *scout, const dlocki_ending *end)
     }
 
     scout->why = *end->why;
-    link->address_next -= is_cut_off;
+    if (scout->was_cut_off) {
+        dlocki_dial_count(node);
+        link->address_next--;
+    }
     if (link->address_next >= link->address_count) {
         dlocki_backoff_rest(link, DLOCKI_LOOKUP_FRESH_MS);
         return true;

@@ -136,6 +136,23 @@ static void a_replica_that_hangs_up_once_is_asked_again(void **state)
     pods_end();
 }
 
+static void a_second_try_keeps_to_the_limit_on_connections(void **state)
+{
+    (void)state;
+    dlock_factory *factory = begin("redis://db");
+    holder_in(0, LONG);
+    several_fault(NEW, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SELF);
+    name_moves(OLD, NEW);
+    run_until_connects(NEW, 1);
+    for (int i = 0; i < DLOCKI_DIALS_MAX; i++) {
+        factory->node.dials[i] = the_world.now + 1000;
+    }
+
+    run(999);
+    assert_int_equal(server_at(NEW)->connects, 1);
+    pods_end();
+}
+
 /* Its command connection was closed as idle, and no renewal is due. */
 static void an_inbox_alone_stays_too(void **state)
 {
@@ -904,6 +921,7 @@ int main(void)
         cmocka_unit_test(answers_that_are_often_wrong_cost_nothing),
         cmocka_unit_test(a_holder_without_scripts_keeps_its_lock_too),
         cmocka_unit_test(a_replica_that_hangs_up_once_is_asked_again),
+        cmocka_unit_test(a_second_try_keeps_to_the_limit_on_connections),
         cmocka_unit_test(an_inbox_alone_stays_too),
         cmocka_unit_test(the_program_hears_of_no_connection_of_the_scout),
         cmocka_unit_test(a_renewal_never_waits_for_the_scout),

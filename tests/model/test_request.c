@@ -30,7 +30,7 @@ static void what_is_no_request_is_refused(void **state)
 {
     static const char *const texts[] = {"PING\r\n",
                                         "*0\r\n",
-                                        "*16\r\n",
+                                        "*17\r\n",
                                         "*\r\n",
                                         "*-1\r\n",
                                         "*1\n$4\r\nPING\r\n",
