@@ -68,7 +68,7 @@ static inline int dns_answer(const char *host, int port, dlocki_address *found, 
     memcpy(all + count, firsts, (size_t)servers * sizeof *all);
     count += dns.has_only_second ? 0 : servers;
 
-    if (dns.rotates) {
+    if (dns.rotates && count > 0) {
         found[0] = all[the_world.resolves % count];
         return 1;
     }

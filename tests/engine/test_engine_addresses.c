@@ -104,6 +104,7 @@ static void an_extend_that_reaches_a_replica_is_sent_again(void **state)
     struct call *call = crowd_take(crowd, 0, "k", &one_attempt);
     (void)state;
     model_load_script(addresses[1].model, SCRIPT_TEXT(EXTEND), strlen(SCRIPT_TEXT(EXTEND)));
+    model_switches(addresses[1].model)->writable = true;   /* so the script cannot tell */
     crowd_run(crowd, 1000);
     world_cut_commands(crowd->world);
     crowd_run(crowd, 100);

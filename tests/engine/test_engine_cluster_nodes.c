@@ -495,6 +495,7 @@ static void a_server_without_a_map_at_a_known_address_grants_nothing(void **stat
     fail_over(HOME, HEIR);
     leave(HOME, false, cluster.ids[HOME]);
     world_switches(on(HOME))->cluster = NULL;
+    several_answer(HOME, DLOCKI_COMMAND_SELF, "-ERR unknown command 'HELLO'\r\n")->times = 0;
     holder_in(1, RENEWED);
     restart();
     struct call *call = ask_for(0, ONCE);
