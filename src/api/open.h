@@ -7,6 +7,7 @@
 #include "base/errors.h"
 #include "base/scan.h"
 #include "base/sockets.h"
+#include "protocol/replies.h"
 #include "protocol/clients.h"
 #include "factory/state.h"
 #include "factory/resources.h"
@@ -185,7 +186,8 @@ static dlock_factory *dlocki_open_in(const dlocki_kernel *kernel, void *context,
 DLOCK_DEF dlock_factory *dlocki_open(const char *url, const dlock_config *config,
                                      dlock_error *error, size_t lock_size, int version)
 {
-    if (!dlocki_header_check(version, DLOCK_VERSION, lock_size, error)) {
+    if (!dlocki_header_check(version, DLOCK_VERSION, lock_size, error) ||
+        !dlocki_hiredis_check(error)) {
         return NULL;
     }
     return dlocki_open_in(&dlocki_system, NULL, url, config, error);
@@ -196,6 +198,9 @@ DLOCK_DEF __typeof__(dlock_open)
     dlocki_plain __asm__(DLOCKI_QUOTED(__USER_LABEL_PREFIX__) "dlock_open");
 DLOCK_DEF dlock_factory *dlocki_plain(const char *url, const dlock_config *config, dlock_error *why)
 {
+    if (!dlocki_hiredis_check(why)) {
+        return NULL;
+    }
     return dlocki_open_in(&dlocki_system, NULL, url, config, why);
 }
 #endif

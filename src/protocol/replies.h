@@ -2,6 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
+#include "base/errors.h"
 #include "base/scan.h"
 #include "protocol/commands.h"
 
@@ -230,6 +231,47 @@ static void dlocki_reader_close(redisReader *reader)
     }
 }
 
+/* Does a new reader have the layout of hiredis's header? The process may have another version.
+ * Every version stores `functions` after the members that differ. The search for that pointer stops
+ * at the first match, so it never reads past the end of a smaller reader. */
+static bool dlocki_reader_is_compatible(const void *reader, const void *functions)
+{
+    for (size_t at = 0; at <= offsetof(redisReader, fn); at += sizeof functions) {
+        if (memcmp((const char *)reader + at, &functions, sizeof functions) == 0) {
+            return at == offsetof(redisReader, fn);
+        }
+    }
+    return false;
+}
+
+/* Refuses an incompatible hiredis. Without memory it cannot tell, and leaves that to the readers
+ * of the connections. */
+static bool dlocki_hiredis_check(dlock_error *error)
+{
+    redisReplyObjectFunctions none;
+    memset(&none, 0, sizeof none);
+    redisReader *reader = redisReaderCreateWithFunctions(&none);
+    if (reader == NULL) {
+        return true;
+    }
+
+    bool is_compatible = dlocki_reader_is_compatible(reader, &none);
+    if (is_compatible) {
+        /* These calls bind the other functions now, before the program can load another hiredis. */
+        void *parsed;
+        (void)redisReaderFeed(reader, "", 0);
+        (void)redisReaderGetReply(reader, &parsed);
+    }
+    redisReaderFree(reader);
+
+    return is_compatible ||
+           dlocki_say(error, DLOCK_ARGUMENT, 0,
+                      "dlock was compiled for hiredis %d.%d.%d, but this process has an "
+                      "incompatible hiredis. Compile and link dlock with the program's hiredis, or "
+                      "use a libdlock that contains its own.",
+                      HIREDIS_MAJOR, HIREDIS_MINOR, HIREDIS_PATCH);
+}
+
 /* Creates a reader and grows its buffer now, so that replies allocate nothing. NULL: no memory. */
 static redisReader *dlocki_reader_open(dlocki_reply *reply)
 {
@@ -248,7 +290,8 @@ static redisReader *dlocki_reader_open(dlocki_reply *reply)
     reply->functions.createBool = dlocki_reply_bool;
 #endif
     reader = redisReaderCreateWithFunctions(&reply->functions);
-    if (reader == NULL) {
+    if (reader == NULL || !dlocki_reader_is_compatible(reader, &reply->functions)) {
+        redisReaderFree(reader);
         return NULL;
     }
     reader->privdata = reply;
