@@ -4,8 +4,12 @@
 project('dlock', 'c', license: 'MIT OR Unlicense', meson_version: '>=0.56',
     version: run_command('sed', 's/.* - v//; s/ .*//; q', 'dlock.h', check: true).stdout().strip())
 
-hiredis = dependency('hiredis', not_found_message: 'dlock needs hiredis. Install libhiredis-dev ' +
-    '(Debian, Ubuntu) or hiredis-devel (Fedora), and pkg-config.')
+# A process can have only one hiredis. With a fallback, Meson prefers a subproject that is in use.
+hiredis = dependency('hiredis', fallback: ['hiredis', 'hiredis_dep'], required: false)
+if not hiredis.found()
+    hiredis = dependency('hiredis', not_found_message: 'dlock needs hiredis. Install ' +
+        'libhiredis-dev (Debian, Ubuntu) or hiredis-devel (Fedora), and pkg-config.')
+endif
 if host_machine.system() == 'windows'
     compiler = meson.get_compiler('c')
     system = [compiler.find_library('ws2_32'), compiler.find_library('bcrypt')]
@@ -15,7 +19,7 @@ else
     system_flags = '-lpthread'
 endif
 dlock_dep = declare_dependency(include_directories: include_directories('.', is_system: true),
-    dependencies: [hiredis, system])
+    compile_args: '-DDLOCKI_PROJECT_HIREDIS', dependencies: [hiredis, system])
 meson.override_dependency('dlock', dlock_dep)
 
 openssl = dependency('openssl', version: '>=1.1.1', required: false)
@@ -34,11 +38,30 @@ if get_option('library')
     source = configure_file(output: 'libdlock.c', capture: true,
         command: ['echo', '#include "dlock.h"'])
 
+    archive = ''
+    if hiredis.type_name() == 'pkgconfig' and not get_option('shared_hiredis')
+        archive = run_command('sh', 'tools/hiredis/archive.sh', meson.get_compiler('c').cmd_array(),
+            '-L' + hiredis.get_variable(pkgconfig: 'libdir', default_value: '.'),
+            get_option('c_link_args'), '-lhiredis', check: false).stdout().strip()
+    endif
+
+    uses = openssl.found() ? dlock_tls_dep : dlock_dep
+    if archive != ''
+        message('libdlock contains its own hiredis')
+        uses = [uses.partial_dependency(compile_args: true, includes: true), system, openssl,
+            declare_dependency(link_args: archive)]
+        install_data('tools/hiredis/copyright.hiredis',
+            install_dir: get_option('datadir') / 'doc/dlock')
+    elif hiredis.type_name() == 'internal'
+        message('libdlock uses the project\'s hiredis')
+    else
+        message('libdlock uses the shared hiredis')
+    endif
+
     elf_flags = '-Wl,-Bsymbolic-functions,--exclude-libs,ALL'
     libdlock = shared_library('dlock', source, soversion: soname_number, install: true,
         c_args: '-DDLOCK_IMPLEMENTATION', gnu_symbol_visibility: 'default',
-        link_args: host_machine.system() == 'darwin' ? [] : [elf_flags],
-        dependencies: openssl.found() ? dlock_tls_dep : dlock_dep)
+        link_args: host_machine.system() == 'darwin' ? [] : [elf_flags], dependencies: uses)
     libdlock_dep = declare_dependency(link_with: libdlock, dependencies: system,
         include_directories: include_directories('.', is_system: true))
     meson.override_dependency('libdlock', libdlock_dep)

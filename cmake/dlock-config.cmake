@@ -47,7 +47,18 @@ endif()
 find_path(DLOCK_HIREDIS_INCLUDE_DIR hiredis/hiredis.h)
 find_library(DLOCK_HIREDIS_LIBRARY hiredis)
 mark_as_advanced(DLOCK_HIREDIS_INCLUDE_DIR DLOCK_HIREDIS_LIBRARY)
-if(NOT DLOCK_HIREDIS_INCLUDE_DIR OR NOT DLOCK_HIREDIS_LIBRARY)
+
+# A process can have only one hiredis, so the project's own comes first. The user may have named
+# another target, such as its static variant.
+if(TARGET hiredis::hiredis AND NOT TARGET "${DLOCK_HIREDIS_LIBRARY}")
+    set(dlock_hiredis hiredis::hiredis)
+    set(dlock_includes "${dlock_include_dir}")
+    set(dlock_definitions DLOCKI_PROJECT_HIREDIS)
+elseif(DLOCK_HIREDIS_INCLUDE_DIR AND DLOCK_HIREDIS_LIBRARY)
+    set(dlock_hiredis "${DLOCK_HIREDIS_LIBRARY}")
+    set(dlock_includes "${dlock_include_dir};${DLOCK_HIREDIS_INCLUDE_DIR}")
+    set(dlock_definitions "")
+else()
     set(dlock_FOUND FALSE)
     set(dlock_NOT_FOUND_MESSAGE "dlock needs hiredis, which was not found. Install libhiredis-dev \
 (Debian, Ubuntu) or hiredis-devel (Fedora), or name the folder it is in: -DCMAKE_PREFIX_PATH=...")
@@ -56,8 +67,9 @@ endif()
 
 add_library(dlock::dlock INTERFACE IMPORTED GLOBAL)
 set_target_properties(dlock::dlock PROPERTIES
-    INTERFACE_INCLUDE_DIRECTORIES "${dlock_include_dir};${DLOCK_HIREDIS_INCLUDE_DIR}"
-    INTERFACE_LINK_LIBRARIES "${DLOCK_HIREDIS_LIBRARY};${dlock_system_libraries}")
+    INTERFACE_COMPILE_DEFINITIONS "${dlock_definitions}"
+    INTERFACE_INCLUDE_DIRECTORIES "${dlock_includes}"
+    INTERFACE_LINK_LIBRARIES "${dlock_hiredis};${dlock_system_libraries}")
 
 find_package(OpenSSL 1.1.1 QUIET)
 if(OPENSSL_FOUND)

@@ -19,10 +19,44 @@ if(NOT APPLE)
     target_link_options(libdlock PRIVATE LINKER:-Bsymbolic-functions,--exclude-libs,ALL)
 endif()
 
+option(DLOCK_SHARED_HIREDIS "Keep a copy of hiredis out of libdlock" OFF)
+set(archive "")
+if(EXISTS "${DLOCK_HIREDIS_LIBRARY}" AND DLOCK_HIREDIS_INCLUDE_DIR AND NOT DLOCK_SHARED_HIREDIS)
+    separate_arguments(flags UNIX_COMMAND
+        "${CMAKE_C_COMPILER_ARG1} ${CMAKE_C_FLAGS} ${CMAKE_SHARED_LINKER_FLAGS}")
+    execute_process(COMMAND sh "${PROJECT_SOURCE_DIR}/tools/hiredis/archive.sh"
+        "${CMAKE_C_COMPILER}" ${flags} "${DLOCK_HIREDIS_LIBRARY}"
+        OUTPUT_VARIABLE archive OUTPUT_STRIP_TRAILING_WHITESPACE)
+endif()
+
+# A project's static hiredis may not be position independent, so the system's comes before it.
+set(project_type "")
+if(TARGET hiredis::hiredis)
+    get_target_property(project_type hiredis::hiredis TYPE)
+endif()
+
+if(archive)
+    message(STATUS "libdlock contains its own hiredis")
+    target_include_directories(libdlock PRIVATE "${DLOCK_HIREDIS_INCLUDE_DIR}")
+    target_link_libraries(libdlock PRIVATE "${archive}")
+    install(FILES tools/hiredis/copyright.hiredis DESTINATION share/doc/dlock)
+elseif(project_type STREQUAL "SHARED_LIBRARY" OR NOT DLOCK_HIREDIS_INCLUDE_DIR
+    OR NOT EXISTS "${DLOCK_HIREDIS_LIBRARY}")
+    message(STATUS "libdlock uses the project's hiredis")
+    target_link_libraries(libdlock PRIVATE dlock::dlock)
+else()
+    message(STATUS "libdlock uses the shared hiredis")
+    target_include_directories(libdlock PRIVATE "${DLOCK_HIREDIS_INCLUDE_DIR}")
+    target_link_libraries(libdlock PRIVATE "${DLOCK_HIREDIS_LIBRARY}")
+endif()
+
 find_package(Threads REQUIRED)
-target_link_libraries(libdlock PRIVATE dlock::dlock PUBLIC Threads::Threads)
-if(TARGET dlock::tls)
-    target_link_libraries(libdlock PRIVATE dlock::tls)
+target_link_libraries(libdlock PUBLIC Threads::Threads)
+find_package(OpenSSL 1.1.1 QUIET)
+if(OPENSSL_FOUND)
+    target_compile_definitions(libdlock PRIVATE DLOCK_TLS)
+    target_include_directories(libdlock PRIVATE "${OPENSSL_INCLUDE_DIR}")
+    target_link_libraries(libdlock PRIVATE ${OPENSSL_LIBRARIES})
 else()
     message(STATUS "libdlock is built without TLS, which needs OpenSSL")
 endif()

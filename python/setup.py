@@ -1,4 +1,7 @@
-"""Builds the extension. dlock.h and cli/base are links, which a source archive has as copies."""
+"""Builds the extension.
+
+dlock.h, cli/base and tools/hiredis are links, which a source archive has as copies.
+"""
 import os
 import re
 import shlex
@@ -9,6 +12,7 @@ from glob import glob
 from pathlib import Path
 
 from setuptools import Extension, setup
+from setuptools.command.build_ext import build_ext
 
 # The implementation of dlock.h, and the command's code for password files.
 SHARED_WITH_COMMAND = ["library", "clock", "password_text", "reread", "text_file"]
@@ -46,6 +50,32 @@ def require_headers(flags: list[str]) -> None:
                      f"dlock needs a C compiler that finds {header}.")
 
 
+class BuildWithHiredis(build_ext):
+    """Links a hidden copy of hiredis if it can, because the process may have another version."""
+
+    def build_extension(self, ext: Extension) -> None:
+        search = ["sh", "tools/hiredis/archive.sh", *self.compiler.linker_so, *ext.extra_link_args]
+        archive = subprocess.run(search, stdout=subprocess.PIPE, text=True).stdout.strip()
+        print("dlock", "contains its own hiredis" if archive else "uses the shared hiredis")
+
+        # An earlier build in this folder may be of the other kind.
+        built = Path(self.get_ext_fullpath(ext.name))
+        licence = built.with_name("copyright.hiredis")
+        if licence.exists() != bool(archive):
+            built.unlink(missing_ok=True)
+            licence.unlink(missing_ok=True)
+
+        if archive:
+            ext.extra_link_args = [archive if flag == "-lhiredis" else flag
+                                   for flag in ext.extra_link_args]
+        if sys.platform != "darwin":
+            ext.extra_link_args.append("-Wl,--exclude-libs,ALL")
+        super().build_extension(ext)
+
+        if archive:
+            self.copy_file("tools/hiredis/copyright.hiredis", str(licence))
+
+
 if os.name != "posix":
     sys.exit("dlock's Python package needs a POSIX system, such as Linux.")
 
@@ -58,6 +88,7 @@ setup(
     packages=["dlock"],
     package_data={"dlock": ["py.typed", "*.pyi"]},
     options={"bdist_wheel": {"py_limited_api": "cp39"}},
+    cmdclass={"build_ext": BuildWithHiredis},
     ext_modules=[Extension(
         "dlock._native",
         sorted(glob("native/*.c")) + [f"cli/base/{name}.c" for name in SHARED_WITH_COMMAND],

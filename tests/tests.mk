@@ -83,7 +83,7 @@ NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(N
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
     lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
     glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev yaml.py=python3-yaml \
-    qt6/QtCore/qglobal.h=qt6-base-dev
+    qt6/QtCore/qglobal.h=qt6-base-dev lintian=lintian
 
 # make test. Two slow engine suites are left to test-rest.
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \

@@ -174,7 +174,9 @@ run() {
             report "$(sh tools/run.sh -s "$part" "$logs" \
                 "tests/cli/services.sh build/debug/dlock $part")"
             ;;
-        alternatives) report "$(sh tools/run.sh -s "$part" "$logs" "tests/building/$part.sh")" ;;
+        alternatives | two_hiredis)
+            report "$(sh tools/run.sh -s "$part" "$logs" "tests/building/$part.sh")"
+            ;;
         lua54) port 'Lua 5.4' lua54.sh "$PORTABLE" ;;
         macos) port 'macOS, compiled only' zig.sh macos ;;
         freebsd) port 'FreeBSD, compiled only' zig.sh freebsd ;;

@@ -44,6 +44,7 @@ inspect() {
 
     run 60 readelf -drW "$2"
     check "$1: has the SONAME" says '[libdlock.so.0]'
+    check "$1: needs no shared hiredis" eval '! says libhiredis'
     check "$1: has TLS" says '[libssl.so'
     check "$1: cannot call another copy of dlock" eval '! says " dlock"'
 }
@@ -93,7 +94,7 @@ root="$work/a root"
 for libdir in lib64 /opt/lib64; do
     places="DESTDIR='$root' PREFIX=/opt LIBDIR=$libdir"
     does "LIBDIR=$libdir: installs the library that was built" \
-        "make -C '$copy' install-library $places CC=false
+        "make -C '$copy' install-library $places | grep 'from build/'
         cmp '$copy/build/libdlock.so' '$root/opt/lib64/libdlock.so'"
     run 60 env PKG_CONFIG_PATH="$root/opt/lib64/pkgconfig" pkg-config --libs libdlock
     check "LIBDIR=$libdir: pkg-config gets it without DESTDIR" says '-L/opt/lib64 -ldlock'
@@ -101,9 +102,34 @@ for libdir in lib64 /opt/lib64; do
     check "LIBDIR=$libdir: uninstalls" is "$(find "$root" ! -type d)" ''
 done
 
+# This compiler only notes its arguments in the file that it makes.
+cat >"$work/cc" <<'END'
+#!/bin/sh
+for word; do [ "$last" != -o ] || echo "$*" >"$word"; last=$word; done
+END
+chmod +x "$work/cc"
+reinstall() { run 60 "$@" -C "$copy" install-library PREFIX="$work/again"; }
+has_flag() { is "$status" 0 && grep -qF -- "$1" "$work/again/lib/libdlock.so"; }
+
+first="CPPFLAGS=-DFIRST='\"a\"'"
+run 60 make -C "$copy" library CC="$work/cc" "$first"
+reinstall env -u CC make
+check 'make install-library: without flags, keeps those of make library' has_flag -DFIRST
+reinstall make CC="$work/cc" "$first"
+check 'make install-library: with the same flags, does not compile again' says 'from build/'
+for name in CPPFLAGS CFLAGS LDFLAGS LDLIBS HIREDIS_CFLAGS HIREDIS_LIBS TLS_LIBS; do
+    reinstall make CC="$work/cc" "$name=-DNEW_$name"
+    check "make install-library: uses another $name" has_flag "-DNEW_$name"
+done
+reinstall env CC="$work/cc" LDFLAGS=-DEXPORTED make
+check 'make install-library: uses the flags of the environment' has_flag -DEXPORTED
+reinstall make CC=false
+check 'make install-library: uses another compiler' says 'not installed'
+
 touch -t 200001010000 "$copy/build/libdlock.so"
-run 60 make -C "$copy" install-library PREFIX="$work/failed" CC=false
-check 'make install-library: does not install an outdated library' says 'not installed'
+reinstall make CC="$work/cc"
+check 'make install-library: does not install an outdated library' \
+    eval "is $status 0 && ! has_flag -DFIRST"
 
 # --- CMake and Meson, in a user's project ---
 

@@ -140,14 +140,15 @@ does 'the command still builds from examples/dlock, as earlier docs say' \
     "cd '$work/unpacked/dlock-$version'
     cc -I. examples/dlock/*.c -o '$work/by hand' -lhiredis -lssl -lcrypto -lpthread"
 does 'make deb' "cd '$work/unpacked/dlock-$version'
-    make deb
+    make deb DEB_MAINTAINER='A Maintainer <maintainer@packages.debian.org>'
     make install DESTDIR='$work/a build' PREFIX=/usr"
 built=$work/unpacked/dlock-$version/build
 package=$built/dlock_${version}_$(dpkg --print-architecture).deb
 dpkg-deb -x "$package" "$root"
+check 'make deb: the man page is compressed' gunzip "$root/usr/share/man/man1/dlock.1.gz"
 # shellcheck disable=SC2086 # words
 check 'make deb: the package dlock has only the command' has "$root/usr" $command \
-    share/zsh/vendor-completions/_dlock share/doc/dlock/copyright
+    share/zsh/vendor-completions/_dlock share/doc/dlock/copyright share/doc/dlock/changelog.gz
 run 60 dpkg-deb --field "$package" Depends
 check 'make deb: it needs libraries, but no development package' \
     eval 'says libhiredis && says libssl && ! says -dev'
@@ -155,17 +156,24 @@ dpkg-deb -x "$built/libdlock-dev_${version}_all.deb" "$root"
 check 'make deb: libdlock-dev has its own licence' rm -r "$root/usr/share/doc/libdlock-dev"
 check 'make install: pkg-config gets PREFIX without DESTDIR' \
     grep -qx prefix=/usr "$work/a build/usr/share/pkgconfig/dlock.pc"
-check 'make install: the same files as both packages' diff -r "$work/a build" "$root"
+strip --strip-unneeded -R .comment "$work/a build/usr/bin/dlock"
+check 'make install: the same files as both packages' \
+    diff -r -x changelog.gz "$work/a build" "$root"
+
+run 300 lintian --fail-on error "$built"/*.deb
+check 'make deb: lintian finds no error' is "$status" 0
 
 architecture=$(dpkg --print-architecture)
 lib=lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH 2>/dev/null)
 package=$built/libdlock0_${version}_$architecture.deb
 dpkg-deb -x "$package" "$work/runtime"
 check 'make deb: libdlock0 has only the library' has "$work/runtime/usr" "$lib/libdlock.so.0" \
-    share/doc/libdlock0/copyright
+    share/doc/libdlock0/copyright share/doc/libdlock0/changelog.gz
+check "make deb: libdlock0 has hiredis's licence" \
+    grep -q Sanfilippo "$work/runtime/usr/share/doc/libdlock0/copyright"
 run 60 dpkg-deb --info "$package" control shlibs triggers
-check 'make deb: libdlock0 needs no development package' \
-    eval 'says libhiredis && says libssl && ! says -dev'
+check 'make deb: libdlock0 needs no hiredis and no development package' \
+    eval '! says libhiredis && says libssl && ! says -dev'
 check 'make deb: libdlock0 registers the library' \
     eval "says ldconfig && says 'libdlock 0 libdlock0 (>= $version)'"
 

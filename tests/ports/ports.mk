@@ -43,12 +43,13 @@ $(patsubst %.c,build/hiredis/%.o,$(filter %.c,$(SOURCES))): | build/matrix/ready
 # The parts of matrix.sh besides PORTS: those that mostly wait for servers, and those that compute.
 MATRIX_WAITING := kqueue redis valkey hiredis newest-redis newest-valkey kvrocks twemproxy haproxy \
     alternatives
-MATRIX_COMPUTING := lua54 macos freebsd openssl
+MATRIX_COMPUTING := lua54 two_hiredis macos freebsd openssl
 # $(call MATRIX_LISTS,suites for the other hiredis,suites for the newest servers) and
 # $(call MATRIX_USES,the same,the same,systems)
 MATRIX_LISTS = PARSING='$(1)' SERVED='$(SERVED)' NEWEST='$(2)' PORTABLE='$(PORTABLE)'
 MATRIX_USES = $(addprefix build/debug/,$(SERVED) $(2) dlock) $(1:%=build/hiredis/%) \
     $(addprefix build/lua54/,$(PORTABLE) sim) lua54 libuv libevent $(NEEDS_certificates) \
+    $(NEEDS_build_systems) $(NEEDS_python) \
     xz=xz-utils /usr/sbin/nutcracker=nutcracker /usr/sbin/haproxy=haproxy \
     $(shell sh tests/ports/linux.sh --needs $(3))
 

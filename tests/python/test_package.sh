@@ -43,7 +43,7 @@ check 'the page installs the headers that the Makefile does' is \
 # --- other ways to install
 
 mkdir "$work/repository"
-cp -RP .gitignore LICENSE dlock.h cli python "$work/repository"
+cp -RP .gitignore LICENSE dlock.h cli python tools "$work/repository"
 (cd "$work/repository" && git init -q && git add . &&
     git -c user.name=test -c user.email= -c commit.gpgsign=false commit -qm test)
 pip install --target "$work/from-git" "git+file://$work/repository#subdirectory=python"
@@ -59,6 +59,10 @@ pip install --target "$PYTHONPATH" "$work/dlock-$version"-cp39-abi3-*.whl
 check 'pip installs the wheel' imports "$PYTHONPATH"
 check 'the extension exports one symbol' \
     is "$(nm -D --defined-only "$PYTHONPATH"/dlock/*.so | cut -d ' ' -f 3)" PyInit__native
+check 'the extension needs no shared hiredis' \
+    is "$(nm -D --undefined-only "$PYTHONPATH"/dlock/*.so | grep redisReader)" ''
+check "the wheel has hiredis's licence" \
+    cmp tools/hiredis/copyright.hiredis "$PYTHONPATH/dlock/copyright.hiredis"
 
 mkdir "$work/hiredis"
 echo '#include <missing.h>' >"$work/hiredis/hiredis.h"

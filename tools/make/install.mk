@@ -5,6 +5,7 @@
 INSTALLED := dlock.h=include/dlock.h LICENSE=share/doc/dlock/copyright \
     cmake/dlock-config.cmake=share/cmake/dlock/dlock-config.cmake \
     cmake/dlock-config-version.cmake=share/cmake/dlock/dlock-config-version.cmake
+HIREDIS_LICENCE := tools/hiredis/copyright.hiredis=share/doc/dlock/copyright.hiredis
 # Debian's zsh searches site-functions below /usr/local, but not below /usr.
 IN_DEBIANS_USR := $(and $(filter /usr /usr/,$(PREFIX)),$(wildcard /etc/debian_version))
 INSTALLED_COMMAND := cli/share/dlock.1=share/man/man1/dlock.1 \
@@ -68,13 +69,18 @@ install: installed-header  ## install the header and the command in DESTDIR/PREF
 	    echo "the command dlock was not installed: $$why"; \
 	fi
 
-# Like GET, it does not write to build/. The file is named after its SONAME and not its version, so
-# that an upgrade leaves no older file behind.
+# Like GET, it does not write to build/. It takes the library from there unless it is outdated, or a
+# variable is given with another value. So a plain `sudo make install-library` keeps the flags of
+# `make library`. The file is named after its SONAME and not its version, so that an upgrade leaves
+# no older file behind.
 install-library: installed-header  ## install the header and the shared library in DESTDIR/PREFIX
 	@set -e; umask 022; $(ROOT); $(FINAL_PREFIX); $(LIBRARY_FOLDER); \
 	work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
 	built=build/$(SONAME); with='from build/'; \
-	if [ ! -e $$built ] || [ "$$(find dlock.h -newer build/libdlock.so)" ]; then \
+	for setting in '' $(call AS_WORDS,$(GIVEN)); do \
+	    [ -z "$$setting" ] || grep -qsxF -e "$$setting" build/libdlock.settings || built=; \
+	done; \
+	if [ ! -e "$$built" ] || [ "$$(find dlock.h -newer build/libdlock.so)" ]; then \
 	    built=$$work/$(SONAME); \
 	    { $(call BUILD_LIBRARY,"$$built",dlock.h); } >"$$work/log" 2>&1 || \
 	        { $(WHY_NOT_BUILT); echo "the library was not installed: $$why" >&2; exit 1; }; \
@@ -84,7 +90,9 @@ install-library: installed-header  ## install the header and the shared library 
 	printf '%s\n' "prefix=$$prefix" "libdir=$$libdir" 'Name: libdlock' 'Version: $(VERSION)' \
 	    'Description: dlock as a shared library' 'Cflags: -I"$${prefix}/include"' \
 	    'Libs: -L"$${libdir}" -ldlock -lpthread' >"$$folder/pkgconfig/libdlock.pc"; \
-	echo "installed the library: $$folder/$(SONAME), $$with"
+	if $(call CONTAINS_HIREDIS,"$$built"); then $(call COPY,$(HIREDIS_LICENCE)); \
+	else rm -f "$$root/$(lastword $(subst =, ,$(HIREDIS_LICENCE)))"; fi; \
+	echo "installed the library: $$folder/$(SONAME), $$with"; $(call WHICH_HIREDIS,"$$built")
 
 install-stress:  ## install dlock-stress and dlock-stress-any in DESTDIR/PREFIX
 	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
@@ -108,7 +116,7 @@ uninstall:  ## remove what the install targets copied to DESTDIR/PREFIX
 	done; \
 	for pair in $(INSTALLED) $(INSTALLED_COMMAND) =bin/dlock =share/pkgconfig/dlock.pc \
 	    =share/pkgconfig/dlock-tls.pc $(INSTALLED_STRESS) =bin/dlock-stress =bin/dlock-stress-any \
-	    =lib/dlock/any-clock.so; do \
+	    =lib/dlock/any-clock.so $(HIREDIS_LICENCE); do \
 	    file=$$root/$${pair#*=}; rm -f "$$file" || exit 1; \
 	done; \
 	cd "$$root" 2>/dev/null && find share/doc/dlock share/cmake/dlock lib/dlock -depth -type d \
@@ -120,10 +128,21 @@ dist: deps  ## pack the last commit as a tarball in build/
 	@git diff --quiet HEAD || echo 'not in it: changes that are not committed' >&2
 	@echo build/dlock-$(VERSION).tar.gz
 
-# $(call DEB,package,architecture,fields) packs the files in build/deb/PACKAGE.
-DEB = printf '%s\n' 'Package: $(1)' 'Version: $(VERSION)' "Architecture: $(2)" \
-    'Maintainer: the maintainers of dlock.h' 'Priority: optional' $(3) \
+# Debian expects NAME <ADDRESS> here.
+DEB_MAINTAINER := the maintainers of dlock.h
+DEB_ABOUT := ' dlock lets processes on many machines take turns, with a lock on Redis or' \
+    ' Valkey. Locks expire, can be renewed, and have fencing tokens.'
+# Debian's changelog has its own format, so it only names the project's. Its date is that of the
+# header, unless a reproducible build sets one.
+DEB_CHANGELOG = printf '%s\n' 'dlock ($(VERSION)) unstable; urgency=medium' '' \
+    '  * Version $(VERSION). CHANGELOG.md in the sources lists the changes.' '' \
+    " -- $(DEB_MAINTAINER)  $$(date -Ru -d @$${SOURCE_DATE_EPOCH:-$$(stat -c %Y dlock.h)})"
+# $(call DEB,package,architecture,fields) packs the files in build/deb/PACKAGE. The last field must
+# be the description.
+DEB = printf '%s\n' 'Package: $(1)' 'Source: dlock' 'Version: $(VERSION)' "Architecture: $(2)" \
+    "Maintainer: $(DEB_MAINTAINER)" 'Priority: optional' $(3) $(DEB_ABOUT) \
     >build/deb/$(1)/DEBIAN/control; \
+    $(DEB_CHANGELOG) | gzip -9n >build/deb/$(1)/usr/share/doc/$(1)/changelog.gz; \
     package=build/$(1)_$(VERSION)_$(2).deb; \
     dpkg-deb --root-owner-group --build build/deb/$(1) $$package >/dev/null; echo $$package
 # The package dlock once had the header too.
@@ -152,9 +171,15 @@ deb: deps library  ## build Debian packages of the command, the header and the l
 	@set -e; umask 022; cd build/deb; lib=usr/$(DEB_LIBDIR); \
 	mkdir -p debian dlock/DEBIAN $(RUNTIME)/$$lib; \
 	for name in libdlock-dev $(RUNTIME) libdlock-shared-dev; do \
-	    mkdir -p $$name/DEBIAN $$name/usr/share/doc; \
-	    cp -R dlock/usr/share/doc/dlock $$name/usr/share/doc/$$name; \
+	    mkdir -p $$name/DEBIAN $$name/usr/share/doc/$$name; \
+	    cp dlock/usr/share/doc/dlock/copyright $$name/usr/share/doc/$$name; \
 	done; \
+	licence=dlock/usr/share/doc/dlock/copyright.hiredis; \
+	if [ -e $$licence ]; then \
+	    { echo; cat $$licence; } >>$(RUNTIME)/usr/share/doc/$(RUNTIME)/copyright; rm $$licence; \
+	fi; \
+	strip --strip-unneeded -R .comment dlock/usr/bin/dlock dlock/$$lib/$(SONAME); \
+	gzip -9n dlock/usr/share/man/man1/dlock.1; \
 	mv dlock/usr/include libdlock-dev/usr; \
 	mv dlock/usr/share/cmake dlock/usr/share/pkgconfig libdlock-dev/usr/share; \
 	mv dlock/$$lib/$(SONAME) $(RUNTIME)/$$lib; chmod 644 $(RUNTIME)/$$lib/$(SONAME); \

@@ -14,21 +14,42 @@ LINKER_NAME := libdlock.dylib
 AS_LIBRARY := -Wl,-install_name,@rpath/$(SONAME) '-Wl,-exported_symbol,_dlock*'
 endif
 
+# Sets $archive to a static hiredis, or to nothing. A HIREDIS_LIBS of the user's is used as it is.
+FIND_ARCHIVE = archive=$(if $(filter file,$(origin HIREDIS_LIBS)),$$(sh tools/hiredis/archive.sh \
+    $(CC) $(CFLAGS) $(LDFLAGS) $(HIREDIS_LIBS)))
+# $(call CONTAINS_HIREDIS,file) is a condition, and $(call WHICH_HIREDIS,file) prints it.
+CONTAINS_HIREDIS = ! nm $(if $(MAC),,-D) -u $(1) 2>/dev/null | grep -q redisReader
+WHICH_HIREDIS = if $(CONTAINS_HIREDIS); then echo 'it contains its own hiredis'; \
+    else echo 'it uses the shared hiredis'; fi
+
 # $(call BUILD_LIBRARY,file,sources) sets $with to whether the file has TLS. It needs no list of
 # exports, because every function that the public part of the header does not declare is static.
 BUILD_LIBRARY = tls='-DDLOCK_TLS $(TLS_LIBS)'; with='with TLS'; \
     missing=$$(sh tools/deps.sh missing $(USES_openssl)); \
     [ -z "$$missing" ] || { tls=; with="without TLS, which needs $$missing"; }; \
+    $(FIND_ARCHIVE); \
     $(CC) -std=gnu11 $(release_FLAGS) -shared -fPIC $(AS_LIBRARY) -DDLOCK_IMPLEMENTATION \
     $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -o $(1) -x c $(2) \
-    -x none $$tls $(HIREDIS_LIBS) -lpthread $(LDLIBS)
+    -x none $$tls $(patsubst -lhiredis,"$${archive:--lhiredis}",$(HIREDIS_LIBS)) \
+    -lpthread $(LDLIBS)
+
+# The variables that change the library, and those of them that the user has set.
+SETTINGS := CC CPPFLAGS CFLAGS LDFLAGS LDLIBS HIREDIS_CFLAGS HIREDIS_LIBS TLS_LIBS \
+    DLOCK_SHARED_HIREDIS
+GIVEN := $(foreach name,$(SETTINGS),$(if $(filter command environment,$(origin $(name))),$(name)))
+# $(call AS_WORDS,variables): NAME=VALUE for each, quoted for the shell.
+AS_WORDS = $(foreach name,$(1),'$(name)=$(subst ','\'',$(strip $($(name))))')
+# A HIREDIS_LIBS of the user's can mean another library than the same value as a default.
+RECORDED := $(filter-out HIREDIS_LIBS,$(SETTINGS)) $(filter HIREDIS_LIBS,$(GIVEN))
 
 # The library is built each time, because OpenSSL may have been installed since the last.
 # build/libdlock.so is the file and not the link, because users of bindings copy it alone.
 $(call TARGET,library,$(NEEDS_cc))
 library: deps  ## build the shared library, build/libdlock.so
 	$(Q)set -e; mkdir -p build; $(call BUILD_LIBRARY,build/libdlock.so,dlock.h); \
-	ln -sf libdlock.so build/$(SONAME); echo "build/libdlock.so, $$with"
+	printf '%s\n' $(call AS_WORDS,$(RECORDED)) >build/libdlock.settings; \
+	ln -sf libdlock.so build/$(SONAME); echo "build/libdlock.so, $$with"; \
+	$(call WHICH_HIREDIS,build/libdlock.so)
 
 # For tools/abi.sh. It is built from src/, because libabigail knows a public type by its file.
 build/abi/libdlock.so: $(filter src/% tools/abi/%,$(SOURCES)) tools/make/library.mk

@@ -21,7 +21,7 @@ test-python:  ## test the Python package, also under ASan
 $(call TARGET,python,$(NEEDS_python))
 python: build/python/dlock/py.typed  ## install the Python package into build/python
 build/python/dlock/py.typed: dlock.h \
-    $(wildcard python/*.* python/dlock/*.* python/native/* cli/base/*) | deps
+    $(wildcard python/*.* python/dlock/*.* python/native/* cli/base/* tools/hiredis/*) | deps
 	@echo '  PIP  build/python'; rm -rf build/python build/python-source; mkdir -p build
 	$(Q)cp -RL python build/python-source
 	$(Q)PIP_ROOT_USER_ACTION=ignore $(PYTHON) -m pip install --quiet --no-index --no-cache-dir \
