@@ -124,7 +124,9 @@ static void judge_slow_login(struct world *world, const struct socket *socket)
                    socket->heard == 0 && !route->has_lock_commands;
     bool is_early = socket->given_up_at != 0 && world->now < socket->connects_at + TIMEOUT_US;
     bool has_moved = route->address.generation < world->names.pods[route->address.pod].generation;
-    bool has_reason = has_moved || route->wrong_since > 0 || route->follows_failure ||
+    bool is_unlisted =
+        route->wrong_since > 0 || (route->is_outdated && world->now >= route->vouched_at);
+    bool has_reason = has_moved || is_unlisted || route->follows_failure ||
                       is_disturbed(client, socket->server, socket->dialled_at);
     if (logs_in && is_early && !has_reason && leads_to_master(socket)) {
         find(world, "client %d gives up a slow login after %lld ms", socket->client,

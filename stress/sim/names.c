@@ -140,10 +140,18 @@ static bool answer_has(const struct answer *answer, struct address address)
     return false;
 }
 
+static bool is_outdated(const struct client *client, int name, struct address address)
+{
+    const struct answer *answer = &client->knowledge.answers[name];
+    bool is_under_way = answer->count > 0 && client->knowledge.found_at[name] > client->world->now;
+    return is_under_way && !answer_has(answer, address);
+}
+
 void names_note_answer(struct client *client, int name, const struct answer *answer, int64_t at)
 {
     struct world *world = client->world;
     client->knowledge.found_at[name] = answer->count > 0 ? at : NEVER;
+    client->knowledge.answers[name] = *answer;
     for (int i = 0; i < answer->count; i++) {
         const struct address *address = &answer->addresses[i];
         client->knowledge.answered_at[address->pod][address->generation % 2] = at;
@@ -280,6 +288,7 @@ int names_connect(struct client *client, struct address address, bool counts, en
         client->works_since[0] = 0;   /* a majority of foreign sentinels looks like a failover */
     }
     socket->route.vouched_at = client->knowledge.found_at[name];
+    socket->route.is_outdated = is_outdated(client, name, address);
     socket->route.follows_failure = world->now < client->knowledge.misled_until;
     if (is_ours) {
         slow_login_apply(world, socket);

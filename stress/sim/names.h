@@ -83,6 +83,7 @@ struct pod {
 struct knowledge {
     int64_t answered_at[PODS][2]; /* last with a generation that is even, and odd */
     int64_t found_at[PODS];       /* its last lookup of a name; NEVER = it fails  */
+    struct answer answers[PODS];  /* of that lookup                               */
     bool has_run_id[PODS];
     int64_t unproven_until; /* it may be unable to confirm a connection     */
     int64_t moved_at;       /* it last dialled a name that rotates or moved */
@@ -113,6 +114,7 @@ struct route {
     bool has_lock_commands; /* the client has sent one                                     */
     bool logs_in_slowly;
     bool follows_failure;   /* a moment ago the client dialled an address that is no use   */
+    bool is_outdated;       /* a lookup that was under way at the dial lacks the address   */
     bool says_stay;         /* a reply to this scout was a reason not to move              */
     int64_t wrong_since;    /* each answer for its name has been wrong; 0 = the last was not */
     int late_answers;       /* such answers after MISSING_US, a refresh apart              */
