@@ -184,21 +184,26 @@ static void name_move(dlock_factory *factory, int port)
     dlocki_names_remind(factory, 0);
 }
 
-static bool scout_has_failed_with(const dlock_factory *factory, int cause)
+static bool scout_has_failed(const dlock_factory *factory)
 {
     dlocki_link *scout = factory->node.scout;
-    return scout != NULL &&
-           strstr(dlocki_scout_of(scout)->why.text, dlocki_cause_says(cause)) != NULL;
+    return scout != NULL && dlocki_scout_of(scout)->why.code != DLOCK_OK;
 }
 
 /* The extends drive the lookup and the scout. The watchdog ends this wait. */
-static void holder_stays(dlock_factory *factory, const struct member *wrong, int cause)
+static void holder_stays(dlock_factory *factory, const struct member *wrong, const char *reason)
 {
     name_move(factory, wrong->port);
-    while (!scout_has_failed_with(factory, cause)) {
+    while (!scout_has_failed(factory)) {
         assert_yes(dlock_extend(&lock, 0), &lock);
         pause_ms(1);
     }
+
+    dlock_error *why = &dlocki_scout_of(factory->node.scout)->why;
+    if (strstr(why->text, reason) == NULL) {
+        fail_msg("the scout says: %s", why->text);
+    }
+    dlocki_say_ok(why);
 
     assert_yes(dlock_extend(&lock, 0), &lock);
     assert_int_equal(stats_of(factory).disconnects, 0);
@@ -214,8 +219,8 @@ static void a_holder_follows_its_name_only_to_another_master(void **state)
 
     struct live *live = begin(state, "db.test");
     assert_yes(dlock_acquire(live->factory, &lock, "k", &lasting), &lock);
-    holder_stays(live->factory, &fleet.members[1], DLOCKI_CAUSE_REPLICA);
-    holder_stays(live->factory, &fleet.members[FLEET_SERVERS], DLOCKI_CAUSE_SENTINEL);
+    holder_stays(live->factory, &fleet.members[1], "is a replica");
+    holder_stays(live->factory, &fleet.members[FLEET_SERVERS], "is a sentinel");
 
     name_move(live->factory, fleet.members[0].port);
     while (dlock_extend(&lock, 0)) {   /* the watchdog ends this wait */
