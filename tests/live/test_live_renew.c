@@ -820,6 +820,11 @@ static void a_thousand_renewed_locks_survive_a_server_that_stalls_for_a_second(v
             assert_true(dlock_remaining_ms(&thousand[i]) > 6000 / 3);
         }
         assert_int_equal(stats_of(live->factory).held, COUNT);
+
+        /* dlock_close would allow one timeout for them all, which a busy machine can exceed. */
+        for (int i = 0; i < COUNT; i++) {
+            assert_yes(dlock_release(&thousand[i]), &thousand[i]);
+        }
         loop_close(live->factory);
         live->factory = NULL;
         assert_int_equal(server_integer(&live->server, "DBSIZE"), COUNT);

@@ -283,10 +283,23 @@ static size_t write_reply(const redisReply *reply, char *text, size_t size)
     return length < size ? length : size - 1;
 }
 
+/* Sentinels close the connections of a server that they reconfigure, and hiredis lets a write to
+ * such a connection raise SIGPIPE. */
+static redisReply *ask_without_signal(redisContext *link, const char *format, va_list arguments)
+{
+    struct sigaction ignored = {.sa_handler = SIG_IGN};
+    struct sigaction before;
+    (void)sigaction(SIGPIPE, &ignored, &before);
+
+    redisReply *reply = redisvCommand(link, format, arguments);
+    (void)sigaction(SIGPIPE, &before, NULL);
+    return reply;
+}
+
 bool member_command(redisContext *link, char *text, size_t size, const char *format,
                     va_list arguments)
 {
-    redisReply *reply = link != NULL ? redisvCommand(link, format, arguments) : NULL;
+    redisReply *reply = link != NULL ? ask_without_signal(link, format, arguments) : NULL;
     bool answered = reply != NULL && reply->type != REDIS_REPLY_ERROR;
     text[0] = '\0';
     if (reply != NULL) {
