@@ -14,6 +14,7 @@
 #include "factory/state.h"
 #include "factory/records.h"
 #include "factory/calls.h"
+#include "net/link_state.h"
 
 /* What a server has reported about the breaks of a key. */
 typedef struct dlocki_mark {
