@@ -147,9 +147,8 @@ static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *lin
 
 static void dlocki_commands_greet(dlocki_link *link)
 {
-    if (link->node->probes &&
-        link->connection.proof == DLOCKI_PROOF_NONE) { /* its reply leads here again */
-        dlocki_put_ping(link);
+    if (link->node->probes && link->connection.proof == DLOCKI_PROOF_NONE) {
+        dlocki_put_ping(link);   /* its reply leads here again */
         dlocki_state_bar(link, DLOCKI_LINK_PROBING);
         link->node->trusted_until = 0;
         return;
@@ -212,10 +211,10 @@ static dlocki_flight *dlocki_launch(dlocki_node *node, dlocki_command *command)
     if (dlocki_acks_delay(acks, command->kind)) {
         return NULL;
     }
-    command->whole =
-        ((command->whole ? ~link->connection.scripts_sent : link->connection.scripts_missing) &
-         script) != 0 ||
-        command->detour.asking; /* NOSCRIPT would use up the ASKING */
+    unsigned lacks =
+        command->whole ? ~link->connection.scripts_sent : link->connection.scripts_missing;
+    /* NOSCRIPT would use up an ASKING. */
+    command->whole = (lacks & script) != 0 || command->detour.asking;
     /* Redis writes first to the client that it answered last. After a PING of ours, that is the
      * next owner, which then learns of the hand-off before we get our reply. */
     if (command->crowded && link->connection.flight_count == 0) {

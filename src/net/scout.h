@@ -29,6 +29,7 @@ typedef struct dlocki_scout {
     int finding;               /* enum dlocki_finding, for the current address          */
     bool was_cut_off;          /* in CHECKING, so this address is tried again           */
     bool is_sure;              /* a fresh answer has given its addresses                */
+    bool met_limit;            /* an address may lack only room for another connection  */
     dlock_error why;           /* the last address was of no use                        */
     dlocki_text rest;          /* the part of `replies` that the next reply goes into   */
     char replies[DLOCKI_GREETING_MAX];   /* to the questions, one after the other       */
@@ -126,6 +127,10 @@ static void dlocki_scout_ask(dlocki_scout *scout)
 
 static void dlocki_scout_fail(dlocki_link *link, int cause)
 {
+    if (cause == DLOCKI_CAUSE_MANY_CLIENTS) {
+        dlocki_scout_of(link)->met_limit = true;
+    }
+
     dlock_error why;
     dlocki_say_cause(link->node, &why, cause);
     dlocki_link_fail(link, DLOCKI_EVENT_UNCONNECTED, &why);
@@ -174,6 +179,13 @@ static void dlocki_on_scout_reply(dlocki_link *link)
 
 /* --- from address to address */
 
+/* A full server with TLS, and a full proxy, accept a connection and end it without a reason. */
+static bool dlocki_scout_was_dropped(const dlocki_link *link, const dlocki_ending *end)
+{
+    bool is_cut = link->state == DLOCKI_LINK_PINGING && end->event == DLOCKI_EVENT_CUT;
+    return end->kind == DLOCKI_END_FAILED && (is_cut || end->why->os_errno == EPROTO);
+}
+
 /* Closes the scout's connection. True: it has its finding, and tries no other address.
  *
  * A server that hangs up on the questions twice in a row is a proxy that works. It is of no use to
@@ -190,6 +202,7 @@ static bool dlocki_scout_end(dlocki_scout *scout, const dlocki_ending *end)
 
     scout->was_cut_off = is_cut_off && node->factory->now >= dlocki_dial_at(link);
     scout->is_sure = scout->is_sure && !dlocki_is_unconfirmed(link);
+    scout->met_limit = scout->met_limit || dlocki_scout_was_dropped(link, end);
     dlocki_link_close(link);
     if (scout->finding != DLOCKI_FOUND_NOTHING) {
         return true;
@@ -281,6 +294,7 @@ static void dlocki_scout_send(dlocki_node *node, const dlocki_host *name,
     scout->finding = DLOCKI_FOUND_NOTHING;
     scout->was_cut_off = false;
     scout->is_sure = true;
+    scout->met_limit = false;
 
     dlocki_node_activate(node);
     link->naming = DLOCKI_NAMING_ANSWERED;

@@ -507,6 +507,61 @@ static void acquires_work_again_within_a_second(void **state)
     }
 }
 
+/* NEW stands for the old server at another address. It has no connection to spare, and says so, or
+ * is behind a proxy that hangs up. */
+static struct fault *server_is_full(bool hangs_up)
+{
+    struct fault *full =
+        hangs_up ? several_fault(NEW, FAULT_CLOSE_BEFORE, ANY_COMMAND)
+                 : several_answer(NEW, ANY_COMMAND, "-ERR max number of clients reached\r\n");
+    full->times = 0;
+    name_moves(OLD, NEW);
+    return full;
+}
+
+/* The server has room as soon as our old connection has ended. No call fails. */
+static void a_full_server_gets_the_connection_that_no_lock_needs(void **state)
+{
+    (void)state;
+    for (int hangs_up = 0; hangs_up < 2; hangs_up++) {
+        begin("redis://db");
+        struct fault *full = server_is_full(hangs_up);
+        const int64_t moved_at = the_world.now;
+
+        while (acquires_at(NEW) == 0) {
+            assert_in_range(the_world.now - moved_at, 0, MISSING + 2 * FOLLOWS);
+            struct call *call = ask_for(0, ONCE);
+            for (int ms = 0; ms < 1000; ms++) {
+                full->skip = connections_to(OLD) == 0 ? INT_MAX : 0;
+                run(1);
+            }
+            assert_succeeds(0, call);
+            crowd_release(call);
+            assert_succeeds(SETTLE, call);
+        }
+        assert_true(the_world.now - moved_at > MISSING);
+        pods_end();
+    }
+}
+
+/* Another client might get the free connection first. */
+static void a_holder_keeps_its_connection_to_a_full_server(void **state)
+{
+    (void)state;
+    begin("redis://db");
+    struct call *holder = crowd_take(&the_crowd, 0, "held", &(dlock_options){.expiry_ms = AGES});
+    server_is_full(false);
+    for (int ms = 0; ms < MISSING + 2 * FOLLOWS; ms += 1000) {
+        assert_yes(dlock_extend(&holder->lock, 0), &holder->lock);
+        run(1000);
+    }
+
+    const char *text = locks_nowhere();
+    assert_mentions(text, "has reached its client limit");
+    assert_yes(dlock_release(&holder->lock), &holder->lock);
+    pods_end();
+}
+
 /* No renewal brings a redirection, so only another node can tell of the new master. */
 static void a_failover_of_a_cluster_is_still_noticed(void **state)
 {
@@ -940,6 +995,8 @@ int main(void)
         cmocka_unit_test(a_waiter_is_then_handed_no_lock_by_the_old_server),
         cmocka_unit_test(a_waiter_then_causes_no_storm_of_renewals),
         cmocka_unit_test(acquires_work_again_within_a_second),
+        cmocka_unit_test(a_full_server_gets_the_connection_that_no_lock_needs),
+        cmocka_unit_test(a_holder_keeps_its_connection_to_a_full_server),
         cmocka_unit_test(a_failover_of_a_cluster_is_still_noticed),
         cmocka_unit_test(the_scout_tries_each_address),
         cmocka_unit_test(a_silent_wrong_address_does_not_delay_the_right_one),
