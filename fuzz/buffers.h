@@ -87,7 +87,6 @@ static const struct fuzz_member fuzz_of_factory[] = {
     FUZZ_STRING(dlock_factory, own_name),
     FUZZ_STRING(dlock_factory, id),
     FUZZ_STRING(dlock_factory, strange_error),
-    FUZZ_BYTES(dlock_factory, pool),
     FUZZ_STRUCT(dlock_factory, url, fuzz_of_url),
     FUZZ_STRUCTS(dlock_factory, records.own, fuzz_of_record),
     FUZZ_BYTES(dlock_factory, in),

@@ -56,6 +56,7 @@ struct socket {
     int server;   /* of a quorum; else 0 */
     bool up;
     bool inbox;
+    char channel[DLOCKI_CHANNEL_SIZE];   /* that it has subscribed to */
     bool lost;     /* the witness cannot read on: nothing more is granted here */
     int ends;      /* behind what the server said: 0 nothing, 1 end of file, 2 reset */
     int connect_errno;
@@ -240,6 +241,10 @@ static inline void witness_sends(struct world *world, struct socket *socket)
         }
         FUZZ_CHECK(fuzz_command_look(&words, &command));
         witness_command(world, socket, &command);
+        if (command.kind == DLOCKI_COMMAND_SUBSCRIBE) {
+            FUZZ_CHECK(words.lengths[1] == sizeof socket->channel - 1);
+            memcpy(socket->channel, words.texts[1], words.lengths[1]);
+        }
         socket->sent.from += (size_t)used;
     }
 }
@@ -778,8 +783,8 @@ static inline int server_reply(struct world *world, const struct socket *socket,
     case DLOCKI_COMMAND_PING:
         return snprintf(line, size, socket->inbox ? "*2\r\n$4\r\npong\r\n$0\r\n\r\n" : "+PONG\r\n");
     case DLOCKI_COMMAND_SUBSCRIBE:
-        return snprintf(line, size, "*3\r\n$9\r\nsubscribe\r\n$22\r\ndlock:%016x\r\n:%d\r\n", 64,
-                        how < 7 ? 1 : 2);
+        return snprintf(line, size, "*3\r\n$9\r\nsubscribe\r\n$22\r\n%s\r\n:%d\r\n",
+                        socket->channel, how < 7 ? 1 : 2);
     default:
         return snprintf(line, size, "+OK\r\n");
     }

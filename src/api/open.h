@@ -100,12 +100,11 @@ static void dlocki_factory_name(dlock_factory *factory, const char *program)
 static bool dlocki_factory_start(dlock_factory *factory, const dlock_config *config,
                                  dlock_error *error)
 {
-    unsigned char random[8];
     int failed;
-    if (!dlocki_random_draw(factory, random)) {
+    if (!dlocki_id_draw(factory)) {
         return dlocki_say(error, DLOCK_UNREACHABLE, 0, "The system provides no random numbers.");
     }
-    dlocki_hex(random, 'a', factory->id);
+    factory->id_is_due = true;
     if (config->client_name == NULL && factory->client_name[0] == 0 &&
         factory->kernel->identify != NULL) {
         dlocki_factory_name(factory, NULL);

@@ -4,6 +4,7 @@
 #include "base/kernel.h"
 #include "base/threads.h"
 #include "base/numbers.h"
+#include "base/scan.h"
 #include "base/errors.h"
 #include "url/url.h"
 #include "factory/state.h"
@@ -110,20 +111,25 @@ static void dlocki_waker_close(dlock_factory *factory, dlocki_waker *waker)
     dlocki_fd_close(factory, old.read_fd);
 }
 
-/* Takes eight random bytes from the pool. */
+/* Gets eight random bytes. None are kept in stock: all processes that are started from one snapshot
+ * of this one would use the same. */
 static bool dlocki_random_draw(dlock_factory *factory, unsigned char *bytes)
 {
-    unsigned char *from;
-    if (factory->pool_left < 8) {
-        if (!(factory->kernel->random)(factory->context, factory->pool, sizeof factory->pool)) {
-            return false;
-        }
-        factory->pool_left = (int)sizeof factory->pool;
+    return (factory->kernel->random)(factory->context, bytes, 8);
+}
+
+/* Gives the factory a new id, also in the name of its connections. False: it keeps the old one. */
+static DLOCKI_ATTRIBUTE((cold)) bool dlocki_id_draw(dlock_factory *factory)
+{
+    unsigned char random[8];
+    if (!dlocki_random_draw(factory, random)) {
+        return false;
     }
-    factory->pool_left -= 8;
-    from = factory->pool + factory->pool_left;
-    memcpy(bytes, from, 8);
-    dlocki_wipe(from, 8);
+
+    dlocki_hex(random, 'a', factory->id);
+    if (factory->own_name[0] != 0) {
+        memcpy(factory->own_name + strlen("dlock:"), factory->id, 16);
+    }
     return true;
 }
 

@@ -17,7 +17,7 @@
  * `fate`: is it to be closed when its replies are in? This only grows.
  *                           it sends           "not held" counts
  *   KEPT                    everything         yes
- *   STALE       a replica   everything         no; it is used until another may be dialled
+ *   STALE       a replica   everything         no; it sends until another may be dialled
  *   REDIRECTED  the same    nothing            no; its commands go to the name's next address
  *   REFUSED     no login    its own undos      no reply counts
  *

@@ -27,7 +27,7 @@ static bool dlocki_was_released(const dlocki_node *node, const char *owner)
     while (count > 0 && sentinels->released[count - 1] != number) {
         count--;
     }
-    return count > 0 && memcmp(owner + 4, node->factory->id, 16) == 0;
+    return count > 0;
 }
 
 /* A failover may forget a release, and the program would then wait for its own old lock. So for a

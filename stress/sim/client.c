@@ -456,7 +456,7 @@ static void client_close(struct client *client, bool home)
     for (int i = 0; i < FACTORIES; i++) {
         if (client->factories[i] != NULL) {
             if (home) {
-                memcpy(world->home_ids[world->home_count++], factory_id(client->factories[i]), 17);
+                world->home_numbers[world->home_count++] = factory_number(client->factories[i]);
             }
             tell(world, "client %d: close (server %d)", client->number, i);
             dlock_close(client->factories[i]);

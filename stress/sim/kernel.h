@@ -9,8 +9,9 @@ dlock_factory *kernel_open(struct client *client, int server);
 /* Closes as a kernel does for a process that was killed. */
 void kernel_bury(struct client *client);
 
-/* The first 16 digits of its owners. */
-const char *factory_id(const dlock_factory *factory);
+/* A factory changes its id, so the judge knows it by a number, which is hidden in each id. */
+int factory_number(const dlock_factory *factory);
+int owner_factory(const char *owner);
 
 /* The owner of the held quorum lock whose part on this server has this owner; or NULL. */
 const char *factory_parent_of(const dlock_factory *factory, int server, const char *owner);

@@ -621,8 +621,9 @@ struct world {
     struct undone undone[UNDONE];
     int left_count;
     char left[UNDONE][OWNER_LENGTH + 1];          /* the last owners that were left to expire  */
+    int opened_count;                             /* of factories                              */
     int home_count;
-    char home_ids[CLIENTS * FACTORIES][17];       /* of factories that were closed in the calm */
+    int home_numbers[CLIENTS * FACTORIES];        /* of factories that were closed in the calm */
     struct client clients[CLIENTS];
     struct server servers[MACHINES];
     struct fleet fleet;

@@ -405,7 +405,8 @@ static void judge_ask(struct world *world, struct server *server, const struct s
     if (scene->after.ends_us != 0 && !holds && server->reply.bytes[0] != '-') {
         const char *holder = scene->after.all[0].owner;
         if (!scene->after.shared && strcmp(hand->own, holder) != 0 &&
-            strncmp(holder + 4, order->owner + 4, 16) == 0 && hand_of(world, holder) == NULL) {
+            owner_factory(holder) == owner_factory(order->owner) &&
+            hand_of(world, holder) == NULL) {
             memcpy(hand->own, holder, sizeof hand->own);
             hand->own_at = world->now;
         }

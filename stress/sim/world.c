@@ -132,6 +132,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->broken = false;
     world->calm = false;
     world->long_work_us = 0;
+    world->opened_count = 0;
     world->home_count = 0;
     world->left_count = 0;
     memset(world->undone, 0, sizeof world->undone);

@@ -328,7 +328,6 @@ static void without_randomness_there_is_no_owner(void **state)
     world->no_random = true;
     assert_null(dlocki_open_in(&fake_kernel, world, "redis://model", NULL, &error));
     assert_int_equal(error.code, DLOCK_UNREACHABLE);
-    factory->pool_left = 0;
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world->connects, 0);
     world->no_random = false;

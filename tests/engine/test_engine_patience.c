@@ -122,6 +122,20 @@ static void release_half(struct world *world, int count)
     }
 }
 
+/* So many calls poll that one always waits for its reply. */
+static void a_busy_factory_leaves_a_replica_too(void **state)
+{
+    (void)state;
+    struct crowd *crowd = crowd_begin(1, 10 * LATENCY);
+    trouble_begins(crowd->world, IS_REPLICA);
+    all_wait(crowd, 300, &waits);
+
+    crowd_run(crowd, A_SECOND);
+    assert_true(crowd->world->connects > 1);
+    trouble_ends(crowd->world);
+    crowd_close(crowd);
+}
+
 /* When all is well again everybody gets on: at once who asks for a free lock, and soon whoever was
  * in line, whether its lock is given back before its inbox stands or after that. */
 static void three_hundred_who_wait_begin_five_connections_a_second(void **state)
@@ -1132,6 +1146,7 @@ static void a_server_that_says_later_is_asked_by_everybody(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        PLAIN(a_busy_factory_leaves_a_replica_too),
         PLAIN(three_hundred_who_wait_begin_five_connections_a_second),
         PLAIN(who_does_not_wait_shares_the_five),
         PLAIN(names_are_looked_up_five_times_a_second_at_most),

@@ -414,8 +414,9 @@ static void a_replica_is_left_and_the_name_looked_up_again(void **state)
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     (void)state;
+    const dlock_options slowly = {.retry_count = 2, .retry_delay_ms = DLOCKI_DIAL_MS};
     world_answer(world, DLOCKI_COMMAND_ASK, "-READONLY x\r\n");
-    assert_yes(dlock_acquire(factory, &lock, "k", &thrice), &lock);
+    assert_yes(dlock_acquire(factory, &lock, "k", &slowly), &lock);
     assert_int_equal(world->resolves, 2);
     assert_int_equal(world_nth(world, DLOCKI_COMMAND_ASK, 1)->socket, 2);
     world_close_clean(world, factory);

@@ -188,6 +188,7 @@ static void a_subscriber_that_scripts_do_not_see_polls(void **state)
     static char reply[96];
     (void)state;
     begin();
+    works_again(the_crowd.factories[0], "k");   /* the first call gives the factory its id */
     (void)snprintf(reply, sizeof reply, "*3\r\n$9\r\nsubscribe\r\n$22\r\ndlock:%s\r\n:1\r\n",
                    the_crowd.factories[0]->id);
     always(DLOCKI_COMMAND_SUBSCRIBE, reply);

@@ -117,7 +117,11 @@ static void a_stranger_ends_an_outage_and_is_remembered_by_the_call(void **state
     run(BOUND);
     assert_rejected(HOME, DLOCK_UNREACHABLE, "in no cluster");
     struct call *call = ask_for(0, &(dlock_options){.fail_open = true, .wait_ms = BOUND});
-    run(PAUSE);
+    for (const int connects = server_at(HOME)->connects; server_at(HOME)->connects == connects;) {
+        assert_int_equal(call->told, 0);
+        run(1);
+    }
+    run(SETTLE);
     several_kill(HOME);
     assert_fails(BOUND, call, DLOCK_UNREACHABLE);
     assert_degrades();

@@ -145,13 +145,8 @@ static void without_randomness_nothing_is_asked_for(void **state)
     dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);
     dlock_options options = {.wait_ms = 5000};
     dlock_lock lock = DLOCK_INIT;
-    unsigned char bytes[8];
-    int i;
     (void)state;
     fake_system(&fails, &absent, &works);
-    for (i = 0; i < 64 && dlocki_random_draw(factory, bytes); i++) {   /* what is left */
-    }
-    assert_in_range(i, 1, 63);
     assert_no(dlock_acquire(factory, &lock, "key", &options), &lock, DLOCK_UNREACHABLE);
     real_system();
     assert_non_null(strstr(dlock_why(&lock)->text, "random"));
@@ -164,38 +159,12 @@ static void without_randomness_nothing_is_asked_for(void **state)
     dlock_close(factory);
 }
 
-/* Bytes are taken from a pool; each of them once, and what was taken is not kept. */
-static void the_pool_gives_each_byte_once(void **state)
+static void a_secret_is_wiped_whole(void **state)
 {
-    dlock_factory *factory = open_factory("redis://host", NULL);
-    unsigned char bytes[8];
-    unsigned char seen[256];
-    int left;
-    int at;
-    int i;
+    char secret[] = {'a', 'b', 'c', 'd'};
     (void)state;
-    memset(seen, 0, sizeof seen);
-    fake_system(&works, &absent, &fails);
-    for (i = 0; i < 64 && factory->pool_left >= 8; i++) {
-        assert_true(dlocki_random_draw(factory, bytes));
-    }
-    assert_in_range(i, 1, 63);
-    fake.next = 0;
-    for (i = 0; i < 31; i++) {   /* 248 numbered bytes, no two alike */
-        assert_true(dlocki_random_draw(factory, bytes));
-        for (at = 0; at < 8; at++) {
-            seen[bytes[at]]++;
-        }
-        left = factory->pool_left;
-        for (at = left; at < (int)sizeof factory->pool; at++) {
-            assert_int_equal(factory->pool[at], 0);
-        }
-    }
-    real_system();
-    for (at = 0; at < 256; at++) {
-        assert_in_range(seen[at], 0, 1);
-    }
-    dlock_close(factory);
+    dlocki_wipe(secret, 3);
+    assert_memory_equal(secret, "\0\0\0d", sizeof secret);
 }
 
 /* --------------------------------------------------------------------------------------- owners */
@@ -296,30 +265,35 @@ static int use_the_parents_factory(void *argument)
 {
     dlock_factory *factory = (dlock_factory *)argument;
     dlock_lock lock = DLOCK_INIT;
-    int random_bytes = factory->pool_left;
     child_check(!dlock_acquire(factory, &lock, "key", NULL));
     child_check(dlock_why(&lock)->code == DLOCK_ARGUMENT);
-    child_check(factory->pool_left == random_bytes);   /* it has drawn no owner */
+    child_check(factory->handles.arrivals == 0);   /* it has drawn no owner */
     dlock_close(factory);
     return 0;
 }
 
-/* With the parent's factory it could draw the parent's owners. */
-static void a_child_draws_nothing_from_its_parents_pool(void **state)
+/* With the parent's factory its owners would have the parent's id. */
+static void a_child_draws_no_owner_from_its_parents_factory(void **state)
 {
     dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);
-    int left = factory->pool_left;
     (void)state;
     assert_int_equal(child_wait(child_start(use_the_parents_factory, factory)), 0);
-    assert_int_equal(factory->pool_left, left);
     dlock_close(factory);
+}
+
+static bool give_known_bytes(void *context, unsigned char *bytes, size_t count)
+{
+    static const unsigned char known[] = {0x00, 0x01, 0x7f, 0x80, 0x9a, 0xbc, 0xde, 0xff};
+    (void)context;
+    assert_int_equal(count, sizeof known);
+    memcpy(bytes, known, sizeof known);
+    return true;
 }
 
 static void an_owner_is_written_in_lower_case_hex(void **state)
 {
-    static dlock_factory factory = {.id = "0123456789abcdef",
-                                    .pool_left = 8,
-                                    .pool = {0x00, 0x01, 0x7f, 0x80, 0x9a, 0xbc, 0xde, 0xff}};
+    static const dlocki_kernel kernel = {.random = give_known_bytes};
+    static dlock_factory factory = {.id = "0123456789abcdef", .kernel = &kernel};
     owner_text owner;
     (void)state;
     draw(&factory, owner);
