@@ -38,7 +38,7 @@ OWN_COPY := $(addprefix test_engine_,debts tls told) test_no_threads test_books 
     $(addprefix test_live_,cluster lookups quorum sentinel tls tls_exit tls_files)
 # Suites in which a process has several threads.
 THREADED := $(addprefix test_live_,callbacks cluster end handles lookups loop process queue \
-    quorum renew server told tools) test_engine_held test_books test_forks test_platform
+    quorum renew server told tools writes) test_engine_held test_books test_forks test_platform
 # Suites with random schedules; DLOCK_SEEDS sets their number.
 SEEDED := $(addprefix test_engine_,handles random told)
 

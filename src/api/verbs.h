@@ -72,7 +72,9 @@ static bool dlocki_call(dlock_factory *factory, dlocki_record *lock, const dlock
     } else {
         dlocki_begin(factory, lock, request->call, request->lease_ms);
     }
-    dlocki_pump(factory);
+    if (request->starts || !dlocki_may_share_write(factory, lock)) {
+        dlocki_pump(factory);
+    }
     if (request->starts) {
         return answer;
     }

@@ -93,7 +93,17 @@ static void dlocki_begin(dlock_factory *factory, dlocki_record *lock, int call, 
     }
 }
 
-/* Sleeps until the call is over, or until this thread must lead. */
+/* May this call leave the pump to the thread that was woken last? Replies come in batches and wake
+ * many threads, whose next commands then share a write. That thread may stall. So a reply must be
+ * under way too: the leader then pumps, and no call relies on that thread again. */
+static inline bool dlocki_may_share_write(const dlock_factory *factory, const dlocki_record *lock)
+{
+    return factory->crew.next_writer != NULL && lock->_home->link.connection.flight_count > 0 &&
+           lock->_arrival % DLOCKI_WRITE_SHARERS != 0;   /* or the server would wait for all */
+}
+
+/* Sleeps until the call is over, or until this thread must lead. Of several threads whose calls are
+ * over, only the last one pumps. */
 static void dlocki_sleep(dlock_factory *factory, dlocki_record *lock)
 {
     dlocki_sleeper self;
@@ -109,6 +119,14 @@ static void dlocki_sleep(dlock_factory *factory, dlocki_record *lock)
     DLOCK_ASSERT(lock->_sleeper == NULL);
     if (factory->crew.next_leader == lock) {
         factory->crew.next_leader = NULL;
+    }
+
+    bool must_write = factory->crew.next_writer == lock;
+    if (must_write) {
+        factory->crew.next_writer = NULL;
+    }
+    if (must_write || lock->_in_phase.list == &factory->handles.pending) {
+        dlocki_pump(factory);
     }
 }
 
@@ -126,8 +144,8 @@ static bool dlocki_drive(dlock_factory *factory, dlocki_record *lock, uint64_t s
             if (!dlocki_wait(factory, &factory->waits.lead, factory->waker, true)) {
                 return false;
             }
+            dlocki_pump(factory);
         }
-        dlocki_pump(factory);
         if (lock->_in_phase.list == &factory->handles.pending &&
             !dlocki_callbacks_run(factory, &seen)) {
             return false;
