@@ -187,6 +187,7 @@ static void a_connection_that_stays_gets_the_new_name(void **state)
     struct call *holder = holder_in(0, ONCE);
     world_cut_commands(&the_world);
     run(SETTLE);
+    assert_yes(dlock_extend(&holder->lock, 0), &holder->lock);   /* this names the new connection */
     crowd_release(holder);
     run(SETTLE);
 

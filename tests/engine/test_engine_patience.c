@@ -128,9 +128,11 @@ static void a_busy_factory_leaves_a_replica_too(void **state)
     (void)state;
     struct crowd *crowd = crowd_begin(1, 10 * LATENCY);
     trouble_begins(crowd->world, IS_REPLICA);
-    all_wait(crowd, 300, &waits);
+    for (int i = 0; i < 300; i++) {
+        crowd_acquire(crowd, 0, "k", &waits);
+        crowd_run(crowd, 3);
+    }
 
-    crowd_run(crowd, A_SECOND);
     assert_true(crowd->world->connects > 1);
     trouble_ends(crowd->world);
     crowd_close(crowd);
