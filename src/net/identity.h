@@ -3,7 +3,7 @@
  * Processes that are started from one snapshot have the same id, and so the same channel. A server
  * would take the dead waiter of one for a live one of another. Nothing tells a process that it is a
  * copy, but it cannot keep the connections of the original. So the id is replaced at the first
- * call, and after each loss of a connection, as soon as no lock and no ticket has the old one. */
+ * call, and after it has lost a server, as soon as no lock and no ticket has the old one. */
 #pragma once
 #include "base/config.h"
 #include "machine/phases.h"
@@ -48,8 +48,7 @@ static void dlocki_node_forget_id(dlocki_node *node)
 
     if (dlocki_is_up(&node->inbox)) {
         dlock_error why;
-        dlocki_say_server(node, &why, DLOCK_UNREACHABLE, 0,
-                          "gets a new subscription, because another connection was lost");
+        dlocki_say_ok(&why);
         dlocki_fate_raise(&node->inbox, DLOCKI_FATE_STALE);
         dlocki_link_replace(&node->inbox, &why);
     }

@@ -161,8 +161,8 @@ static void the_id_stays_while_a_lock_or_a_ticket_has_it(void **state)
         run(2 * SETTLE);
         id_of_next_lock("other", before);
 
-        world_cut_commands(&the_world);
-        run(PAUSE);
+        world_cut(&the_world, ANY_SIDE, NULL);
+        run(CHECK);
         id_of_next_lock("other", after);
         assert_string_equal(after, before);
 
@@ -173,6 +173,26 @@ static void the_id_stays_while_a_lock_or_a_ticket_has_it(void **state)
         id_of_next_lock("other", after);
         assert_string_not_equal(after, before);
         assert_int_equal(world_inbox_count(&the_world), 0);
+        scene_end();
+    }
+}
+
+/* A server's `timeout` closes the command connection, and spares the inbox. */
+static void one_closed_connection_of_two_changes_no_id(void **state)
+{
+    (void)state;
+    for (enum side side = ON_COMMANDS; side <= ON_INBOX; side++) {
+        char before[ID + 1];
+        char after[ID + 1];
+        crowd_begin(1, LATENCY);
+        crowd_release(holder_in(0, RENEWED));
+        id_of_next_lock("other", before);
+
+        world_cut(&the_world, side, NULL);
+        run(SETTLE);
+        id_of_next_lock("other", after);
+        assert_string_equal(after, before);
+        assert_int_equal(world_inbox_count(&the_world), side == ON_COMMANDS);
         scene_end();
     }
 }
@@ -227,6 +247,7 @@ int main(void)
         cmocka_unit_test(a_copy_that_dies_in_the_queue_is_skipped),
         cmocka_unit_test(copies_pause_for_different_times),
         cmocka_unit_test(the_id_stays_while_a_lock_or_a_ticket_has_it),
+        cmocka_unit_test(one_closed_connection_of_two_changes_no_id),
         cmocka_unit_test(a_connection_that_stays_gets_the_new_name),
         cmocka_unit_test(a_server_that_stays_down_changes_no_id),
     };
