@@ -139,9 +139,6 @@ static void an_adopter_learns_of_a_break_at_once(void **state)
     struct live *live = live_of(state);
     set_user(live, "~* +@all");
     dlock_factory *worker = open_program(live, "worker");
-    char inbox[100];
-    (void)snprintf(inbox, sizeof inbox, "EVAL return(redis.call('PUBLISH','dlock:%s','')) 0",
-                   worker->id);
 
     for (size_t mode = 0; mode < COUNT(modes); mode++) {
         dlock_lock lock = DLOCK_INIT;
@@ -150,6 +147,10 @@ static void an_adopter_learns_of_a_break_at_once(void **state)
         renewed.auto_renew = true;
         assert_yes(dlock_acquire(live->factory, &lock, "orders:1", &modes[mode]), &lock);
         pass_on(&lock, worker, &renewed);
+
+        char inbox[100];
+        (void)snprintf(inbox, sizeof inbox, "EVAL return(redis.call('PUBLISH','dlock:%s','')) 0",
+                       worker->id);
         server_soon(&live->server, inbox, 1);
 
         assert_true(dlock_break(live->factory, "orders:1", 0, NULL));
