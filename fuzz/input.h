@@ -1,4 +1,4 @@
-/* The part of fuzz/fuzz.h that needs no dlock: checks, and reading the input. */
+/* What a target needs apart from dlock: checks, and reading the input. */
 #ifndef FUZZ_INPUT_H
 #define FUZZ_INPUT_H
 

@@ -262,12 +262,17 @@ git -C "$work/user/dlock" checkout -q .
 # --- a fuzz target of the user's, in that clone
 
 cp "$work/fuzzing-1.c" "$work/user/dlock/fuzz/mine.c"
-# With DLOCK_STATIC, the compiler skips the functions of dlock that the target does not call.
-run 300 env -C "$work/user/dlock" MAKEFLAGS= CFLAGS='-O0 -DDLOCK_STATIC' \
-    sh -ec "$(shown sh docs/fuzzing.md)"
+run 300 env -C "$work/user/dlock" MAKEFLAGS= sh -ec "$(shown sh docs/fuzzing.md)"
 check 'docs/fuzzing.md: the fuzzer finds the bug' says heap-buffer-overflow
 check 'docs/fuzzing.md: the input is kept' [ -s "$work"/user/dlock/fuzz/findings/mine-* ]
 check 'docs/fuzzing.md: make fails' is "$status" 2
+check 'docs/fuzzing.md: dlock is not compiled' \
+    is "$(nm "$work/user/dlock/build/fuzz/mine" | grep -c dlock)" 0
+
+# A target that was written from the example of version 0.7 includes the whole library.
+sed 's,fuzz/input.h,fuzz/fuzz.h,' "$work/fuzzing-1.c" >"$work/user/dlock/fuzz/mine.c"
+run 300 env -C "$work/user/dlock" MAKEFLAGS= CFLAGS='-O0 -DDLOCK_STATIC' make build/fuzz/mine
+check 'a target with fuzz/fuzz.h builds' is "$status" 0
 
 # --- the event loops
 
