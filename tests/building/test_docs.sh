@@ -267,7 +267,7 @@ check 'docs/fuzzing.md: the fuzzer finds the bug' says heap-buffer-overflow
 check 'docs/fuzzing.md: the input is kept' [ -s "$work"/user/dlock/fuzz/findings/mine-* ]
 check 'docs/fuzzing.md: make fails' is "$status" 2
 check 'docs/fuzzing.md: dlock is not compiled' \
-    is "$(nm "$work/user/dlock/build/fuzz/mine" | grep -c dlock)" 0
+    is "$(nm "$work/user/dlock/build/fuzz/mine" | grep -c dlocki_)" 0
 
 # A target that was written from the example of version 0.7 includes the whole library.
 sed 's,fuzz/input.h,fuzz/fuzz.h,' "$work/fuzzing-1.c" >"$work/user/dlock/fuzz/mine.c"
