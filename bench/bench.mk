@@ -21,7 +21,8 @@ build/release/bench/%.o: OUR_FLAGS += -DBENCH_BUILD='"$(release_FLAGS)"'
 BENCHES := $(filter-out bench/quick,$(basename $(wildcard bench/*.c bench/*.cc)))
 $(call TARGET,bench,$(BENCHES:%=build/release/%))
 bench:  ## run the benchmarks (BENCH_FLAGS)
-	@for program in $^; do echo "$$program"; $$program $(BENCH_FLAGS) || exit 1; done
+	@for program in $^; do echo "$$program"; \
+	    $$program $(call KEEPING_URLS,$(BENCH_FLAGS)) || exit 1; done
 
 BENCH_QUICK := build/release/bench/quick bench/limits.txt
 $(call TARGET,bench-quick,$(call BUILT_FOR,$(BENCH_QUICK)))
@@ -33,4 +34,4 @@ $(call TARGET,bench-peers,$(NEEDS_python))
 bench-peers: build/python/dlock/py.typed  ## compare dlock with other lock libraries
 	@sh tools/npm.sh
 	@NODE_PATH='$(CURDIR)/build/neighbours/node_modules' PYTHONPATH='$(CURDIR)/build/python' \
-	    build/release/bench/peers/peers $(BENCH_FLAGS)
+	    build/release/bench/peers/peers $(call KEEPING_URLS,$(BENCH_FLAGS))

@@ -10,7 +10,7 @@ $(call PROGRAM,mutex,stress/mutex/mutex.c,stress-mutex)
 # With --url it starts no server.
 $(call TARGET,stress,build/release/mutex $(if $(filter --url%,$(STRESS_FLAGS)),,$(NEEDS_redis)))
 stress:  ## test many processes under real faults (STRESS_FLAGS)
-	@build/release/mutex $(STRESS_FLAGS)
+	@build/release/mutex $(call KEEPING_URLS,$(STRESS_FLAGS))
 
 # The library is in link.o, which each mutant replaces.
 MUTEX_OBJECTS = $(filter-out %/link.o,$(call OBJECTS,release,mutex))
@@ -38,7 +38,7 @@ build/%/any-clock.so: stress/any/preload/clock.c | deps
 $(call TARGET,stress-any,build/release/any)
 stress-any: export ANY_LOCK := $(value LOCK)
 stress-any:  ## test any lock, in any language: LOCK='./my-worker' (STRESS_FLAGS)
-	@build/release/any --lock "$$ANY_LOCK" $(STRESS_FLAGS)
+	@build/release/any --lock "$$ANY_LOCK" $(call KEEPING_URLS,$(STRESS_FLAGS))
 
 $(call TARGET,stress-peers,build/release/any build/release/any-dlock $(NEEDS_neighbours))
 stress-peers:  ## tabulate popular locks under faults

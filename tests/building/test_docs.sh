@@ -252,6 +252,8 @@ stress() { # START SED: runs a block of the page, after this change
 }
 stress 'make stress' "s|redis://[^ ]*|unix://$socket|; s/--seconds 60/--seconds 2 --processes 2/"
 check "docs/stress.md: the user's server passes" eval "is $status 0 && says 'verdict: good'"
+stress 'make stress' "s|redis://[^ ]*|unix://$work/no.sock?db=0\\&prefix=a:|; s/ --seconds 60//"
+check 'an & in the URL does not hide a failure' eval "is $status 2 && says 'no.sock'"
 
 # A busy machine may need longer than the page's run to meet the bug.
 stress 'sed -i' 's/--seconds 5/--seconds 120 --fail-fast/'

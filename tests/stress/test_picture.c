@@ -175,6 +175,89 @@ static void test_an_overlap_of_two_valid_leases_is_preferred(void **state)
     assert_null(strstr(draw(), "returned OK"));
 }
 
+static int count_in(const char *picture, const char *words)
+{
+    int count = 0;
+    for (const char *at = picture; (at = strstr(at, words)) != NULL; at++) {
+        count++;
+    }
+    return count;
+}
+
+static void test_a_good_run_gets_one_small_panel(void **state)
+{
+    (void)state;
+    write_busy_run();
+    assert_non_null(strstr(draw(), ">The middle of the run, key 0<"));
+
+    for (int64_t at = 100000; at < 900000; at += 100000) {
+        write_fault(FAULT_STOP_SERVER, -1, at, at + 50000);
+    }
+    const char *picture = draw();
+    assert_int_equal(count_in(picture, "class='title'"), 1);
+    assert_in_range(strtol(strstr(picture, "height='") + strlen("height='"), NULL, 10), 300, 600);
+}
+
+static void test_a_lease_that_is_relied_on_for_too_long_is_shown_with_both_ends(void **state)
+{
+    (void)state;
+    clear(2, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    struct note *note = write_note(0, NOTE_OVERLONG, 0, 500);
+    note->until = 8010;
+    note->after = 10 + EXPIRY;
+    leave(0, 0, 1000, 1005, DLOCK_OK);
+
+    const char *picture = draw();
+    assert_non_null(strstr(picture, ">the lease may end here<"));
+    assert_non_null(strstr(picture, ">the holder relies on it for 12.0 ms more<"));
+    assert_non_null(strstr(picture, "class='end'"));
+    assert_in_range(lease_width(picture), 640, 1100);
+    assert_null(strstr(picture, "dead holder"));
+}
+
+static void share(int process, int64_t entered, int holders, int seat)
+{
+    enter(process, 0, entered - 5, entered, entered + EXPIRY / 2, 1);
+    struct note *note = &paper.notes[process][1];
+    note->holders = (int16_t)holders;
+    note->seat = (int16_t)seat;
+    leave(process, 0, 5000, 5005, DLOCK_OK);
+}
+
+static void test_sharers_do_not_look_like_holders_of_a_mutex(void **state)
+{
+    (void)state;
+    clear(4, 1);
+    share(0, 1000, 2, 0);
+    share(1, 1500, DLOCK_SHARED, -1);
+    share(2, 2000, 2, 1);
+
+    const char *picture = draw();
+    assert_non_null(strstr(picture, "more holders than the limit"));
+    assert_int_equal(count_in(picture, "class='shared'"), 3);
+    assert_non_null(strstr(picture, ">seat 1, limit 2<"));
+    assert_non_null(strstr(picture, ">reader<"));
+    assert_non_null(strstr(picture, ">sharing<"));
+}
+
+static void test_a_fence_is_called_a_fence(void **state)
+{
+    (void)state;
+    clear(2, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 77);
+    struct note *note = write_note(0, NOTE_FENCED, 0, 500);
+    note->code = 1;
+    note->fence = 77;
+    leave(0, 0, 1000, 1005, DLOCK_OK);
+    assert_non_null(strstr(draw(), ">fence 77<"));
+
+    clear(2, 1);
+    hold(0, 10, 20, 1000, 77);
+    hold(1, 1010, 1020, 2000, 76);
+    assert_non_null(strstr(draw(), ">fences 77 and 76<"));
+}
+
 static void test_complaints_are_shown_escaped_and_wrapped(void **state)
 {
     (void)state;
@@ -205,6 +288,10 @@ int main(void)
         cmocka_unit_test(test_a_holder_after_the_lost_lease_is_not_named),
         cmocka_unit_test(test_two_holders_are_shown_rather_than_an_earlier_lost_lock),
         cmocka_unit_test(test_an_overlap_of_two_valid_leases_is_preferred),
+        cmocka_unit_test(test_a_good_run_gets_one_small_panel),
+        cmocka_unit_test(test_a_lease_that_is_relied_on_for_too_long_is_shown_with_both_ends),
+        cmocka_unit_test(test_sharers_do_not_look_like_holders_of_a_mutex),
+        cmocka_unit_test(test_a_fence_is_called_a_fence),
         cmocka_unit_test(test_complaints_are_shown_escaped_and_wrapped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

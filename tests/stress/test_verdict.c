@@ -358,7 +358,8 @@ static char *shade_of_a_stop(int64_t until, int64_t killed_at)
     write_fault(FAULT_STOP_HOLDER, 0, 100000, until);
     char *text = drawn();
     char *end = NULL;
-    for (char *at = text; (at = strstr(at, "fill-opacity='0.25'")) != NULL; at++) {
+    const char *legend = strstr(text, "<g transform");
+    for (char *at = text; (at = strstr(at, "fill-opacity='0.25'")) != NULL && at < legend; at++) {
         end = at;
     }
     assert_non_null(end);

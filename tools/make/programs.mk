@@ -25,6 +25,9 @@ C_IN = $(wildcard $(1:%=%/*.c))
 NAME = $(basename $(notdir $(1)))
 # $(call PKG_CONFIG_OR,arguments,fallback)
 PKG_CONFIG_OR = $(shell pkg-config $(1) 2>/dev/null || echo $(2))
+# $(call KEEPING_URLS,flags): the shell would take the & of a URL for the end of a command, run that
+# in the background, and report success.
+KEEPING_URLS = $(shell printf '%s\n' '$(subst ','\'',$(1))' | sed -E -f tools/ampersands.sed)
 
 # --- what several folders use ------------------------------------------------------------------
 

@@ -27,7 +27,7 @@ enum note_kind {
     NOTE_LEFT,      /* it answered; code, DLOCK_OK: it was still ours                          */
     NOTE_CLASH,     /* the witness found `other` inside, whose validity ends `until`, later    */
     NOTE_OLD_FENCE, /* valid, and yet the witness had seen fence `before`, not below ours      */
-    NOTE_OVERLONG,  /* its validity ends after `until`, when the server may expire the lock    */
+    NOTE_OVERLONG,  /* it relies on the lock until `after`; the server may expire it at `until` */
     NOTE_WRONG_OWNER,   /* a server has accepted an extend from an owner that holds nothing    */
     NOTE_UNCONFIRMED,   /* its lease began while too few servers could confirm it              */
     NOTE_STALE_EXTEND,  /* a server has run an extend for less than the holder relies on       */
@@ -55,7 +55,7 @@ struct note {
     int64_t until;    /* ENTERED, RENEWED, CLASH; WROTE, FENCED, GUARDED: after the write */
     uint64_t fence;   /* ENTERED, WROTE, FENCED, OLD_FENCE */
     uint64_t before;  /* WROTE, FENCED, GUARDED, OLD_FENCE */
-    uint64_t after;   /* WROTE, FENCED, GUARDED */
+    uint64_t after;   /* WROTE, FENCED, GUARDED, OVERLONG */
     int32_t code;     /* enum dlock_code: REFUSED, LEFT; see ASKED, FENCED, GUARDED, DIED */
     int32_t other;    /* CLASH */
     int16_t kind;

@@ -10,9 +10,8 @@ enum {
     LEFT = 80,              /* where time begins, in pixels           */
     WIDTH = 1280,           /* of time                                */
     RIGHT = 28,
-    PANELS_MAX = 3,
     BARS_MAX = 30000,       /* of one panel: what bounds the file     */
-    BARS_WANTED = 400,      /* so many can be told apart              */
+    BARS_WANTED = 800,      /* so many can be told apart              */
     LANES = 6,              /* of labels                              */
     LANE = 15,
     LABELS_MAX = 200,       /* that are looked at, of one panel       */
@@ -41,6 +40,8 @@ struct bar {
     int process;
     int key;
     int kind;
+    int holders;   /* of a hold, as in its note */
+    int seat;
 };
 
 /* What a panel's title can name besides the kinds of findings. */
@@ -64,17 +65,23 @@ struct lost_lock {
     struct bar next;   /* the next hold of another process during that lease; all 0 = none */
 };
 
+/* The two ends of a lease that was relied on for too long. Both 0 in other pictures. */
+struct overlong {
+    int64_t safe_until;
+    int64_t relied_until;
+};
+
 struct painter {
     const struct history *history;
     const struct verdict *verdict;
     FILE *out;
     struct bar *bars;
     size_t bar_count;          /* may be larger than BARS_MAX: that many there would have been */
-    struct panel panels[PANELS_MAX];
-    int panel_count;
+    struct panel chosen;       /* the part of the run that is shown */
     const struct panel *panel; /* that is being painted       */
-    bool close_up;             /* one event, in the only panel */
+    bool close_up;             /* one key, and not the whole run */
     struct lost_lock lost;
+    struct overlong overlong;
     int key;                   /* the only one that is shown; -1 = all */
     int *row_of;               /* each process's; -1 = it is not shown */
     int rows;
@@ -133,7 +140,9 @@ struct finding fault_event(const struct painter *painter, const struct fault_not
 
 /* picture_bars.c */
 struct lease lease_at(const struct painter *painter, int process, int64_t at);
+struct overlong overlong_at(const struct painter *painter, int process, int64_t at);
 void collect(struct painter *painter);
+void paint_sharers(struct painter *painter);
 void paint_bars(struct painter *painter, int kind, int colour);
 
 /* picture_panel.c */
@@ -145,8 +154,6 @@ bool paint_panel(struct painter *painter, const struct panel *panel);
 void paint_overview(struct painter *painter);
 
 /* picture_choice.c */
-void show_close_up(struct painter *painter, const struct finding *event);
-struct finding main_event(const struct painter *painter);
-void choose_panels(struct painter *painter);
+void choose_panel(struct painter *painter);
 
 #endif /* PAINTER_H */

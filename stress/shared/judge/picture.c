@@ -12,6 +12,7 @@
 #include <string.h>
 
 static const char dead_lease[] = "remaining lease of a dead holder";
+static const char sharing[] = "sharing";
 
 static void paint_legend(struct painter *painter)
 {
@@ -40,6 +41,8 @@ static void paint_legend(struct painter *painter)
     } entries[] = {
         {"<rect y='4' width='22' height='3' fill='#0072b2' fill-opacity='0.55'/>", "waiting", 88},
         {"<rect width='22' height='11' fill='#0072b2'/>", "holding", 88},
+        {"<rect x='1' y='1' width='20' height='9' fill='#fff' stroke='#0072b2' stroke-width='2'/>",
+         sharing, 88},
         {"<path d='M0 5.5h22' stroke='#0072b2' stroke-width='11' stroke-dasharray='3 2'/>",
          "still working after its lease", 200},
         {"<rect y='-2' width='22' height='15' fill='#0072b2' fill-opacity='0.35'/>", dead_lease,
@@ -54,7 +57,11 @@ static void paint_legend(struct painter *painter)
         {"<path d='M11 12l-7 -12h14z' fill='" INK "'/>", "the event in the title", 130},
     };
     for (size_t i = 0; i < sizeof entries / sizeof *entries; i++) {
-        bool is_alive = painter->lost.lease.until > 0 && entries[i].text == dead_lease;
+        bool shows_own_lease = painter->lost.lease.until > 0 || painter->overlong.relied_until > 0;
+        bool is_alive = shows_own_lease && entries[i].text == dead_lease;
+        if (entries[i].text == sharing && painter->verdict->shared == 0) {
+            continue;
+        }
         fprintf(out, "<g transform='translate(%.1f %.1f)'>%s<text x='27' y='10'>%s</text></g>\n", x,
                 y, entries[i].shape, is_alive ? "remaining lease" : entries[i].text);
         x += entries[i].room;
@@ -92,28 +99,14 @@ static void paint_complaints(struct painter *painter)
 
 static bool paint(struct painter *painter)
 {
-    bool good = true;
-    struct finding event = main_event(painter);
+    choose_panel(painter);
     paint_complaints(painter);
-    if (event.kind != NOTHING) {
-        show_close_up(painter, &event);
-        good = paint_panel(painter, painter->panels);
-        paint_legend(painter);
-        paint_overview(painter);
-        paint_changes(painter);
-        return good;
-    }
-    choose_panels(painter);
-    paint_changes(painter);
+    bool good = paint_panel(painter, &painter->chosen);
     paint_legend(painter);
-    bool whole = painter->panels[0].from == painter->history->began &&
-                 painter->panels[0].to == painter->history->ended;
-    if (!whole) {
+    if (painter->close_up) {
         paint_overview(painter);
     }
-    for (int i = 0; i < painter->panel_count; i++) {
-        good = paint_panel(painter, &painter->panels[i]) && good;
-    }
+    paint_changes(painter);
     return good;
 }
 
@@ -123,16 +116,13 @@ static void write_head(FILE *file, const struct painter *painter)
     const struct verdict *verdict = painter->verdict;
     char line[120] = "";
     char part[60] = "";
-    int64_t shown = 0;
+    int64_t shown = painter->chosen.to - painter->chosen.from;
     uint64_t bad = verdict_violations(verdict) + verdict->idleness.too_long;
     FILE *said = fmemopen(line, sizeof line, "w");
     if (said != NULL) {
         verdict_print_outcome(said, verdict->acquisitions, bad);
         verdict_print_missed(said, verdict);
         fclose(said);
-    }
-    for (int i = 0; i < painter->panel_count; i++) {
-        shown += painter->panels[i].to - painter->panels[i].from;
     }
     if (shown < verdict->lasted && shown < 10000) {
         snprintf(part, sizeof part, ", of which %.3f ms are shown", (double)shown / 1e3);

@@ -1,8 +1,8 @@
 /* The picture of a run, an SVG without anything outside it: processes as rows, who waited and who
- * held as bars, faults, violations in red. If there is a violation, the picture is a close-up of
- * the first one: only its key and the processes involved. Otherwise, of a long run only what is
- * worth a look is drawn: titles name it, in the words of the verdict, and a pointer shows where it
- * is. The file stays below two megabytes. */
+ * held as bars, faults, violations in red. It has one panel. If there is a violation, that is a
+ * close-up of it: only its key and the processes involved. A good run is drawn whole if it is
+ * short, and otherwise by a few holds of one key. The title names what is shown, in the words of
+ * the verdict, and a pointer shows where it is. The file stays below two megabytes. */
 #ifndef PICTURE_H
 #define PICTURE_H
 

@@ -1,9 +1,8 @@
-/* Chooses the parts of a run, and the processes, that the panels show. */
+/* Chooses the part of a run, and the processes, that the panel shows. */
 #include "stress/shared/judge/painter.h"
 
-#include <stdlib.h>
-
 enum {
+    SAMPLE_HOLDS = 8,        /* at most, in the panel of a good run                         */
     OVERLAP_REACH = 2,       /* shown on each side of an overlap, in lengths of the overlap */
     NEXT_HOLDER_REACH = 20   /* searched after a lost lock, in lengths of its hold          */
 };
@@ -16,53 +15,6 @@ static size_t bars_between(struct painter *painter, int64_t from, int64_t to)
     collect(painter);
     painter->panel = NULL;
     return painter->bar_count;
-}
-
-/* A part around this event that shows what came before and behind, in which bars can be told apart.
- * Its effect lasts until `to`. What lasts too long is shown from its beginning. */
-static void add_panel(struct painter *painter, const struct finding *event, int64_t to)
-{
-    const struct history *history = painter->history;
-    int64_t from = event->from;
-    int64_t lasted = history->ended - history->began;
-    double rate = (double)(2 * painter->verdict->acquisitions + 1) / (double)lasted;
-    int64_t length = (int64_t)(BARS_WANTED / rate);
-    length = length > (to - from) * 3 / 2 ? length : (to - from) * 3 / 2;
-    length = length < lasted ? length : lasted;
-    struct panel *panel = &painter->panels[painter->panel_count];
-    for (;;) {
-        int64_t lead = length > to - from ? (length - (to - from)) / 2 : length / 8;
-        panel->from = from - lead > history->began ? from - lead : history->began;
-        panel->from = panel->from + length < history->ended ? panel->from : history->ended - length;
-        panel->to = panel->from + length;
-        if (length < 1000 || bars_between(painter, panel->from, panel->to) <= BARS_MAX) {
-            break;
-        }
-        length -= length / 4;
-    }
-    for (int i = 0; i < painter->panel_count; i++) {
-        const struct panel *other = &painter->panels[i];
-        if (in_panel(other, from, from)) {
-            return;   /* is seen there */
-        }
-        if (other->to < from && other->to > panel->from) {
-            panel->from = other->to;
-        } else if (other->from > from && other->from < panel->to) {
-            panel->to = other->from;
-        }
-    }
-    panel->event = *event;
-    if (event->kind != NOTHING) {
-        name_event(painter, event, panel->why, sizeof panel->why);
-    }
-    painter->panel_count++;
-}
-
-static int compare_panels(const void *left, const void *right)
-{
-    const struct panel *a = left;
-    const struct panel *b = right;
-    return (a->from > b->from) - (a->from < b->from);
 }
 
 /* The first violation of all if `wanted` is NOTHING, or the first of this kind; its own kind is
@@ -93,65 +45,6 @@ static struct finding worst_idle(const struct painter *painter)
                             .to = idleness->worst.to};
 }
 
-/* The only panel, which names what is most worth it. */
-static void show_whole(struct painter *painter, const struct finding *events, int count)
-{
-    const struct history *history = painter->history;
-    struct panel *panel = painter->panels;
-    char event[160];
-    *panel = (struct panel){history->began, history->ended, {.kind = NOTHING}, "The whole run"};
-    painter->panel_count = 1;
-    for (int i = 0; i < count && panel->event.kind == NOTHING; i++) {
-        if (events[i].kind != NOTHING) {
-            panel->event = events[i];
-            name_event(painter, &events[i], event, sizeof event);
-            snprintf(panel->why, sizeof panel->why, "The whole run. %s", event);
-        }
-    }
-}
-
-/* When the lease ends that a killed holder has left behind; 0 if it has left none. */
-static int64_t lease_end(struct painter *painter, const struct fault_note *kill)
-{
-    size_t count = bars_between(painter, kill->from, kill->to + 1);
-    for (size_t i = 0; i < count && i < BARS_MAX; i++) {
-        const struct bar *bar = &painter->bars[i];
-        if (bar->kind == BAR_LEASE && bar->process == kill->process) {
-            return bar->to;
-        }
-    }
-    return 0;
-}
-
-/* Shows the first killed holder, until the end of its lease. */
-static void add_dead_holder(struct painter *painter)
-{
-    for (uint32_t i = 0; i < fault_count(painter) && painter->panel_count < PANELS_MAX; i++) {
-        const struct fault_note *note = &painter->history->faults->notes[i];
-        int64_t end = note->fault == FAULT_KILL_HOLDER ? lease_end(painter, note) : 0;
-        if (end > 0) {
-            struct finding fault = fault_event(painter, note);
-            add_panel(painter, &fault, end);
-            return;
-        }
-    }
-}
-
-/* Fills the remaining panels with faults, spread over the run. */
-static void add_faults(struct painter *painter, bool of_one_process)
-{
-    const struct history *history = painter->history;
-    int64_t third = (history->ended - history->began) / PANELS_MAX;
-    for (uint32_t i = 0; i < fault_count(painter) && painter->panel_count < PANELS_MAX; i++) {
-        const struct fault_note *note = &history->faults->notes[i];
-        if ((note->process >= 0) == of_one_process &&
-            note->from >= history->began + painter->panel_count * third) {
-            struct finding fault = fault_event(painter, note);
-            add_panel(painter, &fault, fault.to);
-        }
-    }
-}
-
 /* Widens the panel to the holds that touch it: those of these two processes. */
 static void include_holds(struct painter *painter, struct panel *panel, int process, int other)
 {
@@ -166,10 +59,10 @@ static void include_holds(struct painter *painter, struct panel *panel, int proc
 }
 
 /* A finding that names no second process involves all that held its key in the panel's time. */
-static void choose_rows(struct painter *painter, const struct panel *panel)
+static void choose_rows(struct painter *painter, const struct panel *panel, bool with_waiters)
 {
     const struct finding *event = &panel->event;
-    bool by_key = event->other < 0 && event->key >= 0;
+    bool by_key = event->other < 0 && painter->key >= 0;
     size_t count = by_key ? bars_between(painter, panel->from, panel->to) : 0;
     painter->rows = 0;
     for (int process = 0; process < painter->history->processes; process++) {
@@ -177,7 +70,7 @@ static void choose_rows(struct painter *painter, const struct panel *panel)
                         (event->process < 0 && count == 0);
         for (size_t i = 0; i < count && i < BARS_MAX && !involved; i++) {
             const struct bar *bar = &painter->bars[i];
-            involved = bar->process == process && (bar->kind != BAR_WAIT || event->process < 0);
+            involved = bar->process == process && (bar->kind != BAR_WAIT || with_waiters);
         }
         painter->row_of[process] = involved ? painter->rows++ : -1;
     }
@@ -212,18 +105,24 @@ static void zoom_to_overlap(struct panel *panel)
     panel->to = panel->to < event->to + reach ? panel->to : event->to + reach;
 }
 
-/* The only panel: the holds that this event is about, and a little before and after them. */
-void show_close_up(struct painter *painter, const struct finding *event)
+static void include_lease_ends(struct painter *painter, struct panel *panel)
+{
+    painter->overlong = overlong_at(painter, panel->event.process, panel->event.from);
+    int64_t relied_until = painter->overlong.relied_until;
+    panel->to = relied_until > panel->to ? relied_until : panel->to;
+}
+
+/* The holds that this event is about, and a little before and after them. */
+static void show_close_up(struct painter *painter, const struct finding *event)
 {
     const struct history *history = painter->history;
-    struct panel *panel = painter->panels;
+    struct panel *panel = &painter->chosen;
     *panel = (struct panel){event->from, event->to, *event, ""};
     if (event->kind == FINDING_FENCE) {   /* from the hold with the larger fence on */
         int64_t from = painter->verdict->examples[FINDING_FENCE][0].from;
         panel->from = from < panel->from ? from : panel->from;
     }
     name_event(painter, event, panel->why, sizeof panel->why);
-    painter->panel_count = 1;
     painter->close_up = true;
     painter->key = event->key;
     /* The second round finds the valid part of a hold that has outlived its lease. */
@@ -241,8 +140,10 @@ void show_close_up(struct painter *painter, const struct finding *event)
     } else if (kind == FINDING_GONE) {
         painter->lost.lease = lease_at(painter, event->process, event->from);
         include_next_holder(painter, panel);
+    } else if (kind == FINDING_OVERLONG) {
+        include_lease_ends(painter, panel);
     }
-    choose_rows(painter, panel);
+    choose_rows(painter, panel, event->process < 0);
     int64_t margin = (panel->to - panel->from) / 4 + (overlaps ? 1 : CLOSE_UP_MIN_US);
     panel->from = panel->from - margin > history->began ? panel->from - margin : history->began;
     panel->to += margin;
@@ -262,7 +163,7 @@ static struct finding clearest_violation(const struct painter *painter)
 }
 
 /* What the reader has come for: a violation, or else what a change of the servers has caused. */
-struct finding main_event(const struct painter *painter)
+static struct finding main_event(const struct painter *painter)
 {
     struct finding event = clearest_violation(painter);
     struct finding excused = first_finding(painter, FINDING_EXCUSED);
@@ -270,29 +171,112 @@ struct finding main_event(const struct painter *painter)
     return event.kind == NOTHING && excused.change > 0 ? excused : event;
 }
 
-void choose_panels(struct painter *painter)
+/* --------------------------------------------------------------------------------- a good run */
+
+static struct finding harmless_finding(const struct painter *painter)
+{
+    struct finding overstay = first_finding(painter, FINDING_OVERSTAY);
+    return overstay.kind != NOTHING ? overstay : first_finding(painter, FINDING_EXCUSED);
+}
+
+static void show_whole(struct painter *painter)
 {
     const struct history *history = painter->history;
-    const struct finding events[] = {first_finding(painter, FINDING_OVERSTAY),
-                                     first_finding(painter, FINDING_EXCUSED)};
-    int count = (int)(sizeof events / sizeof *events);
-    if (bars_between(painter, history->began, history->ended) <= 2 * BARS_WANTED) {
-        show_whole(painter, events, count);
-        return;
+    struct panel *panel = &painter->chosen;
+    *panel =
+        (struct panel){history->began, history->ended, harmless_finding(painter), "The whole run"};
+
+    if (panel->event.kind != NOTHING) {
+        char event[160];
+        name_event(painter, &panel->event, event, sizeof event);
+        (void)snprintf(panel->why, sizeof panel->why, "The whole run. %s", event);
     }
-    for (int i = 0; i < count && painter->panel_count < PANELS_MAX; i++) {
-        if (events[i].kind != NOTHING) {
-            add_panel(painter, &events[i], events[i].to);
+}
+
+static int holds_between(struct painter *painter, int64_t from, int64_t to)
+{
+    size_t count = bars_between(painter, from, to);
+    int holds = 0;
+    for (size_t i = 0; i < count && i < BARS_MAX; i++) {
+        holds += painter->bars[i].kind == BAR_HOLD;
+    }
+    return holds;
+}
+
+/* A few holds of one key around an event, whose effect lasts until `to`. An effect that lasts too
+ * long is shown from its beginning. */
+static void show_sample(struct painter *painter, const struct finding *event, int key, int64_t to)
+{
+    const struct history *history = painter->history;
+    struct panel *panel = &painter->chosen;
+    painter->close_up = true;
+    painter->key = key;
+
+    int64_t lasts = to - event->from;
+    int64_t length = lasts > 0 ? lasts * 3 / 2 : history->expiry_ms * 1000;
+    do {
+        int64_t lead = length > lasts ? (length - lasts) / 2 : length / 8;
+        panel->from = event->from - lead > history->began ? event->from - lead : history->began;
+        panel->to = panel->from + length;
+        length -= length / 4;
+    } while (length > CLOSE_UP_MIN_US &&
+             holds_between(painter, panel->from, panel->to) > SAMPLE_HOLDS);
+
+    panel->event = *event;
+    (void)snprintf(panel->why, sizeof panel->why, "The middle of the run, key %d", key);
+    if (event->kind != NOTHING) {
+        name_event(painter, event, panel->why, sizeof panel->why);
+    }
+    choose_rows(painter, panel, false);
+}
+
+/* Shows the first killed holder, until the end of its lease. False: none has left a lease. */
+static bool show_dead_holder(struct painter *painter)
+{
+    for (uint32_t i = 0; i < fault_count(painter); i++) {
+        const struct fault_note *note = &painter->history->faults->notes[i];
+        bool is_holder = note->fault == FAULT_KILL_HOLDER;
+        size_t count = is_holder ? bars_between(painter, note->from, note->to + 1) : 0;
+
+        for (size_t at = 0; at < count && at < BARS_MAX; at++) {
+            const struct bar bar = painter->bars[at];
+            if (bar.kind == BAR_LEASE && bar.process == note->process) {
+                const struct finding kill = fault_event(painter, note);
+                show_sample(painter, &kill, bar.key, bar.to);
+                return true;
+            }
         }
     }
-    add_dead_holder(painter);
-    add_faults(painter, false);
-    add_faults(painter, true);
-    if (painter->panel_count == 0) {
-        int64_t middle = history->began + (history->ended - history->began) / 2;
-        add_panel(painter, &(struct finding){.kind = NOTHING, .from = middle, .to = middle},
-                  middle);
-        snprintf(painter->panels[0].why, sizeof painter->panels[0].why, "The middle of the run");
+    return false;
+}
+
+/* The first key is the busiest one. */
+static void show_first_key(struct painter *painter)
+{
+    const struct history *history = painter->history;
+    int64_t middle = history->began + (history->ended - history->began) / 2;
+    struct finding event = {
+        .kind = NOTHING, .key = -1, .process = -1, .other = -1, .from = middle, .to = middle};
+
+    if (fault_count(painter) > 0) {
+        event = fault_event(painter, &history->faults->notes[0]);
     }
-    qsort(painter->panels, (size_t)painter->panel_count, sizeof *painter->panels, compare_panels);
+    show_sample(painter, &event, 0, event.to);
+}
+
+void choose_panel(struct painter *painter)
+{
+    const struct history *history = painter->history;
+    const struct finding event = main_event(painter);
+    const struct finding harmless = harmless_finding(painter);
+
+    if (event.kind != NOTHING) {
+        show_close_up(painter, &event);
+    } else if (bars_between(painter, history->began, history->ended) <= BARS_WANTED) {
+        show_whole(painter);
+    } else if (harmless.kind != NOTHING) {
+        show_sample(painter, &harmless, harmless.key, harmless.to);
+    } else if (!show_dead_holder(painter)) {
+        show_first_key(painter);
+    }
 }

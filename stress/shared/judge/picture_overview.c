@@ -98,7 +98,7 @@ static void paint_violation_strip(struct painter *painter)
     painter->top += STRIP;
 }
 
-/* The whole run: acquisitions, when faults were on, what went wrong, and which parts are below. */
+/* The whole run: acquisitions, when faults were on, what went wrong, and which part is above. */
 void paint_overview(struct painter *painter)
 {
     const struct panel whole = {
@@ -116,18 +116,16 @@ void paint_overview(struct painter *painter)
     }
     double bottom = painter->top;
     paint_axis(painter, bottom);
-    for (int i = 0; i < painter->panel_count; i++) {
-        const struct panel *panel = &painter->panels[i];
-        double x = pixel(painter, panel->from);
-        double width = pixel(painter, panel->to) - x;
-        fprintf(painter->out,
-                "<rect x='%.1f' y='%.1f' width='%.1f' height='%.1f' fill='none' stroke='#0057d8' "
-                "stroke-width='2'/>\n",
-                x, top, width < 3 ? 3 : width, bottom - top);
-        if (panel->event.kind != NOTHING) {
-            paint_pointer(painter, pixel(painter, panel->event.from), top - 2,
-                          event_ink(&panel->event));
-        }
+    const struct panel *panel = &painter->chosen;
+    double x = pixel(painter, panel->from);
+    double width = pixel(painter, panel->to) - x;
+    fprintf(painter->out,
+            "<rect x='%.1f' y='%.1f' width='%.1f' height='%.1f' fill='none' stroke='#0057d8' "
+            "stroke-width='2'/>\n",
+            x, top, width < 3 ? 3 : width, bottom - top);
+    if (panel->event.kind != NOTHING) {
+        paint_pointer(painter, pixel(painter, panel->event.from), top - 2,
+                      event_ink(&panel->event));
     }
     painter->y = bottom + 30;
 }

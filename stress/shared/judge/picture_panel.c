@@ -169,6 +169,30 @@ static void explain_late_overlap(struct painter *painter, struct labels *labels)
     }
 }
 
+/* The two ends may be too close together to be seen apart. */
+static void explain_overlong(struct painter *painter, struct labels *labels)
+{
+    const struct overlong *ends = &painter->overlong;
+    char text[sizeof labels->list->text];
+    add_label(painter, labels, ends->safe_until, ends->safe_until, "the lease may end here", -1,
+              DETAIL);
+
+    (void)snprintf(text, sizeof text, "the holder relies on it for %.1f ms more",
+                   (double)(ends->relied_until - ends->safe_until) / 1000);
+    add_label(painter, labels, ends->safe_until, ends->relied_until, text, -1, DETAIL);
+}
+
+/* The fences or the values that do not agree. */
+static void explain_numbers(struct painter *painter, struct labels *labels)
+{
+    const struct finding *event = &painter->panel->event;
+    char text[sizeof labels->list->text];
+    bool is_finding = event->kind != NOTHING && event->kind < FINDING_COUNT;
+    if (is_finding && finding_numbers(event, text, sizeof text)) {
+        add_label(painter, labels, event->from, event->from, text, -1, DETAIL);
+    }
+}
+
 static void collect_labels(struct painter *painter, struct labels *labels)
 {
     const struct finding *event = &painter->panel->event;
@@ -179,6 +203,10 @@ static void collect_labels(struct painter *painter, struct labels *labels)
         explain_lost_lock(painter, labels);
     } else if (plain_kind(event) == FINDING_OVERLAP) {
         explain_late_overlap(painter, labels);
+    } else if (painter->overlong.relied_until > 0) {
+        explain_overlong(painter, labels);
+    } else if (plain_kind(event) != FINDING_SEAT_TWICE) {
+        explain_numbers(painter, labels);
     }
     for (uint32_t i = 0; i < fault_count(painter); i++) {
         struct finding fault = fault_event(painter, &painter->history->faults->notes[i]);
@@ -322,6 +350,15 @@ static void paint_rows(struct painter *painter)
     }
 }
 
+static void paint_safe_end(struct painter *painter)
+{
+    (void)fprintf(painter->out,
+                  "<path class='end' d='M%.1f %.1fv%.1f' stroke='" RED "' stroke-width='2' "
+                  "stroke-dasharray='4 3'/>\n",
+                  pixel(painter, painter->overlong.safe_until), painter->top - POINTER,
+                  rows_height(painter) + POINTER);
+}
+
 static void paint_inside(struct painter *painter)
 {
     const struct finding *event = &painter->panel->event;
@@ -333,7 +370,11 @@ static void paint_inside(struct painter *painter)
             paint_bars(painter, look, colour);
         }
     }
+    paint_sharers(painter);
     paint_faults(painter, true);
+    if (painter->overlong.relied_until > 0) {
+        paint_safe_end(painter);
+    }
     if (event->kind != NOTHING) {
         paint_frame(painter, event);
         paint_pointer(painter, pixel(painter, event->from), painter->top - 1, event_ink(event));

@@ -286,6 +286,19 @@ static void print_updates(FILE *out, const struct verdict *verdict)
     print_guarded(out, verdict);
 }
 
+bool finding_numbers(const struct finding *finding, char *text, size_t size)
+{
+    int kind = finding->kind == FINDING_EXCUSED ? finding->excused : finding->kind;
+    if (kind == FINDING_TURNED_AWAY) {
+        (void)snprintf(text, size, "fence %" PRIu64, finding->b);
+    } else {
+        (void)snprintf(text, size, "%s %" PRIu64 " and %" PRIu64,
+                       kind <= FINDING_OLD_FENCE ? "fences" : "counter values", finding->a,
+                       finding->b);
+    }
+    return finding->a != 0 || finding->b != 0;
+}
+
 /* The first few, by the time since the run began. */
 static void print_examples(FILE *out, const struct verdict *verdict, int kind)
 {
@@ -304,9 +317,9 @@ static void print_examples(FILE *out, const struct verdict *verdict, int kind)
         if (finding->other >= 0) {
             fprintf(out, " and %d", finding->other);
         }
-        if (finding->a != 0 || finding->b != 0) {
-            fprintf(out, ", %s %" PRIu64 " and %" PRIu64,
-                    kind <= FINDING_OLD_FENCE ? "fences" : "values", finding->a, finding->b);
+        char numbers[VERDICT_LINE_MAX];
+        if (finding_numbers(finding, numbers, sizeof numbers)) {
+            fprintf(out, ", %s", numbers);
         }
         fprintf(out, "\n");
     }

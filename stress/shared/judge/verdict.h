@@ -237,6 +237,9 @@ void verdict_json(FILE *out, const struct verdict *verdict);
 bool finding_bad(int kind);
 const char *finding_means(int kind);
 
+/* Names the fences or the values that do not agree. False: this finding has none. */
+bool finding_numbers(const struct finding *finding, char *text, size_t size);
+
 const char *situation_means(int situation);
 int situation_fault(int situation);
 

@@ -368,6 +368,7 @@ static void witness_lease_ends(int64_t ends)
     if (relies_on_more && !me.is_unbacked) {
         struct note what = note_of(NOTE_OVERLONG);
         what.until = ends;
+        what.after = (uint64_t)(me.until > me.promised ? me.until : me.promised);
         suspect(what);
         me.is_unbacked = true;
     }
