@@ -59,6 +59,27 @@ static void assert_polls_and_says(const char *text)
 
 /* ------------------------------------------------------------------------------- notifications */
 
+/* A new inbox subscribes while the first ask is under way, so that ask's reply leads straight to a
+ * second one. The wait ends before the second reply. */
+static void fail_open_does_not_apply_just_after_a_refusal(void **state)
+{
+    (void)state;
+    begin();
+    crowd_take(&the_crowd, 0, "other", RENEWED);
+    ghost_hold(&the_world, "k", AGES);
+    run(2000);
+
+    reply_late(ASK, 15);
+    struct call *call = ask_for(0, &(dlock_options){.wait_ms = 30, .fail_open = true});
+    (void)seen_next(ASK);
+    world_cut_inbox(&the_world);
+    reply_late(ASK, 100);
+
+    assert_fails(100, call, DLOCK_TIMEOUT);
+    run(200);
+    scene_end();
+}
+
 static void a_user_without_channels_polls(void **state)
 {
     (void)state;
@@ -412,6 +433,7 @@ static void a_server_without_lua_gets_plain_commands(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(fail_open_does_not_apply_just_after_a_refusal),
         cmocka_unit_test(a_user_without_channels_polls),
         cmocka_unit_test(a_proxy_that_refuses_subscribe_is_polled),
         cmocka_unit_test(a_proxy_that_hangs_up_on_subscribe_or_ignores_it_is_polled),
