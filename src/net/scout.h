@@ -30,6 +30,7 @@ typedef struct dlocki_scout {
     bool was_cut_off;          /* in CHECKING, so this address is tried again           */
     bool is_sure;              /* a fresh answer has given its addresses                */
     bool met_limit;            /* an address may lack only room for another connection  */
+    unsigned followed_by;      /* the command link's generation that it has led; or 0   */
     dlock_error why;           /* the last address was of no use                        */
     dlocki_text rest;          /* the part of `replies` that the next reply goes into   */
     char replies[DLOCKI_GREETING_MAX];   /* to the questions, one after the other       */
@@ -247,6 +248,7 @@ static void dlocki_scout_follow(dlocki_link *link)
     link->naming = DLOCKI_NAMING_NONE;
     link->opened_at = node->factory->now;
     dlocki_addresses_try(link, 0);
+    dlocki_scout_of(node->scout)->followed_by = link->generation;
 }
 
 /* Has the scout just found that no address works? */

@@ -747,6 +747,39 @@ static void the_address_that_the_scout_has_seen_is_dialled_at_once(void **state)
     pods_end();
 }
 
+/* A call ends with the move, and nothing drives the new connection until the release. If that
+ * connection has ended by then, the release needs a right answer. */
+static void a_holder_can_use_the_connection_that_a_move_has_begun(void **state)
+{
+    (void)state;
+    for (int has_ended = 0; has_ended < 2; has_ended++) {
+        dlock_factory *factory = begin("redis://db");
+        dlock_lock lock = DLOCK_INIT;
+        assert_yes(dlock_acquire(factory, &lock, "held", &(dlock_options){.expiry_ms = AGES}),
+                   &lock);
+        carry_all(-1, OLD, NEW);
+        name_moves(OLD, NEW);
+        for (int call = 0; connections_to(OLD) > 0; call++) {
+            assert_true(call < 10000);
+            (void)dlock_inspect(factory, "k", 0, NULL, NULL);
+        }
+        assert_int_equal(factory->node.link.state, DLOCKI_LINK_CONNECTING);
+
+        spoil(THIRD, IS_FROZEN);
+        world_sleep(&the_world, SETTLE);
+        if (has_ended) {
+            several_cut(NEW, ANY_SIDE);
+        } else {
+            name_moves(NEW, THIRD);
+        }
+        world_sleep(&the_world, 10000);
+        const int64_t began_at = the_world.now;
+        assert_yes(dlock_release(&lock), &lock);
+        assert_in_range(the_world.now - began_at, 0, SETTLE);
+        pods_end();
+    }
+}
+
 /* By the time that the program calls again, the scout's address is another server's. */
 static void an_old_finding_needs_a_lookup(void **state)
 {
@@ -1005,6 +1038,7 @@ int main(void)
         cmocka_unit_test(a_scout_that_a_call_leaves_behind_does_not_time_out),
         cmocka_unit_test(an_old_failure_of_the_scout_fails_no_call),
         cmocka_unit_test(the_address_that_the_scout_has_seen_is_dialled_at_once),
+        cmocka_unit_test(a_holder_can_use_the_connection_that_a_move_has_begun),
         cmocka_unit_test(an_old_finding_needs_a_lookup),
         cmocka_unit_test(a_release_waits_for_the_new_connection),
         cmocka_unit_test(a_server_without_scripts_is_followed),
