@@ -22,6 +22,9 @@ enum { GRACE_SCAN_MS = 20, SCAN_MS = 100, SPARE_SCAN_MS = 1000 };
 /* How long the lock stays held for processes that a command leaves behind when it exits. */
 enum { LINGER_MS = 500 };
 
+/* dlock gives up after this number of deaths, unless a guard has worked for STEADY_MS in between. */
+enum { DEATHS_MAX = 5, STEADY_MS = 10000 };
+
 /* The state of the guard process. */
 struct watch {
     struct guard guard;   /* a copy of dlock's, with the other end of the socket */
@@ -425,6 +428,7 @@ static bool fork_guard(struct guard *guard, void (*execute)(void *), void *user)
     }
     close(ends[1]);
     guard->socket = ends[0];
+    guard->started_at = clock_ms();
     return guard->pid > 0;
 }
 
@@ -432,7 +436,7 @@ static void reap_guard(struct guard *guard)
 {
     if (guard->pid > 0) {
         kill(guard->pid, SIGKILL);   /* it may have been stopped just before its exit */
-        waitpid(guard->pid, NULL, 0);
+        waitpid(guard->pid, &guard->wait_status, 0);
     }
     close(guard->socket);
     guard->pid = 0;
@@ -464,6 +468,14 @@ pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user)
     }
     guard->descendants.command = news.value;
     return news.value;
+}
+
+/* Each new guard begins the grace period again, so a long life proves nothing then. */
+bool guard_keeps_dying(struct guard *guard, bool is_job_ending)
+{
+    bool was_steady = !is_job_ending && clock_ms() - guard->started_at >= STEADY_MS;
+    guard->deaths = was_steady ? 1 : guard->deaths + 1;
+    return guard->deaths >= DEATHS_MAX;
 }
 
 bool guard_replace(struct guard *guard)

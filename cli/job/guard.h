@@ -12,7 +12,7 @@
  * dlock releases the lock, or the guard does if dlock has died (takeover.h).
  *
  * If the guard is killed, dlock adopts its children and starts a new guard beside them. Where
- * dlock cannot adopt them (macOS), it kills them. */
+ * dlock cannot adopt them (macOS), or if one guard after another dies, it kills them. */
 #ifndef GUARD_H
 #define GUARD_H
 
@@ -54,6 +54,9 @@ struct guard {
     int64_t keep_until;    /* the same for --keep; without it, that time has passed     */
     pid_t callers_group;   /* dlock's process group                                     */
     pid_t pid;
+    int64_t started_at;    /* on clock_ms()                                             */
+    int deaths;            /* of guards in a row: see guard_keeps_dying()               */
+    int wait_status;       /* of the last guard that has ended                          */
     int socket;            /* between dlock and the guard; each sees the other's death on it */
     int tripwire[2];       /* a pipe that signals the command when both have died            */
 };
@@ -61,6 +64,9 @@ struct guard {
 /* The caller has set settings, orders and both times. Starts the guard, whose child calls `execute`
  * in a new process group. Returns that child's pid, or -1 and errno. */
 pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user);
+
+/* Call once after NEWS_KILLED. True: a new guard would probably die too. */
+bool guard_keeps_dying(struct guard *guard, bool is_job_ending);
 
 /* After NEWS_KILLED. False: the system has no process or descriptor left. */
 bool guard_replace(struct guard *guard);

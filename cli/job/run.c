@@ -198,25 +198,39 @@ static void command_exited(struct run *run, int wait_status)
 }
 
 /* Without a guard, nothing would end the command in time if dlock were killed too. */
+static void kill_unguarded(struct run *run, const char *trouble, const char *cause)
+{
+    complain("killing the command, because its guard %s: %s", trouble, cause);
+    listener_stop(&run->listener);
+    struct some killed = {.count = 0};
+    while (!descendants_kill(&run->guard.descendants, 0, &killed) &&
+           dlock_is_acquired(&run->holder.lock) &&
+           descendants_running(&run->guard.descendants).count > 0) {
+        dlock_process(run->holder.factory);
+    }
+    run->wait_status = STATUS_SYSTEM << 8;
+    run->guard.orders.finished = true;
+    run->guard.orders.interrupted_by = SIGKILL;
+    run->ending = false;   /* so that the exit status names this failure */
+    run->done = true;
+}
+
 static void replace_guard(struct run *run)
 {
+    static const char irreplaceable[] = "died and cannot be replaced";
     siginfo_t info;
-    bool can_wait = run->guard.orders.finished || run->ending ||
-                    waitid(P_PID, (id_t)run->command, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
-    if (!can_wait || !guard_replace(&run->guard)) {
-        complain("killing the command, because its guard died and cannot be replaced: %s",
-                 can_wait ? strerror(errno) : "this system does not let dlock adopt the command");
-        listener_stop(&run->listener);
-        struct some killed = {.count = 0};
-        while (!descendants_kill(&run->guard.descendants, 0, &killed) &&
-               dlock_is_acquired(&run->holder.lock) &&
-               descendants_running(&run->guard.descendants).count > 0) {
-            dlock_process(run->holder.factory);
-        }
-        run->wait_status = STATUS_SYSTEM << 8;
-        run->guard.orders.finished = true;
-        run->guard.orders.interrupted_by = SIGKILL;
-        run->done = true;
+    int status = run->guard.wait_status;
+    bool is_job_ending = run->guard.orders.finished || run->ending;
+
+    if (guard_keeps_dying(&run->guard, is_job_ending)) {
+        kill_unguarded(run, "keeps dying",
+                       WIFSIGNALED(status) ? strsignal(WTERMSIG(status))
+                                           : "it lacks memory or descriptors");
+    } else if (!is_job_ending &&
+               waitid(P_PID, (id_t)run->command, &info, WEXITED | WNOHANG | WNOWAIT) != 0) {
+        kill_unguarded(run, irreplaceable, "this system does not let dlock adopt the command");
+    } else if (!guard_replace(&run->guard)) {
+        kill_unguarded(run, irreplaceable, strerror(errno));
     }
 }
 
@@ -269,6 +283,7 @@ static void reap_children(struct run *run)
             kill(child, SIGCONT);   /* a stopped guard would miss its deadline */
         } else if (child == run->guard.pid) {
             run->guard.pid = 0;
+            run->guard.wait_status = status;
         } else if (child == run->listener.pid && !WIFSTOPPED(status)) {
             run->listener.pid = 0;
         } else if (child == run->command && WIFSTOPPED(status)) {

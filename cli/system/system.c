@@ -48,11 +48,15 @@ void system_set_name(const char *name)
     prctl(PR_SET_NAME, name, 0UL, 0UL, 0UL);
 }
 
-/* musl's sched_setscheduler() always fails, so this calls the kernel directly. */
+/* musl's sched_setscheduler() always fails, so this calls the kernel directly. A seccomp filter
+ * cannot be read, and that of a hardened systemd unit kills a process for this call. */
 void system_run_first(void)
 {
     const struct sched_param urgent = {.sched_priority = 1};
-    (void)syscall(SYS_sched_setscheduler, 0, SCHED_RR, &urgent);
+    bool is_filtered = prctl(PR_GET_SECCOMP, 0UL, 0UL, 0UL, 0UL) > 0;
+    if (!is_filtered) {
+        (void)syscall(SYS_sched_setscheduler, 0, SCHED_RR, &urgent);
+    }
 }
 
 static void close_from(int first)

@@ -14,7 +14,8 @@ bool system_adopt_orphans(void);
 /* Sets the name that killall and pkill match, if the system allows that. */
 void system_set_name(const char *name);
 
-/* Asks to be scheduled ahead of ordinary processes. Only root on Linux gets that. */
+/* Asks to be scheduled ahead of ordinary processes. Only root on Linux gets that, and not under a
+ * filter for system calls. */
 void system_run_first(void);
 
 /* The server, or the reader of a pipe, sees the end only when every copy has been closed. */
