@@ -66,7 +66,7 @@ void holder_tell_unrenewed(struct holder *holder)
 static void on_lost(dlock_lock *lock, void *user)
 {
     struct holder *holder = user;
-    holder->lost = holder->lost || !holder->is_retrying;
+    holder->lost = true;
     holder_tell_lost(holder, dlock_why(lock)->text);
 }
 
@@ -78,10 +78,8 @@ static void done(dlock_lock *lock, bool answer, void *user)
 }
 
 enum {
-    RETRY_MS = 200,
     LOGIN_RETRY_MS = 500,     /* a waiter may retry for days                   */
     FIRST_ATTEMPT_MS = 500,   /* even a shorter -w gets a lock that is free      */
-    CLOSE_MS = 250,           /* for dlock_close(), once the time is up          */
     LATE_REPLY_MS = 4000      /* for each reply, once the server has been late   */
 };
 
@@ -442,6 +440,10 @@ bool holder_open(struct holder *holder, const struct settings *settings, int *st
         return false;
     }
     waiting_open(&holder->waiting, settings, holder->factory);
+    holder->retry = (struct retry){.settings = settings,
+                                   .factory = holder->factory,
+                                   .lock = &holder->lock,
+                                   .wait_began = holder->waiting.began};
     bool ended = !acquire_in_time(holder, &signal, &error);
     /* The holder may run another job, or only be finding out that this one is done. */
     bool is_done = !ended && is_busy(&error) && once_is_done(settings, holder->factory);
@@ -480,90 +482,6 @@ int64_t holder_valid_until(const struct holder *holder)
     return remaining_ms > 0 ? now + remaining_ms : 0;
 }
 
-/* After a failed call at the end of the job. False: `signal` has ended the retries. */
-static bool pause_to_retry(struct holder *holder, const char *verb, struct signal *signal)
-{
-    if (holder->settings->verbose && !holder->is_retrying) {
-        complain("trying again to %s %s: %s", verb, holder->settings->key,
-                 dlock_why(&holder->lock)->text);
-    }
-    holder->is_retrying = true;
-
-    signals_wait(-1, -1, clock_ms() + RETRY_MS);
-    login_update_sentinels(holder->factory);
-    return !signals_end(signal);
-}
-
-/* Makes the lock expire at `until`. A late host would run the job again if that failed, so dlock
- * retries during the present lease. Renewals do not prolong that time. */
-static bool keep(struct holder *holder, int64_t until)
-{
-    int64_t lease_ends = holder_valid_until(holder);
-    int64_t gives_up_at = earlier(lease_ends, until);
-
-    if (!holder->settings->no_scripts) {
-        char label[LABEL_MAX + 1];
-        write_label(label, holder->settings, FINISHED_SUFFIX);
-        dlocki_tool_relabel(&holder->lock, label);
-    }
-
-    for (;;) {
-        struct signal signal;
-        int64_t left_ms = until - clock_ms();
-        if (dlock_release_after(&holder->lock, left_ms > 0 ? left_ms : 1)) {
-            return true;
-        }
-
-        const dlock_error *why = dlock_why(&holder->lock);
-        bool is_denied = why->code == DLOCK_REFUSED && !login_may_be_late(holder->factory, why);
-        if (why->code == DLOCK_LOST || is_denied || clock_ms() + RETRY_MS >= gives_up_at) {
-            return false;
-        }
-
-        if (!pause_to_retry(holder, "keep", &signal)) {
-            holder->ended_by = signal;
-            return false;
-        }
-    }
-}
-
-/* Until when a release is repeated after this error, if the lease lasts that long. */
-static int64_t release_limit(const struct holder *holder, int64_t began)
-{
-    const dlock_error *why = dlock_why(&holder->lock);
-    if (holder->is_hurried) {
-        return 0;
-    }
-    if (login_may_be_late(holder->factory, why)) {
-        return NEVER;
-    }
-    if (why->code == DLOCK_UNREACHABLE) {
-        return began + MAINTENANCE_MS - CLOSE_MS;
-    }
-    return 0;
-}
-
-/* Without retries, a finished job would keep its lock for the whole lease. A signal ends them, but
- * does not replace the exit status of the job. */
-static bool release(struct holder *holder)
-{
-    int64_t lease_ends = holder_valid_until(holder);
-    int64_t began = clock_ms();
-
-    for (int64_t tried_at = began; !dlock_release(&holder->lock); tried_at = clock_ms()) {
-        struct signal signal;
-        int64_t next_ends = clock_ms() + RETRY_MS + (clock_ms() - tried_at);
-        if (next_ends >= earlier(lease_ends, release_limit(holder, began))) {
-            return false;
-        }
-
-        if (!pause_to_retry(holder, "release", &signal)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 void holder_await_call(struct holder *holder)
 {
     const int fds[] = {dlock_fd(holder->factory), -1, -1};
@@ -573,33 +491,53 @@ void holder_await_call(struct holder *holder)
     }
 }
 
+static void tell_closed(struct holder *holder, bool is_released)
+{
+    const struct settings *settings = holder->settings;
+    const struct retry *retry = &holder->retry;
+    int64_t left_ms = retry->keep_until - clock_ms();
+    bool tells_success = settings->verbose || retry->was_told;
+
+    if (!is_released && retry->why.code == DLOCK_LOST) {
+        holder_tell_lost(holder, retry->why.text);
+    } else if (!is_released) {
+        complain("%s", retry->why.text);
+        words_tell(settings, holder->factory);
+    } else if (tells_success && left_ms > 0) {
+        complain("%s stays held for %.3f s", settings->key, (double)left_ms / 1000);
+    } else if (tells_success) {
+        complain("released %s", settings->key);
+    }
+}
+
 bool holder_close(struct holder *holder, bool is_success)
 {
     const struct settings *settings = holder->settings;
+    struct retry *retry = &holder->retry;
     holder_await_call(holder);
     waiting_note_pause(&holder->waiting);
+
     int64_t until = holder->asked_at + settings->keep_ms;
     bool keeps = is_success && clock_ms() < until;
-    bool released = keeps ? keep(holder, until) : release(holder);
-    int64_t left_ms = keeps ? until - clock_ms() : 0;
-    dlock_error why = *dlock_why(&holder->lock);
-    if (!released && why.code == DLOCK_LOST) {
-        holder_tell_lost(holder, why.text);
-    } else if (!released) {
-        complain("%s", why.text);
-        words_tell(settings, holder->factory);
-    } else if (settings->verbose && left_ms > 0) {
-        complain("%s stays held for %.3f s", settings->key, (double)left_ms / 1000);
-    } else if (settings->verbose) {
-        complain("released %s", settings->key);
+    retry->keep_until = keeps ? until : 0;
+    if (keeps && !settings->no_scripts) {
+        char label[LABEL_MAX + 1];
+        write_label(label, settings, FINISHED_SUFFIX);
+        dlocki_tool_relabel(&holder->lock, label);
     }
+
+    bool is_released = retry_step(retry, STEP_RELEASE);
+    tell_closed(holder, is_released);
     if (keeps) {
         /* If the server did not set the new expiry, let the lease run out. dlock_close() would
          * release the lock, and a late host would run the job again. */
         dlock_forget(&holder->lock);
-    } else if (!released && holder->is_retrying) {
+    }
+    if (!is_released && retry->was_repeated) {
         dlocki_tool_limit_close(holder->factory, CLOSE_MS);
     }
     dlock_close(holder->factory);
-    return released || why.code != DLOCK_LOST || holder->is_retrying;
+
+    /* After a retry, the job had ended within the lease, so a loss no longer affects it. */
+    return is_released || retry->why.code != DLOCK_LOST || retry->was_repeated;
 }

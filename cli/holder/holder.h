@@ -4,11 +4,9 @@
 
 #include "cli/base/command.h"
 #include "cli/base/library.h"
+#include "cli/holder/retry.h"
 #include "cli/holder/waiting.h"
 #include "cli/system/signals.h"
-
-/* For this long, dlock repeats an acquire or a release while a server is in maintenance. */
-enum { MAINTENANCE_MS = 10000 };
 
 struct holder {
     const struct settings *settings;
@@ -17,13 +15,10 @@ struct holder {
     int64_t asked_at;    /* on clock_ms(): when the acquire was started */
     int cause;           /* of its failure: see dlock_cause() */
     struct waiting waiting;
-    dlocki_tool_tenure job_tenure;   /* under which the job of --once was begun */
+    struct retry retry;
     bool lost;
     bool told;           /* the loss has been printed */
     char trouble[256];   /* why the last connection ended; "": none did */
-    bool is_retrying;    /* the command ended within the lease, so a loss no longer affects it */
-    bool is_hurried;     /* a signal has ended retries, so the release is not repeated */
-    struct signal ended_by;   /* has ended those retries, or a job of --once; number 0 = none */
 };
 
 /* Waits for the lock as the settings say. True: the lock is held, and is renewed while the caller

@@ -623,9 +623,13 @@ int run_command(const struct settings *settings)
     if (has_run_to_end && settings->once != NULL) {
         return once_finish(&run.holder, run.guard.orders.interrupted_by);
     }
-    run.holder.lost = !holder_close(&run.holder, is_success) || run.holder.lost;
-    if (run.holder.ended_by.number != 0) {
-        return signal_status(&run.holder.ended_by);
+    bool was_lost = run.holder.lost;
+    run.holder.lost = !holder_close(&run.holder, is_success) || was_lost;
+
+    /* A signal that ends a plain release does not replace the exit status of the job. */
+    const struct retry *release = &run.holder.retry;
+    if (release->keep_until != 0 && release->ended_by.number != 0) {
+        return signal_status(&release->ended_by);
     }
     return status_of_end(&run, had_terminal);
 }

@@ -2,6 +2,7 @@
 #include "cli/job/takeover.h"
 
 #include "cli/base/login.h"
+#include "cli/holder/retry.h"
 #include "cli/locks/once_record.h"
 #include "cli/system/system.h"
 
@@ -10,10 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { RENEWALS_PER_LEASE = 3, RETRY_MS = 200 };
-
-/* A caller that reads standard error waits for the guard, so the guard retries only briefly. */
-enum { PATIENCE_MS = 5000 };
+enum { RENEWALS_PER_LEASE = 3 };
 
 static dlock_factory *open_server(const struct takeover *takeover, int server, dlock_error *error)
 {
@@ -53,51 +51,19 @@ static void renew(const struct takeover *takeover, dlock_factory *factory, dlock
     }
 }
 
-static bool may_pass(dlock_factory *factory, const dlock_error *error)
-{
-    return error->code == DLOCK_UNREACHABLE || login_may_be_late(factory, error);
-}
-
-static void record(const struct takeover *takeover, dlock_factory *factory, dlock_lock *lock)
-{
-    const struct settings *settings = takeover->settings;
-    const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
-    int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
-
-    dlock_error why;
-    while (!once_record_success(settings, factory, lock, &takeover->tenure, &why)) {
-        if (!may_pass(factory, &why) || clock_ms() >= gives_up_at) {
-            complain(UNRECORDED_FORMAT, settings->once, why.text);
-            return;
-        }
-
-        system_wait(no_fds, clock_ms() + RETRY_MS);
-        login_update_sentinels(factory);
-    }
-}
-
-static bool try_release(const struct takeover *takeover, dlock_lock *lock)
-{
-    int64_t keep_ms = takeover->keep_until - clock_ms();
-    if (keep_ms > 0) {
-        return dlock_release_after(lock, keep_ms);
-    }
-    return dlock_release(lock);
-}
-
 static void release(const struct takeover *takeover, dlock_factory *factory, dlock_lock *lock)
 {
-    const int no_fds[SYSTEM_WAIT_FDS] = {-1, -1, -1};
-    int64_t gives_up_at = clock_ms() + earlier(PATIENCE_MS, dlock_remaining_ms(lock));
+    struct retry retry = {.settings = takeover->settings,
+                          .factory = factory,
+                          .lock = lock,
+                          .tenure = takeover->tenure,
+                          .keep_until = takeover->keep_until,
+                          .is_in_guard = true};
 
-    while (!try_release(takeover, lock)) {
-        if (!may_pass(factory, dlock_why(lock)) || clock_ms() >= gives_up_at) {
-            return;
-        }
-
-        system_wait(no_fds, clock_ms() + RETRY_MS);
-        login_update_sentinels(factory);
+    if (takeover->is_done && !retry_step(&retry, STEP_RECORD)) {
+        complain(UNRECORDED_FORMAT, takeover->settings->once, retry.why.text);
     }
+    (void)retry_step(&retry, STEP_RELEASE);
 }
 
 static void *hold_on(void *user)
@@ -119,9 +85,6 @@ static void *hold_on(void *user)
     if (dlocki_tool_take_over(factory, &lock, settings->key, &options, &takeover->tenure,
                               taken->server, takeover->valid_until - clock_ms())) {
         renew(takeover, factory, &lock);
-        if (takeover->is_done) {
-            record(takeover, factory, &lock);
-        }
         release(takeover, factory, &lock);
     }
     taken->error = *dlock_why(&lock);

@@ -22,6 +22,10 @@ begin() {
 expire() { for each in $servers; do accept "$each" two && disconnect "$each"; done; }
 deliver() { refuses "${servers%% *}" && put "$token" two; }
 with_file() { client "$@" -u "$url" --password-file "$token"; }
+# has_said NAME TEXT
+has_said() { until_true 30 grep -qs "$2" "$work/client.$1.out"; }
+# ends_with TEXT: dlock has said only that it tries again, and then this.
+ends_with() { is "$(wc -l <"$out")" 2 && tail -n 1 "$out" | grep -q "$1"; }
 finish_job() { : >"$work/client.$1.end"; }
 waits() { until_true 30 eval 'on "${servers%% *}" keys "*$key*queue*" | grep -q .'; }
 is_gone() { for each in $servers; do is "$(on "$each" exists "$key")" 0 || return; done; }
@@ -36,9 +40,11 @@ check_set_up() {
 
     begin "$1.releases"
     with_file "$key" --lease 3000
-    holds "$key" && expire && finish_job "$key" && deliver
+    holds "$key" && expire && finish_job "$key"
+    check "$1: a repeated release says so" has_said "$key" 'trying again to release.*rejects'
+    deliver
     check "$1: a finished job keeps trying to release" \
-        eval 'exits "$key" 0 && says_nothing && is_gone'
+        eval 'exits "$key" 0 && ends_with released && is_gone'
 
     begin "$1.waits"
     client "$key.rival" --lease 3000 && holds "$key.rival"
@@ -59,8 +65,8 @@ check '--keep keeps trying' eval 'exits keeps 0 && [ "$(redis ttl keeps)" -gt 30
 
 begin once
 with_file once --lease 3000 --once job
-holds once && expire && finish_job once && deliver
-check '--once keeps trying to record the job' eval 'exits once 0 && says_nothing && free'
+holds once && expire && finish_job once && has_said once 'trying again' && deliver
+check '--once keeps trying to record the job' eval 'exits once 0 && ends_with "is done" && free'
 
 begin interrupted
 redis config set min-replicas-to-write 1 >/dev/null
@@ -170,8 +176,9 @@ key=both
 accept master one && accept sentinel uno && put_url one uno
 client both --url-file "$file" --lease 3000
 holds both && accept sentinel dos && disconnect sentinel && expire && finish_job both
-refuses sentinel && put_url two dos
-check "--url-file: the sentinels' login changes too" eval 'exits both 0 && says_nothing && is_gone'
+refuses sentinel && has_said both 'trying again' && put_url two dos
+check "--url-file: the sentinels' login changes too" \
+    eval 'exits both 0 && ends_with released && is_gone'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
