@@ -64,9 +64,8 @@ int once_begin(struct holder *holder, int *status)
     return 0;
 }
 
-/* Many programs exit with 0 after TERM, although their work is not done. To run the job again is
- * the smaller harm. Every other failure gets STATUS_LOST, because the statuses for a server that is
- * away or refuses would say that the command has not run. */
+/* A failure gets STATUS_LOST, because the statuses for a server that is away or refuses would say
+ * that the command has not run. */
 int once_finish(struct holder *holder, int interrupted_by)
 {
     const struct settings *settings = holder->settings;

@@ -2,7 +2,8 @@
 #include "cli/job/cut_short.h"
 
 #include "cli/system/processes.h"
-#include "cli/system/signals.h"
+
+#include <signal.h>
 
 /* As a set of SIGNAL_BIT. In `dlock KEY nohup COMMAND`, only the command ignores HUP. */
 static unsigned signals_ignored_by(pid_t command)
@@ -14,7 +15,8 @@ static unsigned signals_ignored_by(pid_t command)
 void cut_short_note(struct cut_short *cut, int number, const struct settings *settings,
                     pid_t command)
 {
-    if (settings->once == NULL || !signal_ends(number) || cut->until == NEVER) {
+    bool marks_success = settings->once != NULL || settings->keep_ms > 0;
+    if (!marks_success || cut->until == NEVER) {
         return;
     }
 

@@ -1,5 +1,6 @@
-/* Has a signal cut a job short, although the job has exited with 0? HUP may mean "reload", and QUIT
- * "print your threads". So these two count only if the job ends within the grace period. */
+/* For --keep and --once: has a signal cut a job short, although the job has exited with 0? HUP may
+ * mean "reload", and QUIT "print your threads". So these two count only if the job ends within the
+ * grace period. */
 #ifndef CUT_SHORT_H
 #define CUT_SHORT_H
 
@@ -13,7 +14,8 @@ struct cut_short {
     int64_t until;   /* on clock_ms(): an exit before this time is due to the signal */
 };
 
-/* Call for a signal that the command gets; if possible, before the command can react. */
+/* Call if the command gets a signal for which signal_ends() is true; if possible, before the command
+ * can react. */
 void cut_short_note(struct cut_short *cut, int number, const struct settings *settings,
                     pid_t command);
 

@@ -315,12 +315,21 @@ static struct some find_leftovers(struct watch *watch)
     }
 }
 
+/* Call before the guard begins to end the job. */
+static bool has_succeeded(const struct watch *watch)
+{
+    const struct orders *orders = &watch->guard.orders;
+    bool is_interrupted =
+        watch->got_term || orders->interrupted_by != 0 || cut_short_by(&orders->cut) != 0;
+    return watch->wait_status == 0 && !is_interrupted;
+}
+
 /* Returns when the job is over. Messages come last, because standard error may block. True: some
  * descendants have survived. */
 static bool see_job_through(struct watch *watch)
 {
     bool must_end = watch_command(watch);
-    bool has_succeeded = watch->wait_status == 0;
+    bool is_success = has_succeeded(watch);
 
     struct some left = {.count = 0};
     bool survivors = false;
@@ -335,8 +344,7 @@ static bool see_job_through(struct watch *watch)
 
     aim_tripwire(&watch->guard, 0);
     read_orders(watch);
-    takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0,
-                    has_succeeded && !must_end);
+    takeover_finish(&watch->takeover, is_success ? watch->guard.keep_until : 0, is_success);
 
     if (watch->killed.count > 0) {
         grace_tell_killed(&watch->settings, watch->kill_cause, name_some(watch->killed).text);

@@ -18,6 +18,7 @@
 
 #include "cli/base/command.h"
 #include "cli/base/library.h"
+#include "cli/job/cut_short.h"
 #include "cli/system/descendants.h"
 #include "cli/system/signals.h"
 
@@ -28,6 +29,7 @@ struct orders {
     bool lost;
     bool finished;         /* dlock knows that the command has exited                   */
     int interrupted_by;    /* the signal after which no descendant may stay; 0 = none   */
+    struct cut_short cut;
     dlocki_tool_tenure tenure;
 };
 

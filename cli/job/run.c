@@ -27,7 +27,6 @@ struct run {
     struct guard guard;
     struct listener listener;
     int attempt;           /* at the job of --once; 0 = there is none                    */
-    struct cut_short cut;
     bool exited_first;     /* the command had exited before the guard began to end it    */
     int terminal;
     bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
@@ -158,7 +157,7 @@ static bool start(struct run *run)
 /* The signal that has caused the command's exit; 0 if it has exited by itself. TERM and INT to
  * dlock always mean "end". Other signals may mean "reload", so they count only if the exit status
  * names them. A command that has the terminal may be interactive, so there Ctrl-C counts only if
- * the command fails, or if --once would otherwise record it as done: see cut_short.h. */
+ * the command fails, or if other hosts would otherwise skip the job: see cut_short.h. */
 static int interrupting_signal(const struct run *run)
 {
     if (WIFSIGNALED(run->wait_status)) {
@@ -180,7 +179,7 @@ static int interrupting_signal(const struct run *run)
     }
 
     if (run->wait_status == 0) {
-        return cut_short_by(&run->cut);
+        return cut_short_by(&run->guard.orders.cut);
     }
     return signal_ends(run->typed) ? run->typed : 0;
 }
@@ -420,6 +419,15 @@ static bool is_copy(struct run *run, const struct signal *signal)
     return false;
 }
 
+/* The guard must know it too, in case dlock is killed before the command has exited. */
+static void note_cut(struct run *run, int number)
+{
+    if (signal_ends(number)) {
+        cut_short_note(&run->guard.orders.cut, number, run->holder.settings, run->command);
+        guard_send_orders(&run->guard);
+    }
+}
+
 static void pass_on(struct run *run, const struct signal *signal)
 {
     int number = signal->number;
@@ -430,7 +438,7 @@ static void pass_on(struct run *run, const struct signal *signal)
         run->typed_stop = number == SIGTSTP && signal->origin == FROM_KERNEL;
     }
     sigaddset(&run->received, number);
-    cut_short_note(&run->cut, number, run->holder.settings, run->command);
+    note_cut(run, number);
     switch (number) {
     case SIGCHLD:
         break;
@@ -486,11 +494,11 @@ static void hear(struct run *run, const struct signal *signal)
             run->inner_dlock = signal->sender;
         }
     } else if (number == SIGHUP) {   /* a hang-up may reach only the group that has the terminal */
-        cut_short_note(&run->cut, number, run->holder.settings, run->command);
+        note_cut(run, number);
     } else if (!has_terminal && run->lent_terminal && !terminal_controls_jobs(run->command)) {
         if (number != SIGWINCH) {
             run->typed = number;
-            cut_short_note(&run->cut, number, run->holder.settings, run->command);
+            note_cut(run, number);
         }
         signal_others(number);
     }
@@ -618,11 +626,20 @@ int run_command(const struct settings *settings)
     wait_for_end(&run);
     listener_stop(&run.listener);
     bool had_terminal = take_terminal_back(&run);
-    bool is_success = run.wait_status == 0 && !run.ending;
-    bool has_run_to_end = is_success || (run.wait_status == 0 && run.exited_first);
-    if (has_run_to_end && settings->once != NULL) {
-        return once_finish(&run.holder, run.guard.orders.interrupted_by);
+
+    /* Many programs exit with 0 after TERM, although their work is not done. To run the job again
+     * is the smaller harm. */
+    bool has_exited_with_0 = run.wait_status == 0 && (!run.ending || run.exited_first);
+    int interrupted_by = run.guard.orders.interrupted_by;
+    bool is_success = has_exited_with_0 && interrupted_by == 0;
+    if (has_exited_with_0 && settings->once != NULL) {
+        return once_finish(&run.holder, interrupted_by);
     }
+    if (has_exited_with_0 && !is_success && clock_ms() < run.guard.keep_until) {
+        complain("--keep does not hold %s, because the job was interrupted: %s", settings->key,
+                 strsignal(interrupted_by));
+    }
+
     bool was_lost = run.holder.lost;
     run.holder.lost = !holder_close(&run.holder, is_success) || was_lost;
 

@@ -71,6 +71,49 @@ check 'a job that does not start: the same' free
 run 20 "$dlock" --keep 0.2 "$key" sleep 0.3
 check 'a job that takes longer: is free when it ends' eval 'is "$status" 0 && free'
 
+# begins SIGNAL OPTION...: the job exits with 0 once it has had this signal, and may.
+begins() {
+    : >"$ticks"
+    rm -f "$told"
+    trapped=$1
+    shift
+    start env --default-signal "$dlock" --keep 3000 --lease 600 --grace 300 "$@" "$key" sh -c '
+        trap "echo >$work/told" $0; echo >"$work/ticks"
+        until [ -e "$work/told" ] && [ ! -e "$work/wait" ]; do sleep 0.1; done; exit 0' "$trapped"
+    until_true 20 ticking
+}
+# shellcheck disable=SC3045 # QUIT must leave no core file
+ulimit -c 0
+for signal in TERM INT HUP QUIT; do
+    key=cut-$signal
+    begins $signal && end $signal
+    check "$signal cuts the job short: the next host runs it" \
+        eval 'is "$status" 0 && says "job was interrupted" && free'
+done
+key=signalled-usr1
+begins USR1 && end USR1
+check 'another signal does not' eval 'is "$status" 0 && says_nothing && held'
+
+# outlives_dlock SIGNAL OPTION...: the job ends after the signal, and after dlock was killed.
+outlives_dlock() {
+    : >"$work/wait"
+    begins "$@" --on-lost ignore && kill -s "$1" "$running" && until_true 20 [ -e "$told" ]
+    guard=$(guard)
+    end KILL
+    [ "$1" != HUP ] || sleep 0.2
+    rm "$work/wait"
+    until_true 20 has_exited "$guard"
+}
+for signal in TERM INT; do
+    key=orphan-$signal
+    outlives_dlock $signal
+    check "the guard keeps no lock after $signal" free
+done
+key=reloaded
+outlives_dlock HUP --grace 0.1
+check 'a job that works on after HUP is finished' held
+
+key=once
 run 20 "$dlock" -v --keep 100 "$key" true
 check '-v: says for how long it stays' grep -q "dlock: $key stays held for [89][0-9]\." "$out"
 left=$(redis pttl "$key")
