@@ -110,6 +110,11 @@ static inline int64_t earlier(int64_t one, int64_t other)
     return one < other ? one : other;
 }
 
+static inline int64_t default_grace_ms(const struct settings *settings)
+{
+    return earlier(settings->lease_ms / 4, 5000);
+}
+
 /* Makes both ends of a pipe or socket pair close on exec. `flags` is O_NONBLOCK or 0. */
 void set_private(const int ends[2], int flags);
 

@@ -9,24 +9,28 @@ static int64_t before_expiry(const struct settings *settings, int64_t valid_unti
     return valid_until - settings->lease_ms / MARGIN_PART;
 }
 
-/* The part of the grace period that needs no renewal. With more than half of the lease, TERM would
- * be due before a healthy lock had been renewed. */
-static int64_t short_grace_ms(const struct settings *settings)
+/* The part of the lease that is reserved for the grace period, and so cannot bridge an outage. With
+ * more than half of the lease, TERM would be due before a healthy lock had been renewed. */
+static int64_t reserved_ms(const struct settings *settings)
 {
-    return earlier(settings->grace_ms, settings->lease_ms / 2);
+    if (settings->on_lost != ON_LOST_TERM) {
+        return 0;
+    }
+
+    bool fits = settings->grace_ms <= settings->lease_ms / 2;
+    return fits ? settings->grace_ms : default_grace_ms(settings);
 }
 
 int64_t grace_latest_start(const struct settings *settings, int64_t valid_until)
 {
-    int64_t grace_ms = settings->on_lost == ON_LOST_TERM ? short_grace_ms(settings) : 0;
-    return before_expiry(settings, valid_until) - grace_ms;
+    return before_expiry(settings, valid_until) - reserved_ms(settings);
 }
 
 /* Only a renewal that dlock reports moves this time, so it also holds if dlock is stopped. */
 static struct deadline limit_of_lock(const struct settings *settings, struct lock_state lock,
                                      int64_t began)
 {
-    int64_t short_end = began + short_grace_ms(settings);
+    int64_t short_end = began + earlier(settings->grace_ms, settings->lease_ms / 2);
     struct deadline limit = {before_expiry(settings, lock.valid_until), KILL_UNRENEWED};
 
     if (lock.is_lost || lock.is_orphaned) {
@@ -75,7 +79,8 @@ void grace_tell_killed(const struct settings *settings, enum kill_cause cause, c
         complain("killed %s because of --on-lost kill; --on-lost term allows the time of --grace",
                  victims);
     } else {
-        complain("killed %s, because %s; a longer --lease and --grace allow more time", victims,
-                 trouble_text(cause));
+        complain("killed %s, because %s; a longer --lease, and a --grace of up to half of it, "
+                 "allow more time",
+                 victims, trouble_text(cause));
     }
 }

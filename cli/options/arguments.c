@@ -13,7 +13,7 @@
 #include <string.h>
 
 #define MS_MAX INT64_C(1000000000000)
-enum { LEASE_MIN_MS = 100, LEASE_MS = 30000, GRACE_MS = 5000, REMEMBER_MS = 86400000 };
+enum { LEASE_MIN_MS = 100, LEASE_MS = 30000, REMEMBER_MS = 86400000 };
 
 /* Long options without a letter. */
 enum {
@@ -680,7 +680,7 @@ static void add_default_times(struct settings *settings)
         settings->remember_ms = settings->forget ? DLOCK_ONCE_FORGET : REMEMBER_MS;
     }
     if (settings->grace_ms < 0) {
-        settings->grace_ms = earlier(settings->lease_ms / 4, GRACE_MS);
+        settings->grace_ms = default_grace_ms(settings);
     }
 }
 

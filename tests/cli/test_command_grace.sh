@@ -8,6 +8,7 @@ set -u
 dlock=$(realpath "${1:?usage: sh tests/cli/test_command_grace.sh PROGRAM}")
 cd "$(dirname "$0")/../.." || exit 1
 . tests/cli/command.sh
+. tests/cli/later.sh
 
 lease=$(stretched 2)
 
@@ -47,6 +48,27 @@ check 'another leftover does not' eval 'says "has left" && ! says setsid'
 
 run 60 "$dlock" --lease 600 --grace 1h k sleep 0.2
 check 'a long grace period does not end a healthy job' is "$status" 0
+
+# outage_of SECONDS OPTION...: a lease of 1000 s is not renewed for that time.
+outage_of() {
+    key=outage$homes seconds=$1 real=$dlock dlock=$later
+    shift
+    tick exit --lease 1000 "$@"
+    dlock=$real
+    guard=$(guard)
+    kill -s STOP "$running"
+    passes "$seconds"
+    kill -s CONT "$guard"   # makes it read the clock
+}
+outage_ends() { kill -s CONT "$running" && end TERM; }
+outage_of 800 --grace 1h
+check 'a long grace period reserves only what the default does' eval 'sleep 1 && not silent'
+passes 137 && kill -s CONT "$guard"
+check 'the job is then ended before the expiry' until_true 20 silent
+outage_ends
+outage_of 500 --grace 500
+check 'half of the lease is reserved in full' until_true 20 silent
+outage_ends
 
 drains --lease "$lease" --grace 1h
 check 'the workers drain for longer than the lease' outlasts_lease
