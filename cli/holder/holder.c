@@ -78,7 +78,8 @@ static void done(dlock_lock *lock, bool answer, void *user)
 }
 
 enum {
-    LOGIN_RETRY_MS = 500,     /* a waiter may retry for days                   */
+    LOGIN_RETRY_MS = 500,     /* a waiter may retry for days                     */
+    REFUSED_MS = 300000,      /* without -w; a restart may bring a new secret    */
     FIRST_ATTEMPT_MS = 500,   /* even a shorter -w gets a lock that is free      */
     LATE_REPLY_MS = 4000      /* for each reply, once the server has been late   */
 };
@@ -105,7 +106,7 @@ static bool acquire(struct holder *holder, int64_t wait_ms, int64_t until, struc
         return false;
     }
     holder->cause = dlock_cause(&holder->lock);
-    waiting_note_failure(&holder->waiting, dlock_why(&holder->lock), holder->cause);
+    waiting_note_result(&holder->waiting, dlock_why(&holder->lock), holder->cause);
     return true;
 }
 
@@ -134,7 +135,9 @@ static const dlock_error *attempt(struct holder *holder, int64_t until, struct s
     }
 
     if (may_reenter(holder)) {   /* the look may have ruled that out */
-        return look_why(&holder->waiting.look);
+        const dlock_error *why = look_why(&holder->waiting.look);
+        waiting_note_result(&holder->waiting, why, DLOCK_CAUSE_NONE);
+        return why;
     }
 
     if (!acquire(holder, 0, until, signal)) {
@@ -285,7 +288,8 @@ static bool outlast_refusals(struct holder *holder, int64_t until, struct signal
         }
 
         int64_t left_ms = until - clock_ms();
-        if (left_ms <= 0) {
+        bool is_locked_out = clock_ms() >= holder->waiting.refused_since + REFUSED_MS;
+        if (left_ms <= 0 || (until == NEVER && is_locked_out)) {
             return true;
         }
 

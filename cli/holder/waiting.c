@@ -3,6 +3,7 @@
 
 #include "cli/base/line.h"
 #include "cli/base/text.h"
+#include "cli/base/words.h"
 #include "cli/holder/reenter.h"
 #include "cli/locks/describe.h"
 
@@ -13,6 +14,7 @@
 
 enum {
     QUIET_MS = 1000,     /* a shorter wait shows nothing              */
+    TROUBLE_MS = 10000,  /* a shorter wait for the server is reported only at a terminal */
     DRAW_MS = 250,
     LOOK_MS = 1000,
     LAST_LOOK_MS = 1000  /* the most that an optional look adds to a skipped job */
@@ -159,15 +161,57 @@ static void tell_no_expiry(struct waiting *waiting)
              settings->no_scripts ? "" : settings->key);
 }
 
-void waiting_note_failure(struct waiting *waiting, const dlock_error *why, int cause)
+/* Returns the time at which the message is due. Without it, a standby that can never take over
+ * would look healthy. */
+static int64_t tell_trouble(struct waiting *waiting)
 {
+    const struct settings *settings = waiting->look.settings;
+    int64_t due = waiting->trouble_since + TROUBLE_MS;
+    if (waiting->trouble_since == 0 || waiting->has_told_trouble) {
+        return NEVER;
+    }
+    if (clock_ms() < due) {
+        return due;
+    }
+
+    waiting->has_told_trouble = true;
+    complain("cannot ask for %s, and keeps trying: %s", settings->key, waiting->why.text);
+    words_tell(settings, waiting->look.factory);
+    return NEVER;
+}
+
+static void note_usable_reply(struct waiting *waiting)
+{
+    if (waiting->has_told_trouble) {
+        complain("can ask for %s again", waiting->look.settings->key);
+    }
+
+    waiting->has_told_trouble = false;
+    waiting->trouble_since = 0;
+}
+
+void waiting_note_result(struct waiting *waiting, const dlock_error *why, int cause)
+{
+    if (why->code == DLOCK_CANCELLED) {
+        return;
+    }
+
     waiting->why = *why;
+    if (why->code == DLOCK_OK || is_held(why)) {
+        note_usable_reply(waiting);
+    } else if (waiting->trouble_since == 0) {
+        waiting->trouble_since = clock_ms();
+    }
 
     /* A failed connection or login has no cause, so this server has accepted the login. */
     bool is_rejected_for_now = why->code == DLOCK_UNREACHABLE && cause != DLOCK_CAUSE_NONE;
     if (is_held(why) || is_rejected_for_now) {
         waiting->has_logged_in = true;
+        waiting->refused_since = 0;
+    } else if (why->code == DLOCK_REFUSED && waiting->refused_since == 0) {
+        waiting->refused_since = clock_ms();
     }
+
     if (is_held(why) && cause == DLOCK_CAUSE_NO_EXPIRY) {
         tell_no_expiry(waiting);
     }
@@ -201,6 +245,7 @@ static bool is_ended(struct signal *signal)
 /* Sleeps once, and then handles signals and replies. */
 static bool take_turn(struct waiting *waiting, int64_t until, struct signal *signal)
 {
+    until = earlier(until, tell_trouble(waiting));
     if (clock_ms() >= waiting->draws_at) {
         waiting->draws_at = clock_ms() + DRAW_MS;
         draw(waiting);
@@ -268,7 +313,7 @@ bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t unti
             waiting->place = progress.place;
         }
         if (progress.why.code != DLOCK_OK) {
-            waiting_note_failure(waiting, &progress.why, progress.cause);
+            waiting_note_result(waiting, &progress.why, progress.cause);
         }
         waiting_note_pause(waiting);
 

@@ -1,5 +1,6 @@
 /* Waits for an acquire, and says why nothing happens: at a terminal in a line that is updated, and
- * everywhere if the lock never expires, or if an enclosing dlock holds it. */
+ * everywhere if the lock never expires, if an enclosing dlock holds it, or if the server gives no
+ * usable reply for long. */
 #ifndef WAITING_H
 #define WAITING_H
 
@@ -13,11 +14,14 @@ struct waiting {
     bool is_at_terminal;
     bool has_told_expiry;
     bool has_told_outer;
+    bool has_told_trouble;
     bool has_logged_in;   /* a server has replied to an acquire, and has not refused it */
     bool is_paused;   /* by a planned failover */
     int64_t began;
     int64_t draws_at;
     int64_t looks_at;
+    int64_t trouble_since;   /* the first failure since the last usable reply; 0 = none */
+    int64_t refused_since;   /* the first refusal since the last accepted login; 0 = none */
     dlock_error why;   /* of the last attempt that has failed; OK = none has */
     int64_t place;     /* in the queue, from 1; 0 = none                     */
 };
@@ -44,7 +48,7 @@ bool waiting_explain_skip(struct waiting *waiting, struct signal *signal);
 /* If a planned failover holds commands back, the line and -v name it. */
 void waiting_note_pause(struct waiting *waiting);
 
-/* Call after each acquire that has failed. */
-void waiting_note_failure(struct waiting *waiting, const dlock_error *why, int cause);
+/* Call with the result of each attempt. */
+void waiting_note_result(struct waiting *waiting, const dlock_error *why, int cause);
 
 #endif /* WAITING_H */
