@@ -504,10 +504,7 @@ static void busy_try(const char *text)
     world.value = text;
     for (int no_scripts = 0; no_scripts < 2; no_scripts++) {
         const struct settings settings = {.key = "k", .no_scripts = no_scripts};
-        struct look look = {.settings = &settings,
-                            .factory = &world_master,
-                            .seeks_outer = true,
-                            .has_hidden_outer = true};
+        struct look look = {.settings = &settings, .factory = &world_master, .seeks_outer = true};
         look_start(&look, true);
         for (int requests = 0; look_continue(&look); requests++) {
             FUZZ_CHECK(requests < 4);

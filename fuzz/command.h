@@ -304,6 +304,11 @@ void outer_consider(struct outer_holder *outer, const dlock_client *holder)
     FUZZ_CHECK(fuzz_ends_with_nul(holder->owner, sizeof holder->owner));
 }
 
+bool outer_is_hidden(void)
+{
+    return true;
+}
+
 bool outer_may_be(const dlock_client *holder)
 {
     FUZZ_CHECK(fuzz_ends_with_nul(holder->label, sizeof holder->label));

@@ -32,6 +32,15 @@ static void ask(struct look *look, enum look_step step, enum dlocki_tool_questio
     look->step = started ? step : LOOK_IDLE;
 }
 
+void look_search_ancestors(struct look *look)
+{
+    if (!look->has_searched) {
+        look->has_searched = true;
+        look->has_hidden_outer = outer_is_hidden();
+        look->seeks_outer = look->seeks_outer || look->has_hidden_outer;
+    }
+}
+
 void look_start(struct look *look, bool wants_holder)
 {
     look->wants_holder = wants_holder;
@@ -75,7 +84,12 @@ static void suspect(struct look *look, const dlock_client *holder)
 static void consider(struct look *look, const dlock_client *holder)
 {
     outer_consider(&look->outer, holder);
-    if (!look->has_hidden_outer || holder->finished || !outers_is_owner(holder->owner)) {
+    if (look->outer.is_found || holder->finished || !outers_is_owner(holder->owner)) {
+        return;
+    }
+
+    look_search_ancestors(look);
+    if (!look->has_hidden_outer) {
         return;
     }
 

@@ -16,12 +16,11 @@ enum look_step {
     LOOK_NAMES
 };
 
-/* Set the first four members, and all others to zero. It must live until dlock_close(). */
+/* Set the first three members, and all others to zero. It must live until dlock_close(). */
 struct look {
     const struct settings *settings;
     dlock_factory *factory;
     bool seeks_outer;      /* becomes false once the server has named the holders           */
-    bool has_hidden_outer; /* see outer_is_hidden()                                         */
     /* The results so far. */
     struct outer_holder outer;
     bool suspects_outer;   /* see outer_may_be()                                            */
@@ -32,6 +31,8 @@ struct look {
     enum look_step step;   /* the request that is under way                                 */
     dlock_lock request;
     dlock_info reply;
+    bool has_searched;     /* this process's ancestors                                      */
+    bool has_hidden_outer; /* see outer_is_hidden()                                         */
     bool wants_holder;
     bool is_refused;       /* asking again would only fill the server's ACL log             */
     bool has_read_clients; /* for this holder                                               */
@@ -43,6 +44,10 @@ struct look {
     int server;            /* of a quorum, from 0                                           */
     int without_expiry;    /* the number of servers that have said so                       */
 };
+
+/* Call when the lock turns out to be held. The search reads a file for each ancestor, so a free
+ * lock does without it. */
+void look_search_ancestors(struct look *look);
 
 /* Joins a look that is under way. Without `wants_holder` it reads only the expiry. */
 void look_start(struct look *look, bool wants_holder);

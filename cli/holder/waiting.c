@@ -30,8 +30,7 @@ void waiting_open(struct waiting *waiting, const struct settings *settings, dloc
                                 .is_at_terminal = isatty(STDERR_FILENO),
                                 .began = clock_ms()};
 
-    waiting->look.has_hidden_outer = outer_is_hidden();
-    waiting->look.seeks_outer = waiting->look.has_hidden_outer || outer_exists();
+    waiting->look.seeks_outer = outer_exists();
     waiting->draws_at = waiting->is_at_terminal ? waiting->began + QUIET_MS : NEVER;
     waiting->looks_at = waiting->began + QUIET_MS - DRAW_MS;
 }
@@ -212,6 +211,9 @@ void waiting_note_result(struct waiting *waiting, const dlock_error *why, int ca
         waiting->refused_since = clock_ms();
     }
 
+    if (is_held(why)) {
+        look_search_ancestors(&waiting->look);
+    }
     if (is_held(why) && cause == DLOCK_CAUSE_NO_EXPIRY) {
         tell_no_expiry(waiting);
     }

@@ -99,5 +99,16 @@ echo password >"$work/token"
 ends
 check '--reenter outlasts a late token' has_run
 
+# reads_below DEPTH: how often a dlock under this number of shells reads before its job begins.
+cat >"$work/deep" <<'END'
+[ "$1" -gt 0 ] || exec "$dlock" shallow sh -c \
+    'sed -n "s/^syscr: //p" "/proc/$(cut -d " " -f 4 "/proc/$PPID/stat")/io"'
+sh "$0" $(($1 - 1))
+exit
+END
+reads_below() { sh "$work/deep" "$1"; }
+check 'a free lock needs no search of the ancestors' \
+    [ "$(reads_below 100)" -lt $(($(reads_below 0) + 50)) ]
+
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
