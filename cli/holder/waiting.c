@@ -14,7 +14,7 @@
 
 enum {
     QUIET_MS = 1000,     /* a shorter wait shows nothing              */
-    TROUBLE_MS = 10000,  /* a shorter wait for the server is reported only at a terminal */
+    TROUBLE_MS = 10200,  /* a wait that gives up after 10 s needs no second message */
     DRAW_MS = 250,
     LOOK_MS = 1000,
     LAST_LOOK_MS = 1000  /* the most that an optional look adds to a skipped job */
@@ -174,7 +174,7 @@ static int64_t tell_trouble(struct waiting *waiting)
     }
 
     waiting->has_told_trouble = true;
-    complain("cannot ask for %s, and keeps trying: %s", settings->key, waiting->why.text);
+    complain("still waiting for the server of %s: %s", settings->key, waiting->why.text);
     words_tell(settings, waiting->look.factory);
     return NEVER;
 }
@@ -182,7 +182,7 @@ static int64_t tell_trouble(struct waiting *waiting)
 static void note_usable_reply(struct waiting *waiting)
 {
     if (waiting->has_told_trouble) {
-        complain("can ask for %s again", waiting->look.settings->key);
+        complain("the server of %s works again", waiting->look.settings->key);
     }
 
     waiting->has_told_trouble = false;

@@ -130,6 +130,7 @@ run 20 "$dlock" -u "unix://guest:x@$socket" --keep 10 "$key" \
 check 'cannot be left: says so, and the job has succeeded' \
     eval 'is "$status" 0 && says "dlock: "'
 check 'cannot be left: stays held for its lease' held
+check 'cannot be left: a denial is not repeated' not says 'trying again'
 
 # ------------------------------------------------------------- an outage at the end of the job
 
