@@ -144,6 +144,12 @@ bool login_former_password(int i, dlocki_tool_secret *secret)
     return false;
 }
 
+void login_tell_source(const struct settings *settings, dlock_factory *factory)
+{
+    (void)settings;
+    (void)factory;
+}
+
 void dlock_close(dlock_factory *factory)
 {
     FUZZ_CHECK(factory != &world_master);

@@ -292,5 +292,5 @@ DLOCK_DEF int dlocki_tool_server_of_login(const dlocki_tool_url *url, const char
 /* Replaces the factory's login at its sentinels. */
 DLOCK_DEF void dlocki_tool_copy_sentinel_login(dlock_factory *factory, const dlocki_tool_url *url);
 
-/* Is this the error of a refused login, and not of a missing right or a wrong server? */
-DLOCK_DEF bool dlocki_tool_is_refused_login(dlock_factory *factory, const dlock_error *error);
+/* Has a server refused the login, and served no lock since? A missing right does not count. */
+DLOCK_DEF bool dlocki_tool_refuses_login(dlock_factory *factory);

@@ -23,6 +23,7 @@ static struct {
     struct reread url_file;
     struct reread password_file;
     int64_t wait_ms;
+    bool has_sent_password;            /* sentinels do not get it, so they may have refused first */
     char former[FORMER_MAX][PASSWORD_MAX + 1];
     size_t former_count;
 } files;
@@ -53,6 +54,11 @@ static bool uses_password_file(const struct settings *settings, const dlocki_too
     return settings->password_file != NULL && !is_overridden;
 }
 
+static const char *password_option(const struct settings *settings)
+{
+    return settings->is_password_file_variable ? "$DLOCK_PASSWORD_FILE" : "--password-file";
+}
+
 /* The error does not name the file, because that argument may be the password itself. */
 static void read_first_password(const struct settings *settings)
 {
@@ -63,9 +69,7 @@ static void read_first_password(const struct settings *settings)
     }
 
     if (error != NULL) {
-        complain("the file of %s %s; see dlock --help",
-                 settings->is_password_file_variable ? "$DLOCK_PASSWORD_FILE" : "--password-file",
-                 error);
+        complain("the file of %s %s; see dlock --help", password_option(settings), error);
         exit(STATUS_USAGE);
     }
 }
@@ -130,6 +134,7 @@ static dlocki_tool_login choose_login(const char *username, const char *password
     bool has_own_password = dlocki_tool_is_quorum(files.url) && login.password[0] != '\0';
     if (has_password_file() && !has_own_password) {
         login.password = files.password;
+        files.has_sent_password = true;
     }
     return login;
 }
@@ -198,7 +203,24 @@ dlock_factory *open_factory(const struct settings *settings)
 bool login_may_be_late(dlock_factory *factory, const dlock_error *error)
 {
     bool can_change = files.url_file.path != NULL || files.password_file.path != NULL;
-    return can_change && dlocki_tool_is_refused_login(factory, error);
+    return can_change && error->code == DLOCK_REFUSED && dlocki_tool_refuses_login(factory);
+}
+
+/* Both files have been read, so their names are not secrets that were given in their place. */
+void login_tell_source(const struct settings *settings, dlock_factory *factory)
+{
+    if (factory == NULL || !dlocki_tool_refuses_login(factory)) {
+        return;
+    }
+
+    if (files.has_sent_password) {
+        complain("the password came from the file %s of %s, not from the URL; blanks in that file "
+                 "are part of it",
+                 settings->password_file, password_option(settings));
+    } else if (settings->url_file != NULL) {
+        complain("the login came from the file %s of --url-file; no $ or \\ in it is expanded",
+                 settings->url_file);
+    }
 }
 
 bool login_former_password(int i, dlocki_tool_secret *secret)

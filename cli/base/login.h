@@ -21,6 +21,9 @@ void login_update_sentinels(dlock_factory *factory);
 /* Has a server refused a login that a file may yet replace? */
 bool login_may_be_late(dlock_factory *factory, const dlock_error *error);
 
+/* If a server has refused a login that came from a file, names that file. */
+void login_tell_source(const struct settings *settings, dlock_factory *factory);
+
 /* The passwords that a newer one has replaced, from number 0 on. A server's error can still quote
  * them. False: there is no more. */
 bool login_former_password(int i, dlocki_tool_secret *secret);

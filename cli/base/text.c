@@ -202,6 +202,20 @@ struct short_text text_duration(int64_t ms)
     return result;
 }
 
+struct short_text text_exact_time(int64_t ms)
+{
+    static const int64_t lengths[] = {86400000, 3600000, 60000, 1000};
+    int unit = 0;
+    while (unit < 3 && (ms == 0 || ms % lengths[unit] != 0)) {
+        unit++;
+    }
+
+    struct short_text result;
+    snprintf(result.text, sizeof result.text, "%.15g%c", (double)ms / (double)lengths[unit],
+             "dhms"[unit]);
+    return result;
+}
+
 struct short_text text_time(int64_t ago_ms)
 {
     struct timespec now;

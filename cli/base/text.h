@@ -32,6 +32,9 @@ struct short_text {
 /* Such as "0.4s", "12s", "3m05s", "2h10m" or "4d03h". */
 struct short_text text_duration(int64_t ms);
 
+/* A time that the user has given, exactly and as an option takes it: "1.75s", "90s" or "2h". */
+struct short_text text_exact_time(int64_t ms);
+
 /* The local date and time that long ago, as in RFC 3339. */
 struct short_text text_time(int64_t ago_ms);
 

@@ -118,6 +118,8 @@ struct words words_take(dlock_factory *factory)
 
 void words_tell(const struct settings *settings, dlock_factory *factory)
 {
+    login_tell_source(settings, factory);
+
     struct words words = words_take(factory);
     if (words.text[0] == '\0') {
         return;

@@ -12,7 +12,8 @@ struct words {
 /* Returns the last such error once: without passwords and owners, escaped and shortened. */
 struct words words_take(dlock_factory *factory);
 
-/* Follows the complaint about a failure: prints the words with -v, or else says that -v does. */
+/* Follows the complaint about a failure: prints the words with -v, or else says that -v does.
+ * Also names the file of a refused login. */
 void words_tell(const struct settings *settings, dlock_factory *factory);
 
 #endif /* WORDS_H */

@@ -157,7 +157,7 @@ static void check_persistence(struct report *report)
     bool always = strcmp(fsync.text, "always") == 0;
     bool appends = number(report, "aof_enabled") != 0;
     if (report->setup.abstain_ms > 0) {
-        say(report, LEVEL_OK, "persistence", "not needed: a restarted server abstains for %g s",
+        say(report, LEVEL_OK, "persistence", "not needed: a restarted server abstains for %.15g s",
             (double)report->setup.abstain_ms / 1000);
     } else if (report->setup.quorum > 0 && !(appends && always)) {
         say(report, appends && fsync.text[0] == '\0' ? LEVEL_WARNING : LEVEL_PROBLEM, "persistence",

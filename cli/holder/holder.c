@@ -264,7 +264,7 @@ static bool reach_server(struct holder *holder, struct signal *signal, dlock_err
 
         int64_t limit_ms = patience_ms(holder, error);
         if (limit_ms > 0 && until == NEVER && settings->verbose) {
-            complain("waiting up to %s for the server: %s", text_duration(limit_ms).text,
+            complain("waiting up to %s for the server: %s", text_exact_time(limit_ms).text,
                      error->text);
         }
 
@@ -388,6 +388,10 @@ static void tell_not_acquired(const struct holder *holder, const dlock_error *er
     }
     if (settings->verbose && is_held) {
         tell_gave_up(holder);
+    }
+    if (settings->action == ACTION_FORGET && is_held) {
+        complain("nothing was forgotten, because %s is held: any record of job %s is still there",
+                 settings->key, settings->once);
     }
 
     bool may_drop_scripts = !settings->no_scripts && !wants_sharing(settings) &&

@@ -351,7 +351,7 @@ static void tell_skipped(const struct waiting *waiting)
         complain("%s: %s is held by %s%s", settings->action == ACTION_RUN ? "skipped" : "gave up",
                  settings->key, holder.text, age.text);
     } else {
-        complain("gave up after %s: %s is held by %s%s", text_duration(settings->wait_ms).text,
+        complain("gave up after %s: %s is held by %s%s", text_exact_time(settings->wait_ms).text,
                  settings->key, holder.text, age.text);
     }
 }

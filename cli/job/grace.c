@@ -1,6 +1,8 @@
 /* See grace.h. */
 #include "cli/job/grace.h"
 
+#include "cli/base/text.h"
+
 /* KILL is sent one twentieth of the lease before the lock expires: ending a process takes time. */
 enum { MARGIN_PART = 20 };
 
@@ -72,8 +74,8 @@ static const char *trouble_text(enum kill_cause cause)
 void grace_tell_killed(const struct settings *settings, enum kill_cause cause, const char *victims)
 {
     if (cause == KILL_AFTER_GRACE) {
-        complain("killed %s after the grace period of %g s; a longer --grace allows more time%s",
-                 victims, (double)settings->grace_ms / 1000,
+        complain("killed %s after the grace period of %s; a longer --grace allows more time%s",
+                 victims, text_exact_time(settings->grace_ms).text,
                  settings->grace_ms >= settings->lease_ms / 2 ? " while the lock is renewed" : "");
     } else if (settings->on_lost == ON_LOST_KILL) {
         complain("killed %s because of --on-lost kill; --on-lost term allows the time of --grace",

@@ -255,7 +255,7 @@ static void read_news(struct run *run)
             if (!run->ending) {
                 complain("ending the command: it has held %s for the %s of --max-hold",
                          run->holder.settings->key,
-                         text_duration(run->holder.settings->max_hold_ms).text);
+                         text_exact_time(run->holder.settings->max_hold_ms).text);
             }
             run->ending = true;
             break;

@@ -73,8 +73,7 @@ static bool text_shows_names(const dlock_listing *lock)
     return lock->waiter_count > 0 || !describe_is_finished(lock);
 }
 
-/* A failure here leaves the rest of the status valid. A user who has no right to records and has
- * asked for none gets no message. */
+/* A failure here leaves the rest of the status valid. A quorum has no records to miss. */
 static void read_job(struct status *status, dlock_factory *factory, const struct settings *settings)
 {
     dlock_error why;
@@ -83,7 +82,7 @@ static void read_job(struct status *status, dlock_factory *factory, const struct
     }
 
     status->job = (struct job_record){.state = JOB_NONE};
-    if (why.code != DLOCK_REFUSED || settings->once != NULL) {
+    if (dlocki_tool_setup_of(factory).quorum == 0 || settings->once != NULL) {
         status->job_error = why;
     }
 }
@@ -324,7 +323,7 @@ int status_show(const struct settings *settings)
         complain("cannot list the holders: %s", status.incomplete.text);
     }
     if (status.job_error.code != DLOCK_OK) {
-        complain("cannot read the job of --once: %s", status.job_error.text);
+        complain(JOB_ERROR_FORMAT, status.job_error.text);
     }
     if (!known) {
         complain("%s", error.text);

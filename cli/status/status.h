@@ -7,6 +7,8 @@
 
 #include <stdio.h>
 
+#define JOB_ERROR_FORMAT "cannot read the job of --once: %s"
+
 /* Start with all zeros. */
 struct status {
     dlock_info lock;

@@ -107,6 +107,9 @@ static void draw(const struct watch *watch)
 
     if (watch->settings->key != NULL) {
         status_print(out, watch->settings->key, &watch->status);
+        if (watch->status.job_error.code != DLOCK_OK) {
+            fprintf(out, JOB_ERROR_FORMAT "\n", watch->status.job_error.text);
+        }
     } else {
         table_print(out, &watch->snapshot, columns);
     }

@@ -73,7 +73,7 @@ DLOCK_DEF void dlocki_tool_copy_sentinel_login(dlock_factory *factory, const dlo
     dlocki_factory_unlock(factory);
 }
 
-DLOCK_DEF bool dlocki_tool_is_refused_login(dlock_factory *factory, const dlock_error *error)
+DLOCK_DEF bool dlocki_tool_refuses_login(dlock_factory *factory)
 {
     bool refuses = false;
     dlocki_factory_lock(factory);
@@ -81,6 +81,5 @@ DLOCK_DEF bool dlocki_tool_is_refused_login(dlock_factory *factory, const dlock_
         refuses = refuses || node->refuses_login;
     }
     dlocki_factory_unlock(factory);
-
-    return error->code == DLOCK_REFUSED && refuses;
+    return refuses;
 }

@@ -32,7 +32,7 @@ outlasts_lease() { sleep "$lease.2" && held && ! silent; }
 
 drains --grace 0.2
 ends
-check 'a KILL after the grace period is reported' says_killed 'of 0.2 s; a longer --grace'
+check 'a KILL after the grace period is reported' says_killed 'of 0.2s; a longer --grace'
 run 60 "$dlock" --max-hold 0.5 --on-lost kill k sleep 600
 check 'so is that of --on-lost kill' says 'because of --on-lost kill; --on-lost term'
 run 60 "$dlock" --grace 0 k sh -c 'kill -s KILL $$'

@@ -24,6 +24,35 @@ check 'a server that hangs: -w is quoted' \
     grep -qE 'within the time of -w 2\.5\.|did not reply in time' "$out"
 kill -s CONT "$server_pid"
 
+run 20 "$dlock" --max-hold 0.175 --grace 0.001 job sh -c 'trap "" TERM; sleep 600'
+check '--max-hold is quoted exactly' says 'for the 0.175s of --max-hold'
+for time in 61s 3601.5s 61m 25h; do
+    start "$dlock" -v -u "unix://$work/none" --keep 30d -w $time job true
+    check "-w $time is quoted exactly" until_true 20 says "waiting up to $time for"
+    end TERM
+done
+
+# --- the source of a refused password
+
+redis acl setuser app on '>hunter2' '~*' '&*' +@all >/dev/null
+echo 'hunter2 ' >"$work/blank"
+echo "unix://app:hunter2x@$socket" >"$work/url"
+names() { is "$status" 77 && says "$1" && not says hunter2; }
+for action in 'job true' status 'status job' 'break job' doctor; do
+    # shellcheck disable=SC2086 # words
+    run 20 "$dlock" -u "unix://app@$socket" --password-file "$work/blank" $action
+    check "$action: names a password file" names "$work/blank of --password-file"
+done
+run 20 env DLOCK_URL="unix://app:hunter2@$socket" DLOCK_PASSWORD_FILE="$work/blank" \
+    "$dlock" job true
+check 'names the variable that has replaced a password' names 'DLOCK_PASSWORD_FILE, not from the URL'
+run 20 "$dlock" --url-file "$work/url" job true
+check 'names the file of a URL' names "$work/url of --url-file"
+echo hunter2 >"$work/right"
+redis acl setuser app -@all >/dev/null
+run 20 "$dlock" -u "unix://app@$socket" --password-file "$work/right" job true
+check 'a missing right does not lead to the file' eval 'is "$status" 77 && not says file'
+
 # --- a quorum
 
 run 60 "$dlock" doctor -u "$DLOCK_URL?abstain_ms=0 unix://$work/none:hunter2"
@@ -38,6 +67,8 @@ run 20 "$dlock" -u "$url/main" job true
 check 'a sentinel wants a password' says sentinel_password
 run 20 "$dlock" -u "$url/main?sentinel_password=wrong" job true
 check 'a sentinel rejects the password' says sentinel_password
+run 20 "$dlock" -u "$url/main" --password-file "$work/right" job true
+check 'a sentinel has not refused the password of a file' not says "$work/right"
 run 20 "$dlock" -u "$url/main:hunter2?sentinel_password=hunter2" job true
 check 'a password in the name of the master' eval 'says "not shown" && ! says hunter2'
 

@@ -68,9 +68,9 @@ outlasts then-restarts 'demote second' 'restart sleep 0.5' -u "unix://$work/seco
 run 20 "$dlock" -v -u "$stuck" -n single true
 check '-n makes one attempt' eval 'is "$status" 69 && not says waiting'
 run 20 "$dlock" -v -u "$DLOCK_URL?replicas=1" --keep 1 brief true
-check 'no retry outlasts --keep' eval 'is "$status" 69 && says "waiting up to 1.0s"'
+check 'no retry outlasts --keep' eval 'is "$status" 69 && says "waiting up to 1s "'
 run 20 "$dlock" -v -u "$stuck" --keep 0.3 -w 2 brief true
-check 'an explicit -w applies in full' eval 'is "$status" 69 && says "waiting up to 2.0s"'
+check 'an explicit -w applies in full' eval 'is "$status" 69 && says "waiting up to 2s "'
 
 # --- the release
 

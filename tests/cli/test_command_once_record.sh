@@ -56,6 +56,9 @@ try --once v1 --forget "$key"
 check '--forget: an unknown id' eval 'is "$status" 1 && says "has no record"'
 try "$key" env -i "$dlock" -u "$DLOCK_URL" -n --once "$digest" --forget "$key"
 check '--forget: needs the lock' is "$status $(redis get "{$key}:once:$digest")" '1 done'
+try --keep 3000 busy true
+try -w 0.1 --once v1 --forget busy
+check '--forget: says that a busy lock has kept the record' says 'record of job v1 is still there'
 
 redis del "{$key}:once" >/dev/null
 try --once "$digest" "$key" false
@@ -88,9 +91,10 @@ try -u "$locker" --once v1 orders:1 redis-cli -s "$socket" del orders:1
 try -u "$locker" status orders:1
 check 'rights: the documented ones suffice' says 'v1, done'
 try -u "unix://narrow:x@$socket" status "$key"
-check 'rights: status works without the records' eval 'is "$status" 1 && not says once'
+check 'rights: status works without the records' eval 'is "$status" 1 && says "$key: free"'
+check 'rights: status says what it was denied' says 'cannot read the job of --once: This user may'
 try -u "unix://narrow:x@$socket" status --once v1 "$key"
-check 'rights: unless one is named' eval 'is "$status" 1 && says "cannot read the job"'
+check 'rights: also if one is named' eval 'is "$status" 1 && says "cannot read the job"'
 check 'rights: ACL LOG stays empty' is "$(redis acl log)" ''
 redis config set maxmemory 0 maxmemory-policy noeviction >/dev/null
 
