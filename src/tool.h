@@ -201,6 +201,7 @@ typedef struct dlocki_tool_sentinel {
     const char *user;
     bool has_answered;     /* all that the factory has asked  */
     bool denies_master;    /* the command SENTINEL MASTER     */
+    bool denies_subscribe; /* the command, or a needed channel */
     bool denies_channel;   /* +try-failover                   */
 } dlocki_tool_sentinel;
 

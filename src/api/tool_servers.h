@@ -42,6 +42,7 @@ DLOCK_DEF bool dlocki_tool_sentinel_at(const dlock_factory *factory, int i,
 
     sentinel->has_answered = dlocki_has_answered_all(link);
     sentinel->denies_master = one->epoch < 0;
+    sentinel->denies_subscribe = one->cannot_subscribe;
     sentinel->denies_channel = one->cannot_warn;
     return true;
 }

@@ -37,6 +37,7 @@ typedef struct dlocki_sentinel {
     dlocki_address address;    /* of its last connection                                */
     bool reused;               /* it was asked on a connection that existed before      */
     bool is_stranger;          /* its last connection led to a wrong server             */
+    bool cannot_subscribe;     /* for the command: its ACL denies our first SUBSCRIBE   */
     bool cannot_warn;          /* it has refused us the channel "+try-failover"         */
     dlocki_place master;
     int64_t epoch;             /* grows with each failover; -1 = we may not ask for it  */
