@@ -18,15 +18,19 @@ static void await_sentinels(dlock_factory *factory)
 
 static void check_sentinel(struct report *report, const dlocki_tool_sentinel *sentinel)
 {
-    if (!sentinel->has_answered) {
+    const char *rights = sentinel->denies_channel ? " &+try-failover" : "";
+    if (sentinel->denies_subscribe) {   /* the reply does not say which of them is missing */
+        rights = " +subscribe +unsubscribe &+switch-master &+promoted-slave &+try-failover";
+    }
+
+    if (!sentinel->has_answered && !sentinel->denies_subscribe) {
         say(report, LEVEL_WARNING, "sentinel",
             "not connected, so a planned failover that it leads can lose locks");
-    } else if (sentinel->denies_master || sentinel->denies_channel) {
+    } else if (sentinel->denies_master || rights[0] != '\0') {
         say(report, LEVEL_WARNING, "sentinel",
             "a planned failover can lose locks: run ACL SETUSER %s%s%s, "
             "then SENTINEL FLUSHCONFIG (or ACL SAVE with an aclfile)",
-            sentinel->user, sentinel->denies_master ? " +sentinel|master" : "",
-            sentinel->denies_channel ? " &+try-failover" : "");
+            sentinel->user, sentinel->denies_master ? " +sentinel|master" : "", rights);
     } else {
         say(report, LEVEL_OK, "sentinel", "announces its planned failovers to this user");
     }

@@ -23,10 +23,10 @@ for sentinel in "$one" "$two" "$three"; do
     until_true 60 replies "$sentinel" sentinels=3 info sentinel
 done
 
-# doctor HOSTS
+# doctor HOSTS [MORE-OPTIONS]
 doctor() {
     run 120 "$dlock" doctor \
-        -u "redis+sentinel://$1/m?connect_timeout_ms=30000&command_timeout_ms=30000"
+        -u "redis+sentinel://$1/m?connect_timeout_ms=30000&command_timeout_ms=30000${2-}"
 }
 reaches() { finds warning "sentinels  *the URL reaches $1 of $2,"; }
 reaches_all() { is "$(grep -c '^ok  *sentinel ' "$out")" "$1" && ! finds warning 'sentinels*'; }
@@ -50,6 +50,24 @@ check 'one is listed twice: it counts once' reaches 2 3
 forward "$three" 2
 doctor "$one,$two,$forwarded"
 check 'a slow sentinel: no warning' reaches_all 3
+
+# as_finder RULE...: the user has these rules on the first sentinel, and all rights on the others.
+as_finder() {
+    for sentinel in "$one" "$two" "$three"; do
+        ask "$sentinel" acl setuser finder reset on '>word' +@all '&*' >/dev/null
+    done
+    ask "$one" acl setuser finder "$@" >/dev/null
+    doctor "$one,$two,$three" '&sentinel_username=finder&sentinel_password=word'
+}
+for rule in -subscribe resetchannels; do
+    as_finder $rule
+    check "$rule: doctor names the right, and nothing else" \
+        eval 'finds warning "sentinel .*SETUSER finder +subscribe" && not says "not connected" &&
+            not says "URL reaches"'
+    # shellcheck disable=SC2046 # words
+    as_finder $rule $(sed -n 's/.*SETUSER finder \([^,]*\),.*/\1/p' "$out")
+    check "$rule: its advice helps" reaches_all 3
+done
 
 halt "$three"
 doctor "$one,$two"
