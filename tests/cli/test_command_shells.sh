@@ -115,7 +115,12 @@ check 'unit: with a typing error it would not' not verifies 's/^KillMode=mixed/K
 check 'unit: TERM goes only to dlock' is "$(setting KillMode)" mixed
 check 'unit: has no URL' not grep -q '^[^#].*://' $unit
 grace=$(setting ExecStart | sed 's/.*--grace \([0-9]*\).*/\1/')
-check 'unit: the stop timeout is longer than the grace' [ "$(setting TimeoutStopSec)" -gt "$grace" ]
+lease=$(setting ExecStart | sed 's/.*--lease \([0-9]*\).*/\1/')
+check 'unit: the stop timeout covers the program, the grace and the release' \
+    [ "$(setting TimeoutStopSec)" -gt $((20 + grace + lease)) ]
+run 20 "$dlock" --password-file "$work/late" leader true
+check 'unit: restarts while a token file is missing' \
+    is "$(setting Restart) $(setting RestartPreventExitStatus | grep -cw "$status")" 'always 0'
 
 # The unit's own arguments, with the signal that systemd sends.
 key=leader
