@@ -319,35 +319,58 @@ static bool read_tool_option(struct settings *settings, int option)
     }
 }
 
-/* Is this word one of dlock's options, such as -n, --wait or --wait=5, or the "--" after them? */
-static bool is_option(const char *word)
+/* Could this be the value of a short option in the same word? So -weekly, -update and -canary stay
+ * ids. If -c and its line became the id, the command would be missing anyway. */
+static bool is_joined_value(char letter, const char *value)
 {
-    if (word[0] != '-') {
-        return false;
+    if (letter == 'u') {
+        return strpbrk(value, ":/.") != NULL;
     }
-    if (word[1] != '-') {
-        return isalpha((unsigned char)word[1]) && word[2] == '\0' &&
-               strchr(letters, word[1]) != NULL;
-    }
+    return letter != 'c' && strspn(value, ".0123456789") > 0;
+}
 
-    const char *name = word + 2;
-    size_t length = strcspn(name, "=");
-    for (const struct option *known = names; known->name != NULL; known++) {
-        if (strlen(known->name) == length && strncmp(known->name, name, length) == 0) {
-            return true;
+/* For words such as -n, -vn and -w60. */
+static size_t short_options_length(const char *word)
+{
+    size_t length = 1;
+    while (isalpha((unsigned char)word[length]) && strchr(letters, word[length]) != NULL) {
+        char letter = word[length++];
+        if (word[length] == '\0') {
+            return length;
+        }
+        if (strchr(letters, letter)[1] == ':') {
+            return is_joined_value(letter, word + length) ? length : 0;
         }
     }
-    return *name == '\0';
+    return 0;
+}
+
+/* If this word is options of dlock in any spelling, or the "--" after them, returns its length
+ * without the value, which may be a secret. Otherwise 0. */
+static size_t options_length(const char *word)
+{
+    if (strncmp(word, "--", 2) != 0) {
+        return word[0] == '-' ? short_options_length(word) : 0;
+    }
+
+    size_t length = strcspn(word, "=");
+    for (const struct option *known = names; known->name != NULL; known++) {
+        if (strncmp(known->name, word + 2, length - 2) == 0) {
+            return length;
+        }
+    }
+    return 0;
 }
 
 /* `--once $UNSET -n KEY` would give every version of the job the same id. */
 static void refuse_option_as_id(char **argv)
 {
     bool is_separate = optarg == argv[optind - 1];
-    if (is_separate && is_option(optarg)) {
+    size_t length = options_length(optarg);
+    if (is_separate && length > 0) {
         usage("--once needs an id, but the option %.*s follows it; is a variable empty? If that is "
               "the id, write --once=ID",
-              (int)strcspn(optarg, "="), optarg);
+              (int)length, optarg);
     }
 }
 

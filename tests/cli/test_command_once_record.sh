@@ -17,13 +17,17 @@ is_done() { is "$(redis get "{$key}:once:v1")" 'done'; }
 
 # --- slips
 
-for option in -n --verbose --url=secret --; do
+for option in -n --verbose --url=secret -- -w60 -vn -nE0 -vw.5 -uredis://:secret@h --verb; do
     try --once "$option" slip true
     check "an option is no id: $option" \
         eval 'is "$status" 64 && says "variable empty" && not says secret'
 done
 try --once=-n slip "$dlock" --once -nightly other true
 check 'an id may begin with a dash' is "$status" 0
+for id in -weekly -update -canary -v2 - --waiting; do
+    try --once "$id" slip true
+    check "an id that is no option: $id" is "$status" 0
+done
 for words in '--forget k' '--once v1 --forget k true' '--once v1 --forget break k' \
     'status --once v1' 'status --once v1 --watch k' '--once v1 --forget --remember 1 k'; do
     eval "try $words"
