@@ -7,7 +7,12 @@
 
 #define BLANKS " \t"
 #define LINE_ENDS "\r\n"
-#define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+#define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-"
+
+/* After one of these, a shell still sets the variable, but to another text. After a bare & or | it
+ * sets nothing, so such a file is for Docker or systemd, which take these two as they are. */
+#define SPECIAL_IN_QUOTES "$`\\"
+#define SPECIAL SPECIAL_IN_QUOTES "'\";<>"
 
 struct span {
     const char *from;   /* NULL = none */
@@ -19,6 +24,7 @@ struct entry {
     struct span name;
     struct span value;
     const char *error;   /* matters only if this value is used */
+    const char *special; /* the letters that a shell would not take as they are; NULL = none */
 };
 
 static bool span_is(struct span span, const char *word)
@@ -35,6 +41,11 @@ static bool span_has(struct span span, const char *word)
         }
     }
     return false;
+}
+
+static bool is_next(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
 }
 
 static const char *skip_blanks(const char *text)
@@ -123,6 +134,12 @@ static bool next_entry(const char **text, struct entry *entry)
     const char *value = read_name(line, &entry->name);
 
     const char *first = skip_blanks(value);
+    bool is_for_shell =
+        entry->name.from != NULL && first == value && entry->name.from[entry->name.length] == '=';
+    if (is_for_shell && *first != '\'') {
+        entry->special = *first == '"' ? SPECIAL_IN_QUOTES : SPECIAL;
+    }
+
     if (*first == '"' || *first == '\'') {
         *text = read_quoted(first, entry);
     } else if (*first == '#') {
@@ -133,9 +150,53 @@ static bool next_entry(const char **text, struct entry *entry)
     return *line != '\0';
 }
 
+/* A '=' before the scheme shows that the line sets something else. */
 static bool is_url(struct span value)
 {
-    return span_has(value, ":/") || (value.length > 0 && value.from[0] == '/');
+    if (value.length > 0 && value.from[0] == '/') {
+        return true;
+    }
+
+    const char *sign = value.length > 0 ? memchr(value.from, '=', value.length) : NULL;
+    value.length = sign != NULL ? (size_t)(sign - value.from) : value.length;
+    return span_has(value, ":/");
+}
+
+/* The length of a login that begins at `text`, a part of `url`; 0 = none does. A line for redis-cli
+ * counts as a whole, because the library reads it as a shell does. */
+static size_t login_length(const char *url, const char *text)
+{
+    if (is_next(text, "assword=")) {
+        return strcspn(text, strstr(url, "://") != NULL ? "& " : ",");
+    }
+    if (is_next(text, "-cli ")) {
+        return strlen(text);
+    }
+    if (!is_next(text, "://")) {
+        return 0;
+    }
+
+    size_t length = strcspn(text, "? ");
+    length += strcspn(text + length, "= ");   /* an option's value may have an '@' too */
+    while (length > 0 && text[length] != '@') {
+        length--;
+    }
+    return length;
+}
+
+/* Docker takes every letter as it is, and a shell does not, so the file could select two different
+ * locks. A login cannot: at worst the server refuses it. */
+static bool differs_in_shell(const char *url, const char *special)
+{
+    for (const char *c = url; special != NULL && *c != '\0';) {
+        if (strchr(special, *c) != NULL) {
+            return true;
+        }
+
+        size_t length = login_length(url, c);
+        c += length > 0 ? length : 1;
+    }
+    return false;
 }
 
 /* Appends the entry's value to the URL, after a blank if that is not empty. */
@@ -157,6 +218,11 @@ static const char *add_value(char *url, const struct entry *entry)
     }
     memcpy(url + used, entry->value.from, entry->value.length);
     url[used + entry->value.length] = '\0';
+
+    if (differs_in_shell(url, entry->special)) {
+        return "has a URL that a shell would change at a \\, $, `, quote, ;, < or >: put it in "
+               "single quotes, without escapes or variables";
+    }
     return NULL;
 }
 
@@ -191,6 +257,41 @@ static bool overrides(struct span name, struct span chosen)
            (span_is(name, "REDIS_URL") && !span_is(chosen, "DLOCK_URL"));
 }
 
+/* As in `declare DLOCK_URL=...`, `DLOCK_URL+=...` and `test ... && DLOCK_URL=...`. */
+static bool sets_url(struct span command)
+{
+    return span_has(command, "DLOCK_URL=") || span_has(command, "DLOCK_URL+=") ||
+           span_has(command, "REDIS_URL=") || span_has(command, "REDIS_URL+=");
+}
+
+/* Finds the variable that counts. Returns an error if the other lines put it in doubt. */
+static const char *choose_variable(const char *text, struct entry *chosen)
+{
+    struct entry entry;
+    const char *doubt = NULL;
+    bool follows_command = false;   /* such as the `else` between two values */
+    while (next_entry(&text, &entry)) {
+        bool is_unnamed = entry.name.from == NULL;
+        bool is_chosen = overrides(entry.name, chosen->name);
+        bool may_be_branch = is_chosen && follows_command &&
+                             memcmp(entry.name.from, chosen->name.from, entry.name.length) == 0;
+
+        if (may_be_branch || (is_unnamed && sets_url(entry.value))) {
+            doubt = "has shell commands that may change its URL, but dlock runs none";
+        } else if (is_unnamed && is_url(entry.value)) {
+            doubt = "has a URL in a variable, and another on a line of its own";
+        }
+
+        if (is_chosen) {
+            *chosen = entry;
+            follows_command = false;
+        } else if (is_unnamed && chosen->name.from != NULL) {
+            follows_command = true;
+        }
+    }
+    return doubt;
+}
+
 const char *url_text_parse(const char *text, size_t length, char url[URL_FILE_MAX + 1])
 {
     static const char byte_order_mark[] = "\xef\xbb\xbf";
@@ -202,23 +303,13 @@ const char *url_text_parse(const char *text, size_t length, char url[URL_FILE_MA
         text += strlen(byte_order_mark);
     }
 
-    struct entry entry;
     struct entry chosen = {.error = NULL};
-    bool has_bare_url = false;
-    for (const char *rest = text; next_entry(&rest, &entry);) {
-        if (overrides(entry.name, chosen.name)) {
-            chosen = entry;
-        }
-        if (entry.name.from == NULL && is_url(entry.value)) {
-            has_bare_url = true;
-        }
-    }
-
+    const char *doubt = choose_variable(text, &chosen);
     if (chosen.name.from == NULL) {
         return join_lines(text, url);
     }
-    if (has_bare_url && chosen.error == NULL) {
-        return "has a URL in a variable, and another on a line of its own";
+    if (doubt != NULL && chosen.error == NULL) {
+        return doubt;
     }
     return add_value(url, &chosen);
 }

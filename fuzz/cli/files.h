@@ -4,6 +4,24 @@
 
 #include "fuzz/cli/calls.h"
 
+/* What a shell would read differently is refused, unless it is part of a login. */
+static inline void shell_file_case(void)
+{
+    static char got[URL_FILE_MAX + 1];
+    const char *special = DICE_WORD("\\", "$", "`", ";", "'");
+    const char *before = DICE_WORD("redis://:a", "redis://h?password=a");
+    const bool is_in_login = dice_one_in(2);
+    const char *command = DICE_WORD("", "", "else\nDLOCK_URL=/s\n", "DLOCK_URL+=a\n");
+
+    struct draft file = {0};
+    draft_add(&file, "a.b=c://d\nDLOCK_URL=%s%s", before, is_in_login ? special : "");
+    draft_add(&file, "@h /s?prefix=%s\n", is_in_login ? "" : special);
+    DRAFT_CHECK(&file, (url_text_parse(file.text, file.length, got) == NULL) == is_in_login);
+
+    draft_add(&file, "%s", command);
+    DRAFT_CHECK(&file, command[0] == 0 || url_text_parse(file.text, file.length, got) != NULL);
+}
+
 static inline void url_file_case(void)
 {
     static char got[URL_FILE_MAX + 1];
@@ -25,6 +43,8 @@ static inline void url_file_case(void)
     draft_add(&file, "\n%s", name[0] == 0 ? DICE_WORD("", "A=1\n") : "DLOCK_URL=");
     draft_add(&file, "%s", DICE_WORD("''", "'/s", "'/s'x", "/${S}", "/a #b@", "word\n/s"));
     DRAFT_CHECK(&file, url_text_parse(file.text, file.length, got) != NULL);
+
+    shell_file_case();
 }
 
 static inline void password_case(void)

@@ -96,7 +96,9 @@ from_file() {
 for format in '@URL' '# the lock server\r\n\r\n  @URL \r\n' '\357\273\277DLOCK_URL=@URL\n' \
     'export DLOCK_URL="@URL" # a comment\n' "REDIS_URL = '@URL'\\n" 'DLOCK_URL: @URL\n' \
     '@URL\t# a comment\n' 'A=1\nDLOCK_URL=@URL\nREDIS_URL=@WRONG\nB="x\ny://z"\n' \
-    'DLOCK_URL=@WRONG\nDLOCK_URL=@URL\n#DLOCK_URL=@WRONG\n'; do
+    'DLOCK_URL=@WRONG\nDLOCK_URL=@URL\n#DLOCK_URL=@WRONG\n' \
+    'a.b-c=@WRONG\nDLOCK_URL=@URL\n' 'a.b: @WRONG\nDLOCK_URL: @URL\n' \
+    'set -a\nDLOCK_URL=@URL\nexport DLOCK_URL\ndeclare -x a[0]=@WRONG\nPATH+=:/opt\n'; do
     from_file "$format"
     check "--url-file reads, and keeps secret: $(printf %s "$format" | tr '\134' /)" \
         eval 'is "$status" 0 && says DLOCK_KEY=secret && not says hunter2'
@@ -104,10 +106,36 @@ done
 for pair in '|has no URL' 'OTHER=@URL|has no URL' 'DLOCK_URL=\nREDIS_URL=@URL|empty URL' \
     '\377\376r\000e\000|UTF-16' 'DLOCK_URL="@URL|not closed' '"@URL" x|after the closing' \
     '@URL # ask a@b|in quotes' '@URL\nhunter2|neither a URL' 'DLOCK_URL=@URL\n@URL|another on' \
-    'DLOCK_URL=${OTHER}|no variables'; do
+    'DLOCK_URL=${OTHER}|no variables' 'DLOCK_URL=@URL\nDLOCK_URL+=?db=1|shell commands' \
+    'DLOCK_URL=@WRONG\nif true; then\n  DLOCK_URL=@URL\nfi|shell commands'; do
     from_file "${pair%|*}"
     check "--url-file refuses: $(printf %s "$pair" | tr '\134' /)" is_refused "${pair#*|}"
 done
+
+# key_from VALUE: prints the key that a file with DLOCK_URL=VALUE selects.
+key_from() {
+    printf 'DLOCK_URL=%s\n' "$1" >"$file"
+    bare --url-file "$file" k printenv DLOCK_REDIS_KEY
+}
+for end in 'a\&db=0' 'a;' '"a"' "'a'" '`a`' 'a&client_name=$A' 'a\&client_name=b@c'; do
+    key_from "$url?prefix=$end"
+    check "--url-file refuses what a shell would change: $end" is_refused 'in single quotes'
+done
+key_from "\"$url?prefix=a\\\\\""
+check '--url-file: also in double quotes' is_refused 'in single quotes'
+key_from "'$url?prefix=a\;'"
+check '--url-file: single quotes keep every letter' says_only 'a\;k'
+key_from "\"$url?prefix=a;\""
+check '--url-file: double quotes keep a semicolon' says_only 'a;k'
+key_from "$url?db=0&prefix=a|"
+check '--url-file: a file for Docker has a bare &' says_only 'a|k'
+redis acl setuser app '>a$b\c;d' >/dev/null
+for value in "unix://app:a\$b\\c;d@$socket" "unix://$socket?username=app&password=a\$b\\c;d" \
+    "redis-cli -s $socket --user app -a 'a\$b\\c;d'"; do
+    key_from "$value"
+    check "--url-file: a password may have any letter: ${value%%[/ ]*}" says_only k
+done
+
 for path in "$work" "$work/none" "$url"; do
     run 20 "$dlock" --url-file "$path" secret true
     check '--url-file that cannot be read: the variable is no fallback' is_refused 'cannot be read'
