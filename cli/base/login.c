@@ -214,7 +214,7 @@ void login_tell_source(const struct settings *settings, dlock_factory *factory)
     }
 
     if (files.has_sent_password) {
-        complain("the password came from the file %s of %s, not from the URL; blanks in that file "
+        complain("a password came from the file %s of %s, not from the URL; blanks in that file "
                  "are part of it",
                  settings->password_file, password_option(settings));
     } else if (settings->url_file != NULL) {

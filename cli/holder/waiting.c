@@ -31,6 +31,7 @@ void waiting_open(struct waiting *waiting, const struct settings *settings, dloc
                                 .began = clock_ms()};
 
     waiting->look.seeks_outer = outer_exists();
+    waiting->trouble_since = waiting->began;
     waiting->draws_at = waiting->is_at_terminal ? waiting->began + QUIET_MS : NEVER;
     waiting->looks_at = waiting->began + QUIET_MS - DRAW_MS;
 }
@@ -174,7 +175,8 @@ static int64_t tell_trouble(struct waiting *waiting)
     }
 
     waiting->has_told_trouble = true;
-    complain("still waiting for the server of %s: %s", settings->key, waiting->why.text);
+    complain("still waiting for the server of %s: %s", settings->key,
+             waiting->why.code != DLOCK_OK ? waiting->why.text : "It has not replied.");
     words_tell(settings, waiting->look.factory);
     return NEVER;
 }

@@ -20,8 +20,8 @@ struct waiting {
     int64_t began;
     int64_t draws_at;
     int64_t looks_at;
-    int64_t trouble_since;   /* the first failure since the last usable reply; 0 = none */
-    int64_t refused_since;   /* the first refusal since the last accepted login; 0 = none */
+    int64_t trouble_since;   /* no usable reply has come since; 0 = the last one was usable */
+    int64_t refused_since;   /* the first refusal since the last accepted login; 0 = none   */
     dlock_error why;   /* of the last attempt that has failed; OK = none has */
     int64_t place;     /* in the queue, from 1; 0 = none                     */
 };

@@ -14,8 +14,8 @@ struct cut_short {
     int64_t until;   /* on clock_ms(): an exit before this time is due to the signal */
 };
 
-/* Call if the command gets a signal for which signal_ends() is true; if possible, before the command
- * can react. */
+/* Call if the command gets a signal for which signal_ends() is true; if possible, before the
+ * command can react. */
 void cut_short_note(struct cut_short *cut, int number, const struct settings *settings,
                     pid_t command);
 

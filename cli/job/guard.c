@@ -22,7 +22,7 @@ enum { GRACE_SCAN_MS = 20, SCAN_MS = 100, SPARE_SCAN_MS = 1000 };
 /* How long the lock stays held for processes that a command leaves behind when it exits. */
 enum { LINGER_MS = 500 };
 
-/* dlock gives up after this number of deaths, unless a guard has worked for STEADY_MS in between. */
+/* dlock gives up after DEATHS_MAX deaths. A guard that lives for STEADY_MS resets the count. */
 enum { DEATHS_MAX = 5, STEADY_MS = 10000 };
 
 /* The state of the guard process. */

@@ -22,7 +22,8 @@ int main(int argc, char **argv)
 {
     struct sock_filter rules[2 * COUNT + 2];
     struct sock_filter *rule = rules;
-    *rule++ = (struct sock_filter){BPF_LD | BPF_W | BPF_ABS, 0, 0, offsetof(struct seccomp_data, nr)};
+    *rule++ =
+        (struct sock_filter){BPF_LD | BPF_W | BPF_ABS, 0, 0, offsetof(struct seccomp_data, nr)};
     for (size_t i = 0; i < COUNT; i++) {
         *rule++ = (struct sock_filter){BPF_JMP | BPF_JEQ | BPF_K, 0, 1, allowed[i]};
         *rule++ = (struct sock_filter){BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW};

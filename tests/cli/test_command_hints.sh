@@ -45,7 +45,8 @@ for action in 'job true' status 'status job' 'break job' doctor; do
 done
 run 20 env DLOCK_URL="unix://app:hunter2@$socket" DLOCK_PASSWORD_FILE="$work/blank" \
     "$dlock" job true
-check 'names the variable that has replaced a password' names 'DLOCK_PASSWORD_FILE, not from the URL'
+check 'names the variable that has replaced a password' \
+    names 'DLOCK_PASSWORD_FILE, not from the URL'
 run 20 "$dlock" --url-file "$work/url" job true
 check 'names the file of a URL' names "$work/url of --url-file"
 echo hunter2 >"$work/right"

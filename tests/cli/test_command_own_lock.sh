@@ -89,7 +89,7 @@ done
 run 60 "$dlock" --lease 3 --on-lost ignore other "$dlock" $away k true
 check 'another key does not wait for the server' eval 'is "$status" 69 && ! says "waiting up to"'
 run 60 "$dlock" --lease 3 --on-lost ignore k "$dlock" $away k true
-check 'the enclosing lease limits the wait' eval 'is "$status" 69 && says "waiting up to 3.0s"'
+check 'the enclosing lease limits the wait' eval 'is "$status" 69 && says "waiting up to 3s"'
 
 echo expired >"$work/token"
 start "$dlock" --lease 600 orders:1 "$dlock" -u "unix://locker@$socket" \

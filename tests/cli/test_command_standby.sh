@@ -40,11 +40,13 @@ client cron -u "unix://:admin@$work/late.sock" --keep 3000 -w 3000
 
 on gone shutdown save
 kill -s STOP "$(cat "$work/frozen.pid")"
+client patient -u "unix://:admin@$work/frozen.sock?command_timeout_ms=600000" --lease 600
 on demoted replicaof 127.0.0.1 "$closed_port" >/dev/null
 accept own two && disconnect own
 
 check 'a server that is gone is reported' will_say gone 1 "$trouble.*gone.sock"
 check 'so is a frozen one' will_say frozen 1 "$trouble.*in time"
+check 'also before a long timeout' will_say patient 1 "$trouble.*has not replied"
 check 'so is a read-only one' will_say demoted 1 "$trouble.*is a replica"
 check 'so is a refused login' will_say refused 1 "$trouble.*rejects"
 check 'the file of that login is named' will_say refused 1 "$token"
@@ -61,7 +63,7 @@ done
 another late
 check 'a free lock ends the trouble too' eval 'holds cron && said cron 1 "works again"'
 check 'a busy lock stays silent' said busy 0 .
-for name in gone frozen demoted refused busy cron; do
+for name in gone frozen patient demoted refused busy cron; do
     kill "$(pid_of "$name")"
 done
 
