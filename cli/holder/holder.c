@@ -283,13 +283,17 @@ static bool outlast_refusals(struct holder *holder, int64_t until, struct signal
 {
     const dlock_error *why = dlock_why(&holder->lock);
     while (awaits_login(holder, error)) {
+        bool is_locked_out = clock_ms() >= holder->waiting.refused_since + REFUSED_MS;
+        if (until == NEVER && is_locked_out) {
+            return true;
+        }
+
         if (!waiting_pause(&holder->waiting, earlier(until, clock_ms() + LOGIN_RETRY_MS), signal)) {
             return false;
         }
 
         int64_t left_ms = until - clock_ms();
-        bool is_locked_out = clock_ms() >= holder->waiting.refused_since + REFUSED_MS;
-        if (left_ms <= 0 || (until == NEVER && is_locked_out)) {
+        if (left_ms <= 0) {
             return true;
         }
 
