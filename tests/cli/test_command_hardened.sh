@@ -57,11 +57,12 @@ cp "$dlock" "$work/dlock"
 chmod a+rx "$work" && chmod a+rw "$socket"
 echo "$DLOCK_URL" >"$work/url"
 
-users=$(id -un)
-[ "$(id -u)" != 0 ] || users='root nobody'
+# Only root gets the priority that the guard would ask for, so root tries both.
+users=caller
+[ "$(id -u)" != 0 ] || users='caller nobody'
 for user in $users; do
     become=
-    [ "$user" = "$(id -un)" ] || become='setpriv --reuid 65534 --regid 65534 --clear-groups'
+    [ "$user" = caller ] || become='setpriv --reuid 65534 --regid 65534 --clear-groups'
     key=$user
     filtered --url-file "$work/url" --once v1 "$key" true
     check "$user: a job runs" eval 'is "$status" 0 && says_nothing && free'
