@@ -112,7 +112,8 @@ static inline int64_t earlier(int64_t one, int64_t other)
 
 static inline int64_t default_grace_ms(const struct settings *settings)
 {
-    return earlier(settings->lease_ms / 4, 5000);
+    enum { GRACE_MS = 5000 };
+    return earlier(settings->lease_ms / 4, GRACE_MS);
 }
 
 /* Makes both ends of a pipe or socket pair close on exec. `flags` is O_NONBLOCK or 0. */

@@ -87,7 +87,8 @@ static int64_t gives_up_at(const struct retry *retry, enum step step, struct tri
         return tries.began + wait_ms;
     }
 
-    /* No job runs twice if a plain release fails. So its last try must end within that time. */
+    /* No job runs twice if a plain release fails, so it outlasts only maintenance, or a late token.
+     * Its last try must end within that time. */
     bool is_plain_release = step == STEP_RELEASE && now >= retry->keep_until;
     if (is_plain_release && retry->why.code != DLOCK_REFUSED) {
         int64_t try_ms = now - tries.last_began;

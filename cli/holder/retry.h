@@ -16,9 +16,9 @@ enum {
 };
 
 enum step {
-    STEP_BEGIN,    /* counts an attempt at the job of --once           */
-    STEP_RECORD,   /* records that job as done                         */
-    STEP_RELEASE   /* or lets the lock expire, if `keep_until` is to come */
+    STEP_BEGIN,    /* counts an attempt at the job of --once                               */
+    STEP_RECORD,   /* records that job as done                                             */
+    STEP_RELEASE   /* releases the lock, or lets it expire at a `keep_until` in the future */
 };
 
 /* The times are on clock_ms(). Start with zeros in the members that you do not need. */

@@ -106,11 +106,12 @@ done
 for pair in '|has no URL' 'OTHER=@URL|has no URL' 'DLOCK_URL=\nREDIS_URL=@URL|empty URL' \
     '\377\376r\000e\000|UTF-16' 'DLOCK_URL="@URL|not closed' '"@URL" x|after the closing' \
     '@URL # ask a@b|in quotes' '@URL\nhunter2|neither a URL' 'DLOCK_URL=@URL\n@URL|another on' \
-    'DLOCK_URL=${OTHER}|no variables' 'DLOCK_URL=@URL\nDLOCK_URL+=?db=1|shell commands' \
-    'DLOCK_URL=@WRONG\nif true; then\n  DLOCK_URL=@URL\nfi|shell commands'; do
+    'DLOCK_URL=${OTHER}|no variables' 'DLOCK_URL=@URL\nDLOCK_URL+=?db=1|shell commands'; do
     from_file "${pair%|*}"
     check "--url-file refuses: $(printf %s "$pair" | tr '\134' /)" is_refused "${pair#*|}"
 done
+from_file 'DLOCK_URL=@WRONG\nif true; then\n  DLOCK_URL=@URL\nfi'
+check '--url-file refuses a value that a shell may skip' is_refused 'shell commands'
 
 # key_from VALUE: prints the key that a file with DLOCK_URL=VALUE selects.
 key_from() {

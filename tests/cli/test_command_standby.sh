@@ -51,6 +51,7 @@ check 'so is a read-only one' will_say demoted 1 "$trouble.*is a replica"
 check 'so is a refused login' will_say refused 1 "$trouble.*rejects"
 check 'the file of that login is named' will_say refused 1 "$token"
 check '--keep -w reports it too' will_say cron 1 "$trouble"
+check 'a busy lock stays silent' said busy 0 .
 
 another gone --dbfilename gone.rdb
 kill -s CONT "$(cat "$work/frozen.pid")"
@@ -62,7 +63,6 @@ for name in gone frozen demoted refused; do
 done
 another late
 check 'a free lock ends the trouble too' eval 'holds cron && said cron 1 "works again"'
-check 'a busy lock stays silent' said busy 0 .
 for name in gone frozen patient demoted refused busy cron; do
     kill "$(pid_of "$name")"
 done
