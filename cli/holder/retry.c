@@ -59,11 +59,16 @@ static bool may_pass(const struct retry *retry)
            login_may_be_late(retry->factory, &retry->why);
 }
 
+static bool is_failing_over(const struct retry *retry)
+{
+    return dlocki_tool_is_failing_over(retry->factory, dlock_cause(retry->lock));
+}
+
 /* The start of a job is part of the wait, so -n and -w limit it as they limit the acquire. */
 static int64_t wait_ends(const struct retry *retry)
 {
     int64_t wait_ms = retry->settings->wait_ms;
-    if (wait_ms == 0 && dlocki_tool_is_failing_over(retry->factory, dlock_cause(retry->lock))) {
+    if (wait_ms == 0 && is_failing_over(retry)) {
         wait_ms = MAINTENANCE_MS;
     }
     return wait_ms == DLOCK_FOREVER ? NEVER : retry->wait_began + wait_ms;
@@ -97,10 +102,12 @@ static int64_t gives_up_at(const struct retry *retry, enum step step, struct tri
     return tries.lease_ends;
 }
 
+/* A planned failover is no trouble, unless it is stuck. */
 static void tell_repeating(struct retry *retry, enum step step, int64_t took_ms)
 {
     const struct settings *settings = retry->settings;
-    bool is_due = settings->verbose || took_ms >= QUIET_MS;
+    bool is_due =
+        settings->verbose || took_ms >= (is_failing_over(retry) ? MAINTENANCE_MS : QUIET_MS);
     if (!is_due || retry->was_told || retry->is_in_guard) {
         return;
     }
