@@ -7,7 +7,7 @@
 
 enum {
     GUARD_PATIENCE_MS = 5000,   /* a caller that reads standard error waits for the guard   */
-    QUIET_MS = 1000             /* under cron, each message is a mail                       */
+    QUIET_MS = 2000             /* one late reply is not worth a mail from cron             */
 };
 
 /* The times of one step, on clock_ms(). */
