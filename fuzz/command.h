@@ -144,6 +144,12 @@ bool login_former_password(int i, dlocki_tool_secret *secret)
     return false;
 }
 
+void login_tell_source(const struct settings *settings, dlock_factory *factory)
+{
+    (void)settings;
+    (void)factory;
+}
+
 void dlock_close(dlock_factory *factory)
 {
     FUZZ_CHECK(factory != &world_master);
@@ -302,6 +308,11 @@ void outer_consider(struct outer_holder *outer, const dlock_client *holder)
 {
     (void)outer;
     FUZZ_CHECK(fuzz_ends_with_nul(holder->owner, sizeof holder->owner));
+}
+
+bool outer_is_hidden(void)
+{
+    return true;
 }
 
 bool outer_may_be(const dlock_client *holder)

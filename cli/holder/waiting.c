@@ -3,6 +3,7 @@
 
 #include "cli/base/line.h"
 #include "cli/base/text.h"
+#include "cli/base/words.h"
 #include "cli/holder/reenter.h"
 #include "cli/locks/describe.h"
 
@@ -13,6 +14,7 @@
 
 enum {
     QUIET_MS = 1000,     /* a shorter wait shows nothing              */
+    TROUBLE_MS = 10200,  /* a wait that gives up after 10 s needs no second message */
     DRAW_MS = 250,
     LOOK_MS = 1000,
     LAST_LOOK_MS = 1000  /* the most that an optional look adds to a skipped job */
@@ -28,8 +30,8 @@ void waiting_open(struct waiting *waiting, const struct settings *settings, dloc
                                 .is_at_terminal = isatty(STDERR_FILENO),
                                 .began = clock_ms()};
 
-    waiting->look.has_hidden_outer = outer_is_hidden();
-    waiting->look.seeks_outer = waiting->look.has_hidden_outer || outer_exists();
+    waiting->look.seeks_outer = outer_exists();
+    waiting->trouble_since = waiting->began;
     waiting->draws_at = waiting->is_at_terminal ? waiting->began + QUIET_MS : NEVER;
     waiting->looks_at = waiting->began + QUIET_MS - DRAW_MS;
 }
@@ -159,14 +161,60 @@ static void tell_no_expiry(struct waiting *waiting)
              settings->no_scripts ? "" : settings->key);
 }
 
-void waiting_note_failure(struct waiting *waiting, const dlock_error *why, int cause)
+/* Returns the time at which the message is due. Without it, a standby that can never take over
+ * would look healthy. */
+static int64_t tell_trouble(struct waiting *waiting)
 {
+    const struct settings *settings = waiting->look.settings;
+    int64_t due = waiting->trouble_since + TROUBLE_MS;
+    if (waiting->trouble_since == 0 || waiting->has_told_trouble) {
+        return NEVER;
+    }
+    if (clock_ms() < due) {
+        return due;
+    }
+
+    waiting->has_told_trouble = true;
+    complain("still waiting for the server of %s: %s", settings->key,
+             waiting->why.code != DLOCK_OK ? waiting->why.text : "It has not replied.");
+    words_tell(settings, waiting->look.factory);
+    return NEVER;
+}
+
+static void note_usable_reply(struct waiting *waiting)
+{
+    if (waiting->has_told_trouble) {
+        complain("the server of %s works again", waiting->look.settings->key);
+    }
+
+    waiting->has_told_trouble = false;
+    waiting->trouble_since = 0;
+}
+
+void waiting_note_result(struct waiting *waiting, const dlock_error *why, int cause)
+{
+    if (why->code == DLOCK_CANCELLED) {
+        return;
+    }
+
     waiting->why = *why;
+    if (why->code == DLOCK_OK || is_held(why)) {
+        note_usable_reply(waiting);
+    } else if (waiting->trouble_since == 0) {
+        waiting->trouble_since = clock_ms();
+    }
 
     /* A failed connection or login has no cause, so this server has accepted the login. */
     bool is_rejected_for_now = why->code == DLOCK_UNREACHABLE && cause != DLOCK_CAUSE_NONE;
     if (is_held(why) || is_rejected_for_now) {
         waiting->has_logged_in = true;
+        waiting->refused_since = 0;
+    } else if (why->code == DLOCK_REFUSED && waiting->refused_since == 0) {
+        waiting->refused_since = clock_ms();
+    }
+
+    if (is_held(why)) {
+        look_search_ancestors(&waiting->look);
     }
     if (is_held(why) && cause == DLOCK_CAUSE_NO_EXPIRY) {
         tell_no_expiry(waiting);
@@ -201,6 +249,7 @@ static bool is_ended(struct signal *signal)
 /* Sleeps once, and then handles signals and replies. */
 static bool take_turn(struct waiting *waiting, int64_t until, struct signal *signal)
 {
+    until = earlier(until, tell_trouble(waiting));
     if (clock_ms() >= waiting->draws_at) {
         waiting->draws_at = clock_ms() + DRAW_MS;
         draw(waiting);
@@ -268,7 +317,7 @@ bool waiting_for_acquire(struct waiting *waiting, dlock_lock *lock, int64_t unti
             waiting->place = progress.place;
         }
         if (progress.why.code != DLOCK_OK) {
-            waiting_note_failure(waiting, &progress.why, progress.cause);
+            waiting_note_result(waiting, &progress.why, progress.cause);
         }
         waiting_note_pause(waiting);
 
@@ -304,7 +353,7 @@ static void tell_skipped(const struct waiting *waiting)
         complain("%s: %s is held by %s%s", settings->action == ACTION_RUN ? "skipped" : "gave up",
                  settings->key, holder.text, age.text);
     } else {
-        complain("gave up after %s: %s is held by %s%s", text_duration(settings->wait_ms).text,
+        complain("gave up after %s: %s is held by %s%s", text_exact_time(settings->wait_ms).text,
                  settings->key, holder.text, age.text);
     }
 }

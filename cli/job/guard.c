@@ -22,6 +22,9 @@ enum { GRACE_SCAN_MS = 20, SCAN_MS = 100, SPARE_SCAN_MS = 1000 };
 /* How long the lock stays held for processes that a command leaves behind when it exits. */
 enum { LINGER_MS = 500 };
 
+/* dlock gives up after DEATHS_MAX deaths. A guard that lives for STEADY_MS resets the count. */
+enum { DEATHS_MAX = 5, STEADY_MS = 10000 };
+
 /* The state of the guard process. */
 struct watch {
     struct guard guard;   /* a copy of dlock's, with the other end of the socket */
@@ -312,12 +315,21 @@ static struct some find_leftovers(struct watch *watch)
     }
 }
 
+/* Call before the guard begins to end the job. */
+static bool has_succeeded(const struct watch *watch)
+{
+    const struct orders *orders = &watch->guard.orders;
+    bool is_interrupted =
+        watch->got_term || orders->interrupted_by != 0 || cut_short_by(&orders->cut) != 0;
+    return watch->wait_status == 0 && !is_interrupted;
+}
+
 /* Returns when the job is over. Messages come last, because standard error may block. True: some
  * descendants have survived. */
 static bool see_job_through(struct watch *watch)
 {
     bool must_end = watch_command(watch);
-    bool has_succeeded = watch->wait_status == 0;
+    bool is_success = has_succeeded(watch);
 
     struct some left = {.count = 0};
     bool survivors = false;
@@ -332,8 +344,7 @@ static bool see_job_through(struct watch *watch)
 
     aim_tripwire(&watch->guard, 0);
     read_orders(watch);
-    takeover_finish(&watch->takeover, has_succeeded ? watch->guard.keep_until : 0,
-                    has_succeeded && !must_end);
+    takeover_finish(&watch->takeover, is_success ? watch->guard.keep_until : 0, is_success);
 
     if (watch->killed.count > 0) {
         grace_tell_killed(&watch->settings, watch->kill_cause, name_some(watch->killed).text);
@@ -425,6 +436,7 @@ static bool fork_guard(struct guard *guard, void (*execute)(void *), void *user)
     }
     close(ends[1]);
     guard->socket = ends[0];
+    guard->started_at = clock_ms();
     return guard->pid > 0;
 }
 
@@ -432,7 +444,7 @@ static void reap_guard(struct guard *guard)
 {
     if (guard->pid > 0) {
         kill(guard->pid, SIGKILL);   /* it may have been stopped just before its exit */
-        waitpid(guard->pid, NULL, 0);
+        waitpid(guard->pid, &guard->wait_status, 0);
     }
     close(guard->socket);
     guard->pid = 0;
@@ -464,6 +476,14 @@ pid_t guard_start(struct guard *guard, void (*execute)(void *), void *user)
     }
     guard->descendants.command = news.value;
     return news.value;
+}
+
+/* Each new guard begins the grace period again, so a long life proves nothing then. */
+bool guard_keeps_dying(struct guard *guard, bool is_job_ending)
+{
+    bool was_steady = !is_job_ending && clock_ms() - guard->started_at >= STEADY_MS;
+    guard->deaths = was_steady ? 1 : guard->deaths + 1;
+    return guard->deaths >= DEATHS_MAX;
 }
 
 bool guard_replace(struct guard *guard)

@@ -27,7 +27,6 @@ struct run {
     struct guard guard;
     struct listener listener;
     int attempt;           /* at the job of --once; 0 = there is none                    */
-    struct cut_short cut;
     bool exited_first;     /* the command had exited before the guard began to end it    */
     int terminal;
     bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
@@ -158,7 +157,7 @@ static bool start(struct run *run)
 /* The signal that has caused the command's exit; 0 if it has exited by itself. TERM and INT to
  * dlock always mean "end". Other signals may mean "reload", so they count only if the exit status
  * names them. A command that has the terminal may be interactive, so there Ctrl-C counts only if
- * the command fails, or if --once would otherwise record it as done: see cut_short.h. */
+ * the command fails, or if other hosts would otherwise skip the job: see cut_short.h. */
 static int interrupting_signal(const struct run *run)
 {
     if (WIFSIGNALED(run->wait_status)) {
@@ -180,7 +179,7 @@ static int interrupting_signal(const struct run *run)
     }
 
     if (run->wait_status == 0) {
-        return cut_short_by(&run->cut);
+        return cut_short_by(&run->guard.orders.cut);
     }
     return signal_ends(run->typed) ? run->typed : 0;
 }
@@ -198,25 +197,39 @@ static void command_exited(struct run *run, int wait_status)
 }
 
 /* Without a guard, nothing would end the command in time if dlock were killed too. */
+static void kill_unguarded(struct run *run, const char *trouble, const char *cause)
+{
+    complain("killing the command, because its guard %s: %s", trouble, cause);
+    listener_stop(&run->listener);
+    struct some killed = {.count = 0};
+    while (!descendants_kill(&run->guard.descendants, 0, &killed) &&
+           dlock_is_acquired(&run->holder.lock) &&
+           descendants_running(&run->guard.descendants).count > 0) {
+        dlock_process(run->holder.factory);
+    }
+    run->wait_status = STATUS_SYSTEM << 8;
+    run->guard.orders.finished = true;
+    run->guard.orders.interrupted_by = SIGKILL;
+    run->ending = false;   /* so that the exit status names this failure */
+    run->done = true;
+}
+
 static void replace_guard(struct run *run)
 {
+    static const char irreplaceable[] = "died and cannot be replaced";
     siginfo_t info;
-    bool can_wait = run->guard.orders.finished || run->ending ||
-                    waitid(P_PID, (id_t)run->command, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
-    if (!can_wait || !guard_replace(&run->guard)) {
-        complain("killing the command, because its guard died and cannot be replaced: %s",
-                 can_wait ? strerror(errno) : "this system does not let dlock adopt the command");
-        listener_stop(&run->listener);
-        struct some killed = {.count = 0};
-        while (!descendants_kill(&run->guard.descendants, 0, &killed) &&
-               dlock_is_acquired(&run->holder.lock) &&
-               descendants_running(&run->guard.descendants).count > 0) {
-            dlock_process(run->holder.factory);
-        }
-        run->wait_status = STATUS_SYSTEM << 8;
-        run->guard.orders.finished = true;
-        run->guard.orders.interrupted_by = SIGKILL;
-        run->done = true;
+    int status = run->guard.wait_status;
+    bool is_job_ending = run->guard.orders.finished || run->ending;
+
+    if (guard_keeps_dying(&run->guard, is_job_ending)) {
+        kill_unguarded(run, "keeps dying",
+                       WIFSIGNALED(status) ? strsignal(WTERMSIG(status))
+                                           : "it lacks memory or descriptors");
+    } else if (!is_job_ending &&
+               waitid(P_PID, (id_t)run->command, &info, WEXITED | WNOHANG | WNOWAIT) != 0) {
+        kill_unguarded(run, irreplaceable, "this system does not let dlock adopt the command");
+    } else if (!guard_replace(&run->guard)) {
+        kill_unguarded(run, irreplaceable, strerror(errno));
     }
 }
 
@@ -242,7 +255,7 @@ static void read_news(struct run *run)
             if (!run->ending) {
                 complain("ending the command: it has held %s for the %s of --max-hold",
                          run->holder.settings->key,
-                         text_duration(run->holder.settings->max_hold_ms).text);
+                         text_exact_time(run->holder.settings->max_hold_ms).text);
             }
             run->ending = true;
             break;
@@ -269,6 +282,7 @@ static void reap_children(struct run *run)
             kill(child, SIGCONT);   /* a stopped guard would miss its deadline */
         } else if (child == run->guard.pid) {
             run->guard.pid = 0;
+            run->guard.wait_status = status;
         } else if (child == run->listener.pid && !WIFSTOPPED(status)) {
             run->listener.pid = 0;
         } else if (child == run->command && WIFSTOPPED(status)) {
@@ -405,6 +419,15 @@ static bool is_copy(struct run *run, const struct signal *signal)
     return false;
 }
 
+/* The guard must know it too, in case dlock is killed before the command has exited. */
+static void note_cut(struct run *run, int number)
+{
+    if (signal_ends(number)) {
+        cut_short_note(&run->guard.orders.cut, number, run->holder.settings, run->command);
+        guard_send_orders(&run->guard);
+    }
+}
+
 static void pass_on(struct run *run, const struct signal *signal)
 {
     int number = signal->number;
@@ -415,7 +438,7 @@ static void pass_on(struct run *run, const struct signal *signal)
         run->typed_stop = number == SIGTSTP && signal->origin == FROM_KERNEL;
     }
     sigaddset(&run->received, number);
-    cut_short_note(&run->cut, number, run->holder.settings, run->command);
+    note_cut(run, number);
     switch (number) {
     case SIGCHLD:
         break;
@@ -471,11 +494,11 @@ static void hear(struct run *run, const struct signal *signal)
             run->inner_dlock = signal->sender;
         }
     } else if (number == SIGHUP) {   /* a hang-up may reach only the group that has the terminal */
-        cut_short_note(&run->cut, number, run->holder.settings, run->command);
+        note_cut(run, number);
     } else if (!has_terminal && run->lent_terminal && !terminal_controls_jobs(run->command)) {
         if (number != SIGWINCH) {
             run->typed = number;
-            cut_short_note(&run->cut, number, run->holder.settings, run->command);
+            note_cut(run, number);
         }
         signal_others(number);
     }
@@ -603,14 +626,27 @@ int run_command(const struct settings *settings)
     wait_for_end(&run);
     listener_stop(&run.listener);
     bool had_terminal = take_terminal_back(&run);
-    bool is_success = run.wait_status == 0 && !run.ending;
-    bool has_run_to_end = is_success || (run.wait_status == 0 && run.exited_first);
-    if (has_run_to_end && settings->once != NULL) {
-        return once_finish(&run.holder, run.guard.orders.interrupted_by);
+
+    /* Many programs exit with 0 after TERM, although their work is not done. To run the job again
+     * is the smaller harm. */
+    bool has_exited_with_0 = run.wait_status == 0 && (!run.ending || run.exited_first);
+    int interrupted_by = run.guard.orders.interrupted_by;
+    bool is_success = has_exited_with_0 && interrupted_by == 0;
+    if (has_exited_with_0 && settings->once != NULL) {
+        return once_finish(&run.holder, interrupted_by);
     }
-    run.holder.lost = !holder_close(&run.holder, is_success) || run.holder.lost;
-    if (run.holder.ended_by.number != 0) {
-        return signal_status(&run.holder.ended_by);
+    if (has_exited_with_0 && !is_success && clock_ms() < run.guard.keep_until) {
+        complain("--keep does not hold %s, because the job was interrupted: %s", settings->key,
+                 strsignal(interrupted_by));
+    }
+
+    bool was_lost = run.holder.lost;
+    run.holder.lost = !holder_close(&run.holder, is_success) || was_lost;
+
+    /* A signal that ends a plain release does not replace the exit status of the job. */
+    const struct retry *release = &run.holder.retry;
+    if (release->keep_until != 0 && release->ended_by.number != 0) {
+        return signal_status(&release->ended_by);
     }
     return status_of_end(&run, had_terminal);
 }

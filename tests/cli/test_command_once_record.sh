@@ -17,13 +17,17 @@ is_done() { is "$(redis get "{$key}:once:v1")" 'done'; }
 
 # --- slips
 
-for option in -n --verbose --url=secret --; do
+for option in -n --verbose --url=secret -- -w60 -vn -nE0 -vw.5 -uredis://:secret@h --verb; do
     try --once "$option" slip true
     check "an option is no id: $option" \
         eval 'is "$status" 64 && says "variable empty" && not says secret'
 done
 try --once=-n slip "$dlock" --once -nightly other true
 check 'an id may begin with a dash' is "$status" 0
+for id in -weekly -update -canary -v2 - --waiting; do
+    try --once "$id" slip true
+    check "an id that is no option: $id" is "$status" 0
+done
 for words in '--forget k' '--once v1 --forget k true' '--once v1 --forget break k' \
     'status --once v1' 'status --once v1 --watch k' '--once v1 --forget --remember 1 k'; do
     eval "try $words"
@@ -56,6 +60,9 @@ try --once v1 --forget "$key"
 check '--forget: an unknown id' eval 'is "$status" 1 && says "has no record"'
 try "$key" env -i "$dlock" -u "$DLOCK_URL" -n --once "$digest" --forget "$key"
 check '--forget: needs the lock' is "$status $(redis get "{$key}:once:$digest")" '1 done'
+try --keep 3000 busy true
+try -w 0.1 --once v1 --forget busy
+check '--forget: says that a busy lock has kept the record' says 'record of job v1 is still there'
 
 redis del "{$key}:once" >/dev/null
 try --once "$digest" "$key" false
@@ -88,9 +95,10 @@ try -u "$locker" --once v1 orders:1 redis-cli -s "$socket" del orders:1
 try -u "$locker" status orders:1
 check 'rights: the documented ones suffice' says 'v1, done'
 try -u "unix://narrow:x@$socket" status "$key"
-check 'rights: status works without the records' eval 'is "$status" 1 && not says once'
+check 'rights: status works without the records' eval 'is "$status" 1 && says "$key: free"'
+check 'rights: status says what it was denied' says 'cannot read the job of --once: This user may'
 try -u "unix://narrow:x@$socket" status --once v1 "$key"
-check 'rights: unless one is named' eval 'is "$status" 1 && says "cannot read the job"'
+check 'rights: also if one is named' eval 'is "$status" 1 && says "cannot read the job"'
 check 'rights: ACL LOG stays empty' is "$(redis acl log)" ''
 redis config set maxmemory 0 maxmemory-policy noeviction >/dev/null
 

@@ -89,7 +89,7 @@ done
 run 60 "$dlock" --lease 3 --on-lost ignore other "$dlock" $away k true
 check 'another key does not wait for the server' eval 'is "$status" 69 && ! says "waiting up to"'
 run 60 "$dlock" --lease 3 --on-lost ignore k "$dlock" $away k true
-check 'the enclosing lease limits the wait' eval 'is "$status" 69 && says "waiting up to 3.0s"'
+check 'the enclosing lease limits the wait' eval 'is "$status" 69 && says "waiting up to 3s"'
 
 echo expired >"$work/token"
 start "$dlock" --lease 600 orders:1 "$dlock" -u "unix://locker@$socket" \
@@ -98,6 +98,17 @@ awaits_server
 echo password >"$work/token"
 ends
 check '--reenter outlasts a late token' has_run
+
+# reads_below DEPTH: how often a dlock under this number of shells reads before its job begins.
+cat >"$work/deep" <<'END'
+[ "$1" -gt 0 ] || exec "$dlock" shallow sh -c \
+    'sed -n "s/^syscr: //p" "/proc/$(cut -d " " -f 4 "/proc/$PPID/stat")/io"'
+sh "$0" $(($1 - 1))
+exit
+END
+reads_below() { sh "$work/deep" "$1"; }
+check 'a free lock needs no search of the ancestors' \
+    [ "$(reads_below 100)" -lt $(($(reads_below 0) + 50)) ]
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
