@@ -294,3 +294,17 @@ DLOCK_DEF void dlocki_tool_copy_sentinel_login(dlock_factory *factory, const dlo
 
 /* Is this the error of a refused login, and not of a missing right or a wrong server? */
 DLOCK_DEF bool dlocki_tool_is_refused_login(dlock_factory *factory, const dlock_error *error);
+
+/* --- tool_python.h */
+
+/* The form of dlock_release_after for an event loop. */
+DLOCK_DEF bool dlocki_tool_release_after_start(dlock_lock *lock, int64_t delay_ms, dlock_done *done,
+                                               void *user);
+
+/* Leaves a factory that was never used without a descriptor. It may then only be closed, until the
+ * second function has returned 0 instead of an errno. That function may be repeated. */
+DLOCK_DEF void dlocki_tool_close_descriptors(dlock_factory *factory);
+DLOCK_DEF int dlocki_tool_reopen_descriptors(dlock_factory *factory);
+
+/* Returns a variable that the kernel sets to 0 in each forked child. NULL: it cannot. */
+DLOCK_DEF int *dlocki_tool_open_fork_mark(void);

@@ -82,8 +82,8 @@ none 'the command touches no private member' "$(in_command -n '(\.|->)_[a-z]')"
 none "the command's file that sees the implementation has no code" "$(
     in_command -l 'DLOCK_IMPLEMENTATION' | xargs grep -HnvE '^(#|/\*| \*|$)'
 )"
-none 'the command has a use for each function of src/tool.h' "$(
-    in_command -oh 'dlocki_tool_[a-z_]*\(' >"$work/used"
+none 'the command or the Python package has a use for each function of src/tool.h' "$(
+    grep -rohE --include='*.[ch]' 'dlocki_tool_[a-z_]*\(' cli python/native >"$work/used"
     grep -oE 'dlocki_tool_[a-z_]*\(' src/tool.h | grep -vxFf "$work/used"
 )"
 

@@ -1,0 +1,35 @@
+/* For the Python package, which never blocks in the library, and opens its factories at import. */
+#pragma once
+#include "tool.h"
+#include "base/sockets.h"
+#include "factory/resources.h"
+#include "api/requests.h"
+#include "api/verbs.h"
+
+DLOCK_DEF bool dlocki_tool_release_after_start(dlock_lock *lock, int64_t delay_ms, dlock_done *done,
+                                               void *user)
+{
+    return dlocki_start(lock, dlocki_held_request(DLOCKI_EVENT_LEAVE, delay_ms), done, user);
+}
+
+DLOCK_DEF void dlocki_tool_close_descriptors(dlock_factory *factory)
+{
+    dlocki_waker_close(factory, &factory->waker);
+    factory->cancel_fd = -1;
+}
+
+DLOCK_DEF int dlocki_tool_reopen_descriptors(dlock_factory *factory)
+{
+    if (factory->waker.read_fd >= 0) {
+        return 0;
+    }
+
+    const int error = -dlocki_waker_open(factory, &factory->waker);
+    factory->cancel_fd = factory->waker.write_fd;
+    return error;
+}
+
+DLOCK_DEF int *dlocki_tool_open_fork_mark(void)
+{
+    return dlocki_system.mark_open != NULL ? (int *)(uintptr_t)dlocki_system.mark_open() : NULL;
+}
