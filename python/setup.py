@@ -1,6 +1,7 @@
 """Builds the extension.
 
-dlock.h, cli/base and tools/hiredis are links, which a source archive has as copies.
+dlock.h, cli/base and tools/hiredis are links, which a source archive has as copies. A zip or a
+checkout may lack links, and then the build uses the folder above.
 """
 import os
 import re
@@ -13,6 +14,8 @@ from pathlib import Path
 
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
+
+ROOT = "." if os.path.isdir("cli/base") else ".."
 
 # The implementation of dlock.h, and the command's code for password files.
 SHARED_WITH_COMMAND = ["library", "clock", "password_text", "reread", "text_file"]
@@ -53,8 +56,13 @@ def require_headers(flags: list[str]) -> None:
 class BuildWithHiredis(build_ext):
     """Links a hidden copy of hiredis if it can, because the process may have another version."""
 
+    def get_ext_filename(self, fullname: str) -> str:
+        """Python 3.15 would add the platform to the name, where earlier versions do not look."""
+        return os.path.join(*fullname.split(".")) + ".abi3.so"
+
     def build_extension(self, ext: Extension) -> None:
-        search = ["sh", "tools/hiredis/archive.sh", *self.compiler.linker_so, *ext.extra_link_args]
+        script = f"{ROOT}/tools/hiredis/archive.sh"
+        search = ["sh", script, *self.compiler.linker_so, *ext.extra_link_args]
         archive = subprocess.run(search, stdout=subprocess.PIPE, text=True).stdout.strip()
         print("dlock", "contains its own hiredis" if archive else "uses the shared hiredis")
 
@@ -73,27 +81,32 @@ class BuildWithHiredis(build_ext):
         super().build_extension(ext)
 
         if archive:
-            self.copy_file("tools/hiredis/copyright.hiredis", str(licence))
+            self.copy_file(f"{ROOT}/tools/hiredis/copyright.hiredis", str(licence))
 
 
 if os.name != "posix":
     sys.exit("dlock's Python package needs a POSIX system, such as Linux.")
+if sysconfig.get_config_var("Py_GIL_DISABLED"):
+    sys.exit("dlock does not support a free-threaded Python, because its extension needs the GIL.")
+if "sdist" in sys.argv and ROOT != ".":
+    sys.exit("A source archive needs a checkout with symbolic links. Build a wheel instead.")
 
 compiler_flags = pkg_config("--cflags", "")
 if "sdist" not in sys.argv:
     require_headers(compiler_flags)
 
+shared = os.path.relpath(f"{ROOT}/cli/base")
 setup(
-    version=re.findall(r" - v([0-9.]+) - ", Path("dlock.h").read_text("utf-8"))[0],
+    version=re.findall(r" - v([0-9.]+) - ", Path(ROOT, "dlock.h").read_text("utf-8"))[0],
     packages=["dlock"],
     package_data={"dlock": ["py.typed", "*.pyi"]},
     options={"bdist_wheel": {"py_limited_api": "cp39"}},
     cmdclass={"build_ext": BuildWithHiredis},
     ext_modules=[Extension(
         "dlock._native",
-        sorted(glob("native/*.c")) + [f"cli/base/{name}.c" for name in SHARED_WITH_COMMAND],
-        depends=["dlock.h", *glob("native/*.h"), *glob("cli/base/*.h")],
-        include_dirs=["."],
+        sorted(glob("native/*.c")) + [f"{shared}/{name}.c" for name in SHARED_WITH_COMMAND],
+        depends=[os.path.relpath(f"{ROOT}/dlock.h"), *glob("native/*.h"), *glob(f"{shared}/*.h")],
+        include_dirs=[ROOT],
         py_limited_api=True,
         extra_compile_args=[*compiler_flags, "-pthread", "-fvisibility=hidden"],
         extra_link_args=[*pkg_config("--libs", "-lhiredis -lssl -lcrypto"), "-pthread"],

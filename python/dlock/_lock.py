@@ -1,24 +1,47 @@
 """One hold of a lock. Any exception during a call abandons the handle, which cannot fail."""
 from __future__ import annotations
 
-import logging
+import time
+import warnings
 import weakref
-from collections.abc import Coroutine, Generator
+from collections.abc import Callable, Coroutine, Generator
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from ._arguments import Request
-from ._errors import Error
+from ._errors import LOST, Error, Unreachable, exception_for, in_python_words, key_text, log
+from ._loss import watch_in_loop, watch_in_thread
 from ._native import Block, Handle
-from ._waiting import wait_for, wait_for_async
+from ._waiting import running_loop, wait_for, wait_for_async
 
 if TYPE_CHECKING:
     from ._locks import Locks
+
+_QUIET_OUTAGE = 10  # in seconds
 
 
 def _is_success(end: BaseException) -> bool:
     if isinstance(end, SystemExit):
         return end.code in (None, 0)
     return isinstance(end, GeneratorExit)
+
+
+class _Outage:
+    """Logs once that a wait has reached no server for a long time."""
+
+    def __init__(self, handle: Handle, key: bytes) -> None:
+        self._handle = handle
+        self._key = key
+        self._began_at = time.monotonic()
+        self._is_logged = False
+
+    def check(self) -> None:
+        cause = self._handle.outage()
+        if cause is None:
+            self._began_at = time.monotonic()
+        elif not self._is_logged and time.monotonic() - self._began_at >= _QUIET_OUTAGE:
+            self._is_logged = True
+            log.warning("The wait for %s has reached no server for %d s, and goes on. %s",
+                        key_text(self._key), _QUIET_OUTAGE, in_python_words(cause))
 
 
 class Lock(Block):
@@ -29,6 +52,9 @@ class Lock(Block):
 
     seat: int | None = None
     """From 0 to holders - 1, and no other holder has the same. None for a reader."""
+
+    _watch: Handle | None = None  # for on_lost
+    _has_blocked_loop = False
 
     def __init__(self, locks: Locks, request: Request) -> None:
         self._locks = locks  # so that the exit handler finds it
@@ -41,36 +67,29 @@ class Lock(Block):
         return self._handle.is_held()
 
     def release(self) -> None:
-        """Raises Lost, or Unreachable if the lock may be left to expire. Acts only once."""
-        try:
-            if self._handle.release():
-                wait_for(self._handle)
-                self._handle.result()
-        except BaseException:
-            self._handle.abandon()
-            raise
+        """Raises Lost, or Unreachable if the lock may be left to expire. Acts only once, and
+        ignores `keep`."""
+        self._release(0)
 
     async def release_async(self) -> None:
         """As release(). If the task is cancelled meanwhile, the release goes on."""
-        try:
-            if self._handle.release():
-                await wait_for_async(self._handle)
-                self._handle.result()
-        except BaseException:
-            self._handle.abandon()
-            raise
+        await self._release_async(0)
 
     async def __aenter__(self) -> Lock:
-        return self.__enter__()
+        self.__enter__()
+        if self._has_blocked_loop:
+            self._warn_of_blocking()
+        return self
 
     async def __aexit__(self, kind: object, end: BaseException | None, traceback: object) -> None:
         if isinstance(end, GeneratorExit):  # a coroutine that is being closed must not await
             return self._exit(end)
 
+        was_held = self.held
         try:
-            await self.release_async()
+            await self._release_async(self._keep_ms(end))
         except Error as error:
-            self._report(error, end)
+            self._report(error, end, was_held)
 
     def __repr__(self) -> str:
         return f"<dlock.Lock {self._request.key!r} fence={self.fence} held={self.held}>"
@@ -80,54 +99,111 @@ class Lock(Block):
 
     def _acquire(self) -> Lock:
         try:
-            self._handle.acquire(*self._request)
-            wait_for(self._handle)
-            return self._read_grant()
+            self._start_acquire()
+            self._has_blocked_loop = running_loop() is not None
+            wait_for(self._handle, self._outage_check())
+            return self._read_grant(watch_in_thread)
         except BaseException:
             self._handle.abandon()
             raise
 
     async def _acquire_async(self) -> Lock:
         try:
-            self._handle.acquire(*self._request)
-            await wait_for_async(self._handle)
-            return self._read_grant()
+            self._start_acquire()
+            await wait_for_async(self._handle, self._outage_check())
+            return self._read_grant(watch_in_loop)
         except BaseException:
             self._handle.abandon()
             raise
 
-    def _read_grant(self) -> Lock:
+    def _start_acquire(self) -> None:
+        key, wait_ms, lease_ms, holders, label, max_hold_ms, _, on_lost = self._request
+        if on_lost is not None:
+            self._watch = self._handle.watch()
+        self._handle.acquire(key, wait_ms, lease_ms, holders, label, max_hold_ms,
+                             self._locks._no_scripts)
+
+    def _outage_check(self) -> Callable[[], None] | None:
+        may_last_long = self._request.wait_ms > 1000 * _QUIET_OUTAGE
+        return _Outage(self._handle, self._request.key).check if may_last_long else None
+
+    def _read_grant(self, start_watching: Callable[[Lock, Handle], None]) -> Lock:
         _, self.fence, seat = self._handle.result()
         self.seat = seat if seat >= 0 else None
 
         granted = self._locks._granted
         granted.add(weakref.ref(self, granted.discard))
+        if self._watch is not None:
+            start_watching(self, self._watch)
         return self
 
-    def _exit(self, end: BaseException | None) -> None:
+    def _warn_of_blocking(self) -> None:
         try:
-            self.release()
+            warnings.warn("locks.acquire() blocks the event loop, and so the task that holds the "
+                          "lock: use `async with locks.acquire_async()`.", RuntimeWarning, 3)
+        except BaseException:  # with -W error, no block follows
+            self._handle.abandon()
+            raise
+
+    def _release(self, keep_ms: int) -> None:
+        try:
+            if self._handle.release(keep_ms):
+                wait_for(self._handle)
+                self._handle.result()
+        except BaseException:
+            self._handle.abandon()
+            raise
+
+    async def _release_async(self, keep_ms: int) -> None:
+        try:
+            if self._handle.release(keep_ms):
+                await wait_for_async(self._handle)
+                self._handle.result()
+        except BaseException:
+            self._handle.abandon()
+            raise
+
+    def _keep_ms(self, end: BaseException | None) -> int:
+        return self._request.keep_ms if end is None else 0
+
+    def _exit(self, end: BaseException | None) -> None:
+        was_held = self.held
+        try:
+            self._release(self._keep_ms(end))
         except Error as error:
-            self._report(error, end)
+            self._report(error, end, was_held)
 
     def _abandon(self) -> None:
         self._handle.abandon()
 
-    def _log_loss(self) -> None:
-        if self._handle.needs_release() and not (self.held or self._handle.is_inherited()):
-            logging.getLogger("dlock").warning("The lock %r was lost.", self._request.key)
+    def _end_watch(self) -> None:
+        if self._watch is not None:
+            self._watch.abandon()
 
-    def _report(self, error: Error, end: BaseException | None) -> None:
+    def _log_loss(self) -> None:
+        if self._handle.is_lost():
+            log.warning("The lock %s was lost.", key_text(self._request.key))
+
+    def _report(self, error: Error, end: BaseException | None, was_held: bool) -> None:
         """Reports a failed release, without hiding a failure of the block."""
+        key = self._request.key
         if end is not None and self._handle.is_inherited():
             return  # a child that was forked in the block is exiting
-        if end is None or _is_success(end):
-            raise error
 
-        # Python prints no note for SystemExit or a cancelled task, so the text is also logged.
-        text = f"dlock.{type(error).__name__} at the release of {self._request.key!r}: {error}"
-        logging.getLogger("dlock").warning("%s", text)
-        vars(end).setdefault("__notes__", []).append(text)
+        if end is not None and not _is_success(end):
+            # Python prints no note for SystemExit or a cancelled task, so the text is also logged.
+            text = f"dlock.{type(error).__name__} at the release of {key_text(key)}: {error}"
+            log.warning("%s", text)
+            vars(end).setdefault("__notes__", []).append(text)
+            return
+
+        # Unreachable would tell the caller that the block has not run.
+        if not isinstance(error, Unreachable):
+            raise error
+        if not was_held:
+            raise exception_for(LOST, "The lock's lease expired before its release.", key)
+        log.warning("The block that held %s has ended, and dlock keeps trying to %s the lock. %s",
+                    key_text(key), "keep" if self._keep_ms(end) else "release", error)
 
 
 class PendingLock(Coroutine[Any, Any, Lock]):

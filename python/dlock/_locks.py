@@ -3,21 +3,21 @@ from __future__ import annotations
 
 import atexit
 import functools
-import math
 import os
-import threading
 import weakref
 from collections.abc import Callable
 from typing import TypeVar
 
-from ._arguments import encode_key, make_request, wrong_type
+from ._arguments import encode_key, flag, make_request, wrong_type
 from ._errors import Closed, Error
 from ._lock import Lock, PendingLock
 from ._mutex import Mutex
-from ._native import Factory, Handle, read_password
+from ._native import Factory, Handle, process_number, read_password
 from ._waiting import wait_for, wait_for_async
 
 _Item = TypeVar("_Item")
+
+_DEFAULT_WAIT = float("inf")  # is recognized by its identity
 
 
 def _absolute(path: str | bytes | os.PathLike[str]) -> bytes:
@@ -32,51 +32,72 @@ class Locks:
     """The locks at a URL. It connects on first use, and reads `password_file` for each connection.
 
     Threads and event loops may share this object. A child process gets its own connections, and
-    none of the parent's locks."""
+    none of the parent's locks. `tls_insecure` accepts any certificate. `no_scripts` is for a
+    server that forbids Lua: there is then no queue and no fence."""
 
     def __init__(
-        self, url: str, *, password_file: str | bytes | os.PathLike[str] | None = None
+        self, url: str, *, password_file: str | bytes | os.PathLike[str] | None = None,
+        tls_insecure: bool = False, no_scripts: bool = False,
     ) -> None:
         if not isinstance(url, str):
             raise wrong_type("url", "str", url)
         if "\0" in url:
             raise ValueError("The URL contains a NUL.")
 
+        self._tls_insecure = flag("tls_insecure", tls_insecure)
+        self._no_scripts = flag("no_scripts", no_scripts)
         path = None if password_file is None else _absolute(password_file)
         login = () if path is None else (path, read_password(path))
 
         # Error reporters print attributes. They do not print what a function has captured.
-        self._open: Callable[[], Factory] = lambda: Factory(os.fsencode(url), *login)
+        self._open: Callable[[], Factory] = lambda: Factory(os.fsencode(url), tls_insecure, *login)
         self._url: Callable[[], str] = lambda: url
         self._password_file = path
 
         self._closed = False
         self._granted: set[weakref.ref[Lock]] = set()
-        self._factories = {os.getpid(): self._open()}
+        self._factories = {process_number(): self._open()}
         _all_locks.add(weakref.ref(self, _all_locks.discard))
 
     def acquire(
         self, key: str | bytes, *, wait: float = 0, lease: float = 30, holders: int = 1,
-        label: str | None = None,
+        label: str | None = None, max_hold: float | None = None, keep: float | None = None,
+        on_lost: Callable[[Lock], object] | None = None,
     ) -> Lock:
         """Waits for up to `wait` seconds, which may be math.inf. If this process dies, the lock
         expires within `lease` seconds. `holders` is a number of seats, or SHARED for a reader.
-        Operators see the `label`. Raises Busy, Unreachable or Closed."""
-        return Lock(self, make_request(key, wait, lease, holders, label))._acquire()
+        Operators see the `label`. Raises Busy, Unreachable or Closed.
+
+        Renewals stop `max_hold` seconds after the acquire. After a block without an exception, the
+        lock stays held until `keep` seconds after the acquire. If the lock is lost, another thread
+        calls `on_lost` with the Lock."""
+        request = make_request(key, wait, lease, holders, label, max_hold, keep, on_lost,
+                               self._no_scripts)
+        return Lock(self, request)._acquire()
 
     def acquire_async(
         self, key: str | bytes, *, wait: float = 0, lease: float = 30, holders: int = 1,
-        label: str | None = None,
+        label: str | None = None, max_hold: float | None = None, keep: float | None = None,
+        on_lost: Callable[[Lock], object] | None = None,
     ) -> PendingLock:
-        """As acquire(), for `async with` or `await`."""
-        return PendingLock(Lock(self, make_request(key, wait, lease, holders, label)))
+        """As acquire(), for `async with` or `await`. `on_lost` runs in the event loop."""
+        request = make_request(key, wait, lease, holders, label, max_hold, keep, on_lost,
+                               self._no_scripts)
+        return PendingLock(Lock(self, request))
 
     def lock(
-        self, key: str | bytes, *, wait: float = math.inf, lease: float = 30, holders: int = 1,
-        label: str | None = None,
+        self, key: str | bytes, *, wait: float = _DEFAULT_WAIT, lease: float = 30, holders: int = 1,
+        label: str | None = None, max_hold: float | None = None, keep: float | None = None,
+        on_lost: Callable[[Lock], object] | None = None,
     ) -> Mutex:
-        """Returns a reusable object that acquires with these arguments. Sends nothing."""
-        return Mutex(self, make_request(key, wait, lease, holders, label))
+        """Returns a reusable object that acquires with these arguments. Sends nothing.
+
+        With `keep`, the default `wait` is 0, because each waiter would repeat the work."""
+        if keep and wait is _DEFAULT_WAIT:
+            wait = 0
+        request = make_request(key, wait, lease, holders, label, max_hold, keep, on_lost,
+                               self._no_scripts)
+        return Mutex(self, request)
 
     def locked(self, key: str | bytes) -> bool:
         """Asks the server whether any client holds the lock."""
@@ -91,13 +112,13 @@ class Locks:
         return handle.result()[0]
 
     def close(self) -> None:
-        """Ends all waits, and releases all locks. Also runs when the program exits."""
-        if not self._closed:
-            _for_each(self._granted, Lock._log_loss)  # there may be no release to report it
+        """Ends all waits, and releases all locks. The program's exit does that too."""
+        self._log_losses()
 
         self._closed = True
         for factory in self._factories.copy().values():
             factory.close()
+        _for_each(self._granted, Lock._end_watch)
 
     def __enter__(self) -> Locks:
         return self
@@ -109,30 +130,39 @@ class Locks:
         return f"<dlock.Locks {'closed' if self._closed else 'open'} at {id(self):#x}>"
 
     def __reduce__(self) -> tuple[Callable[[str], Locks], tuple[str]]:
-        return functools.partial(Locks, password_file=self._password_file), (self._url(),)
+        create = functools.partial(Locks, password_file=self._password_file,
+                                   tls_insecure=self._tls_insecure, no_scripts=self._no_scripts)
+        return create, (self._url(),)
 
     def _inspect(self, key: str | bytes) -> Handle:
+        if self._no_scripts:
+            raise Error("locked() needs scripts, so it does not work with no_scripts.")
+
         handle = Handle(self._factory())
         handle.inspect(encode_key(key))
         return handle
 
     def _factory(self) -> Factory:
-        """Goes by the process id, because a fork in C runs no hook. It uses no mutex, which a fork
+        """Goes by the process, because a fork in C runs no hook. It uses no mutex, which a fork
         could leave locked: if two threads open a factory, setdefault() keeps one."""
-        pid = os.getpid()
-        if pid not in self._factories and not self._closed:
+        process = process_number()
+        if process not in self._factories and not self._closed:
             self._close_inherited()
-            self._factories.setdefault(pid, self._open())
+            self._factories.setdefault(process, self._open())
 
         if self._closed:
             raise Closed("The locks are closed.")
-        return self._factories[pid]
+        return self._factories[process]
 
     def _close_inherited(self) -> None:
-        for pid, factory in self._factories.copy().items():
-            if pid != os.getpid():
+        for process, factory in self._factories.copy().items():
+            if process != process_number():
                 factory.close()
-                self._factories.pop(pid, None)
+                self._factories.pop(process, None)
+
+    def _log_losses(self) -> None:
+        """There may be no release to report them."""
+        _for_each(self._granted, Lock._log_loss)
 
 
 _all_locks: set[weakref.ref[Locks]] = set()
@@ -145,12 +175,8 @@ def _for_each(references: set[weakref.ref[_Item]], action: Callable[[_Item], Non
             action(item)
 
 
-@atexit.register
-def _close_at_exit() -> None:
-    report = threading.excepthook  # only daemon threads are left, and they should end quietly
-    threading.excepthook = lambda end: None if isinstance(end.exc_value, Error) else report(end)
-    _for_each(_all_locks, Locks.close)
-
+# The extension releases the locks later, when no Python code can run under them.
+atexit.register(lambda: _for_each(_all_locks, Locks._log_losses))
 
 # While a child has the parent's connections, the server cannot notice that the parent has died.
 os.register_at_fork(after_in_child=lambda: _for_each(_all_locks, Locks._close_inherited))

@@ -4,39 +4,21 @@ from __future__ import annotations
 import functools
 import inspect
 import math
-import os
-import threading
+import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ._arguments import Request, milliseconds, wrong_type
+from ._callers import frame_id, generators, may_be_in_pool, running
 from ._errors import Busy
+from ._holds import Hold, Holds
 from ._lock import Lock
 from ._native import Block
-from ._waiting import loaded
 
 if TYPE_CHECKING:
     from ._locks import Locks
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
-_Holder = tuple[int, object]  # with the process id, because a child holds no lock of its parent
-
-
-def _running() -> object:
-    """The running task, greenlet or thread."""
-    running_loop = loaded("asyncio", "_get_running_loop")
-    task = running_loop and running_loop() and loaded("asyncio", "current_task")()
-    if task:
-        return task
-
-    current_greenlet = loaded("greenlet", "getcurrent")
-    if current_greenlet and current_greenlet().parent is not None:
-        return current_greenlet()
-    return threading.current_thread()
-
-
-def _caller() -> _Holder:
-    return os.getpid(), _running()
 
 
 class Mutex(Block):
@@ -46,7 +28,20 @@ class Mutex(Block):
     def __init__(self, locks: Locks, request: Request) -> None:
         self._locks = locks
         self._request = request
-        self._holds: dict[_Holder, Lock] = {}
+        self._is_exclusive = request.holders == 1
+        self._holds = Holds()
+
+    @property
+    def held(self) -> bool:
+        """Whether the caller holds the lock, and has not lost it. Asks no server."""
+        hold = self._holds.own()
+        return hold is not None and hold.lock.held
+
+    @property
+    def fence(self) -> int:
+        """The fence of the caller's acquire, until its release; else 0."""
+        hold = self._holds.own()
+        return 0 if hold is None else hold.lock.fence
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         """Returns False if the lock stays busy. A timeout of -1 selects this object's `wait`."""
@@ -59,19 +54,26 @@ class Mutex(Block):
             request = request._replace(wait_ms=milliseconds("timeout", timeout))
 
         if not blocking:
-            if _caller() in self._holds:
+            if self._would_reenter():
+                self._holds.note_failure(running())
                 return False
             request = request._replace(wait_ms=0)
 
         try:
-            self._acquire(self._new_holder(), request)
+            self._acquire(Hold(Lock(self._locks, request)))
         except Busy:
             return False
         return True
 
     def release(self) -> None:
         """As Lock.release(), but raises RuntimeError if there is nothing to release."""
-        self.__exit__(None, None, None)
+        hold = self._require(self._holds.for_release(self._is_exclusive))
+        try:
+            self._holds.remove_early(hold)
+            hold.lock.release()
+        except BaseException:
+            self._abandon(hold)
+            raise
 
     def locked(self) -> bool:
         """Asks the server whether any client holds the lock."""
@@ -84,14 +86,21 @@ class Mutex(Block):
         __enter__ = Block._acquire_and_enter
 
     async def __aenter__(self) -> Lock:
-        caller = self._new_holder()
-        lock = self._holds[caller] = await Lock(self._locks, self._request)._acquire_async()
-        return lock
+        hold = self._hold_for_block(2)
+        try:
+            self._refuse_reentry()
+            await hold.lock._acquire_async()
+            self._holds.add(hold)
+            return hold.lock
+        except BaseException:
+            self._fail(hold)
+            raise
 
     async def __aexit__(self, kind: object, end: BaseException | None, traceback: object) -> None:
-        holder, lock = self._find_hold()
-        self._holds.pop(holder, None)
-        await lock.__aexit__(kind, end, traceback)
+        block = frame_id(sys._getframe(1))
+        hold = self._require(self._holds.for_end_of(block, self._is_exclusive))
+        self._holds.remove(hold)
+        await hold.lock.__aexit__(kind, end, traceback)
 
     def __call__(self, function: _Function) -> _Function:
         """Makes each call of a function, or of a coroutine function, hold the lock."""
@@ -124,70 +133,74 @@ class Mutex(Block):
     def __reduce__(self) -> tuple[type[Mutex], tuple[Locks, Request]]:
         return Mutex, (self._locks, self._request)
 
-    def _new_holder(self) -> _Holder:
-        caller = _caller()
-        if caller in self._holds:
-            raise RuntimeError(f"This thread or task already holds {self!r}: it is not reentrant.")
-        return caller
+    def _hold_for_block(self, depth: int = 1) -> Hold:
+        frame = sys._getframe(depth)
+        generator = next(generators(frame), None)
+        if generator is not None:
+            self._holds.note_generator()
+        return Hold(Lock(self._locks, self._request), frame_id(frame), generator)
 
-    def _acquire(self, caller: _Holder, request: Request | None = None) -> Lock:
-        lock = Lock(self._locks, request or self._request)
+    def _would_reenter(self) -> bool:
+        """A paused generator needs its consumer to release the lock, so that consumer must not
+        wait. But the thread of a pool may have moved on to other work."""
+        if self._holds.own() is not None:
+            return True
+        may_be_consumer = self._is_exclusive and self._holds.begun_here() is not None
+        return may_be_consumer and not may_be_in_pool(running())
+
+    def _refuse_reentry(self) -> None:
+        if self._would_reenter():
+            raise RuntimeError(f"This thread or task already holds {self!r}: it is not reentrant.")
+
+    def _require(self, hold: Hold | None) -> Hold:
+        if hold is None:
+            raise RuntimeError(f"This thread or task does not hold {self!r}.")
+        return hold
+
+    def _acquire(self, hold: Hold) -> Lock:
         try:
-            self._holds[caller] = lock._acquire()
-            return lock
+            self._refuse_reentry()
+            hold.lock._acquire()
+            self._holds.add(hold)
+            return hold.lock
         except BaseException:
-            lock._abandon()
-            self._holds.pop(caller, None)
+            self._fail(hold)
             raise
 
-    def _find_hold(self) -> tuple[_Holder, Lock]:
-        """The caller's hold, or else another's: any thread may release a threading.Lock."""
-        caller = _caller()
-        lock = self._holds.get(caller)
-        if lock is not None:
-            return caller, lock
-
-        pid, running = caller
-        holds = self._holds.copy()
-        inherited = [holder for holder in holds if holder[1] is running]
-        others = [holder for holder in holds
-                  if holder[0] == pid and holds[holder]._handle.needs_release()]
-        if self._request.holders == 1:
-            others = others[:1]  # if there are more, this one is lost, and its release says so
-
-        holders = inherited[-1:] or others
-        if len(holders) != 1:
-            raise RuntimeError(f"This thread or task does not hold {self!r}.")
-        return holders[0], holds[holders[0]]
+    def _fail(self, hold: Hold) -> None:
+        self._abandon(hold)
+        self._holds.note_failure(hold.runner())
 
     def _exit(self, end: BaseException | None) -> None:
-        holder, lock = self._find_hold()
+        block = frame_id(sys._getframe(1))
+        hold = self._require(self._holds.for_end_of(block, self._is_exclusive))
         try:
-            self._holds.pop(holder, None)
-            lock._exit(end)
+            self._holds.remove(hold)
+            hold.lock._exit(end)
         except BaseException:
-            lock._abandon()
+            hold.lock._abandon()
             raise
 
-    def _abandon(self) -> None:
-        lock = self._holds.pop(_caller(), None)
-        if lock is not None:
-            lock._abandon()
+    def _abandon(self, hold: Hold | None = None) -> None:
+        hold = hold or self._holds.of_block(frame_id(sys._getframe(1)))
+        if hold is not None:
+            self._holds.remove(hold)
+            hold.lock._abandon()
 
     # threading.Condition calls these three. Without them it ignores a False from acquire().
     # A released hold stays in _holds, so that the end of `with` finds no other if wait() raises.
 
     def _is_owned(self) -> bool:
-        return _caller() in self._holds
+        return (self._holds.own() or self._holds.begun_here()) is not None
 
-    def _release_save(self) -> Lock:
-        lock = self._holds[_caller()]
-        lock.release()
-        return lock
+    def _release_save(self) -> Hold:
+        hold = self._require(self._holds.own() or self._holds.begun_here())
+        hold.lock.release()
+        return hold
 
-    def _acquire_restore(self, released: Lock) -> None:
-        caller = _caller()
-        try:
-            self._acquire(caller, self._request._replace(wait_ms=milliseconds("wait", math.inf)))
-        finally:
-            self._holds[caller] = self._holds.pop(caller, released)  # in the order of the grants
+    def _acquire_restore(self, hold: Hold) -> None:
+        request = self._request._replace(wait_ms=milliseconds("wait", math.inf))
+        hold.lock = Lock(self._locks, request)._acquire()
+
+        self._holds.remove(hold)  # to keep the order of the grants
+        self._holds.add(hold)

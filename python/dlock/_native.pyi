@@ -8,10 +8,15 @@ KEY_MAX: int
 HOLDERS_MAX: int
 LABEL_MAX: int
 
+def process_number() -> int:
+    """Changes with each fork, like the process id, but needs no system call."""
+
 def read_password(path: bytes, /) -> bytes: ...
 
 class Factory:
-    def __init__(self, url: bytes, path: bytes = ..., password: bytes = ..., /) -> None: ...
+    def __init__(
+        self, url: bytes, tls_insecure: bool, path: bytes = ..., password: bytes = ..., /
+    ) -> None: ...
     def close(self) -> None: ...
 
 class Pipe:
@@ -22,28 +27,35 @@ class Pipe:
 class Handle:
     """For one inspect, or for one acquire and its release. These methods only start the call."""
     def __init__(self, factory: Factory, /) -> None: ...
+    def watch(self) -> Handle:
+        """Before acquire(): returns a handle that is done when the lock is lost or released."""
     def acquire(
-        self, key: bytes, wait_ms: int, lease_ms: int, holders: int, label: str | None, /
+        self, key: bytes, wait_ms: int, lease_ms: int, holders: int, label: str | None,
+        max_hold_ms: int, no_scripts: bool, /
     ) -> None: ...
     def inspect(self, key: bytes, /) -> None: ...
-    def release(self) -> bool:
+    def release(self, keep_ms: int, /) -> bool:
         """False: the lock has been released or abandoned before."""
     def abandon(self) -> None:
         """Ends the call, and releases the lock in the background."""
-    def wait(self) -> bool:
-        """Blocks briefly without the GIL, and returns is_done()."""
+    def wait(self, is_brief: bool, /) -> bool:
+        """Blocks without the GIL, and returns is_done(). It may return early."""
     def notify_through(self, pipe: Pipe, /) -> None: ...
     def result(self) -> tuple[bool, int, int]:
         """Returns the answer, fence and seat of a call that is done, or raises its error."""
+    def outage(self) -> str | None:
+        """Why the last attempt of a pending acquire has reached no server."""
     def is_done(self) -> bool: ...
     def needs_release(self) -> bool: ...
     def is_held(self) -> bool: ...
+    def is_lost(self) -> bool:
+        """False after a release or a close, and in a forked child."""
     def is_inherited(self) -> bool: ...
 
 class Block:
     def __enter__(self: _Self) -> _Self:
         """Raises RuntimeError unless self._handle.needs_release()."""
     def _acquire_and_enter(self) -> object:
-        """Calls self._acquire(self._new_holder()), and self._abandon() if _acquire() raises."""
+        """Calls self._acquire(self._hold_for_block()), and self._abandon(hold) if that raises."""
     def __exit__(self, kind: object, end: BaseException | None, traceback: object, /) -> None:
         """Calls self._exit(end), and self._abandon() if that raises."""

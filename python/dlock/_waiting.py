@@ -5,13 +5,14 @@ A thread needs no descriptor. All greenlets or tasks of one event loop share one
 from __future__ import annotations
 
 import functools
-import os
 import sys
 import weakref
 from collections.abc import Callable
 from typing import Any
 
-from ._native import Handle, Pipe
+from ._native import Handle, Pipe, process_number
+
+_TICK = 1  # in seconds
 
 
 class _Waiters:
@@ -24,7 +25,7 @@ class _Waiters:
 
     @classmethod
     def of(cls, loop: object) -> _Waiters:
-        key = os.getpid(), id(loop)
+        key = process_number(), id(loop)
         waiters = _by_loop.get(key)
         if waiters is None:
             waiters = _by_loop[key] = cls(loop)
@@ -118,8 +119,18 @@ def loaded(module: str, name: str) -> Any:
     return getattr(sys.modules.get(module), name, None)
 
 
-def _green_waiters(current: object) -> tuple[_Waiters, Any] | None:
+def running_loop() -> Any:
+    get_loop = loaded("asyncio", "_get_running_loop")
+    return get_loop and get_loop()
+
+
+def _green_waiters() -> tuple[_Waiters, Any] | None:
     """Returns the waiters of the caller's hub, and a semaphore. A hub itself cannot yield."""
+    current_greenlet = loaded("greenlet", "getcurrent")
+    if current_greenlet is None:
+        return None
+    current = current_greenlet()
+
     is_patched = loaded("gevent.monkey", "is_module_patched")
     is_green = isinstance(current, loaded("gevent", "Greenlet") or ())
     if is_green or (is_patched and is_patched("socket")):
@@ -139,29 +150,67 @@ def _green_waiters(current: object) -> tuple[_Waiters, Any] | None:
     return None
 
 
-def wait_for(handle: Handle) -> None:
-    current_greenlet = loaded("greenlet", "getcurrent")
-    green = current_greenlet and _green_waiters(current_greenlet())
-    if not green:
-        while not handle.wait():
-            pass
-        return
-
-    waiters, semaphore = green
+def _wait_in_greenlet(
+    handle: Handle, waiters: _Waiters, semaphore: Any, tick: Callable[[], None] | None
+) -> None:
     try:
         waiters.add(handle, semaphore.release)
-        semaphore.acquire()
+        while not semaphore.acquire(timeout=_TICK if tick else None):
+            if tick:
+                tick()
     finally:
         waiters.remove(handle)
 
 
-async def wait_for_async(handle: Handle) -> None:
+def wait_for(handle: Handle, tick: Callable[[], None] | None = None) -> None:
+    """Meanwhile it calls `tick` at least once a second."""
+    green = _green_waiters()
+    if green:
+        return _wait_in_greenlet(handle, *green, tick)
+
+    while not handle.wait(True):
+        if tick:
+            tick()
+
+
+def sleep_until_done(handle: Handle) -> None:
+    """As wait_for(), for a thread that runs no signal handlers, and so need not wake up."""
+    green = _green_waiters()
+    if green:
+        return _wait_in_greenlet(handle, *green, None)
+
+    while not handle.wait(False):
+        pass
+
+
+async def wait_for_async(handle: Handle, tick: Callable[[], None] | None = None) -> None:
     import asyncio  # is slow to import, and many programs do not need it
 
-    waiters = _Tasks.of(asyncio.get_running_loop())
-    done = asyncio.Event()
+    loop = asyncio.get_running_loop()
+    waiters = _Tasks.of(loop)
+    woken = asyncio.Event()
+    timer = None
     try:
-        waiters.add(handle, done.set)
-        await done.wait()
+        waiters.add(handle, woken.set)
+        while True:
+            timer = loop.call_later(_TICK, woken.set) if tick else None
+            await woken.wait()
+            if tick is None or handle.is_done():
+                return
+            woken.clear()
+            tick()
     finally:
         waiters.remove(handle)
+        if timer is not None:
+            timer.cancel()
+
+
+def call_when_done(handle: Handle, function: Callable[[], object]) -> None:
+    """Calls the function once, in the running event loop."""
+    waiters = _Tasks.of(running_loop())
+
+    def wake() -> None:
+        waiters.remove(handle)
+        function()
+
+    waiters.add(handle, wake)

@@ -25,14 +25,15 @@ static PyObject *block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
     return self;
 }
 
-static void abandon_and_keep_exception(PyObject *self)
+/* Calls self._abandon(hold), or without an argument if `hold` is NULL. */
+static void abandon_and_keep_exception(PyObject *self, PyObject *hold)
 {
     PyObject *type;
     PyObject *value;
     PyObject *traceback;
     PyErr_Fetch(&type, &value, &traceback);
 
-    PyObject *result = PyObject_CallMethod(self, "_abandon", NULL);
+    PyObject *result = PyObject_CallMethod(self, "_abandon", hold != NULL ? "(O)" : NULL, hold);
     if (result == NULL) {
         PyErr_WriteUnraisable(self);
     }
@@ -41,19 +42,20 @@ static void abandon_and_keep_exception(PyObject *self)
     PyErr_Restore(type, value, traceback);
 }
 
-/* If the first step fails, the caller may hold the lock in an outer block, which must keep it. */
+/* The first step acquires nothing. It tells _abandon() which hold is meant, because an outer block
+ * or another thread may have one too. */
 static PyObject *block_acquire_and_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
-    PyObject *holder = PyObject_CallMethod(self, "_new_holder", NULL);
-    if (holder == NULL) {
+    PyObject *hold = PyObject_CallMethod(self, "_hold_for_block", NULL);
+    if (hold == NULL) {
         return NULL;
     }
 
-    PyObject *result = PyObject_CallMethod(self, "_acquire", "(O)", holder);
+    PyObject *result = PyObject_CallMethod(self, "_acquire", "(O)", hold);
     if (result == NULL) {
-        abandon_and_keep_exception(self);
+        abandon_and_keep_exception(self, hold);
     }
-    Py_DECREF(holder);
+    Py_DECREF(hold);
     return result;
 }
 
@@ -68,7 +70,7 @@ static PyObject *block_exit(PyObject *self, PyObject *arguments)
 
     PyObject *result = PyObject_CallMethod(self, "_exit", "(O)", value);
     if (result == NULL) {
-        abandon_and_keep_exception(self);
+        abandon_and_keep_exception(self, NULL);
     }
     return result;
 }

@@ -1,8 +1,5 @@
-/* A factory of dlock.h, and the thread that drives it. */
+/* A factory of dlock.h. */
 #include "native.h"
-
-#include <poll.h>
-#include <signal.h>
 
 /* This runs early, because a finalizer cannot import while the interpreter exits. */
 static bool import_exceptions(struct factory *self)
@@ -17,19 +14,20 @@ static bool import_exceptions(struct factory *self)
     return self->exception_for != NULL;
 }
 
-PyObject *raise_error(const struct factory *self, int code, const char *text)
+PyObject *raise_error(const struct factory *self, int code, const char *text, PyObject *key)
 {
-    PyObject *type = PyObject_CallFunction(self->exception_for, "i", code);
-    if (type != NULL) {
-        PyErr_SetString(type, text);
-        Py_DECREF(type);
+    PyObject *error =
+        PyObject_CallFunction(self->exception_for, "isO", code, text, key != NULL ? key : Py_None);
+    if (error != NULL) {
+        PyErr_SetObject((PyObject *)Py_TYPE(error), error);
+        Py_DECREF(error);
     }
     return NULL;
 }
 
 bool factory_is_inherited(const struct factory *self)
 {
-    return self->pid != getpid();
+    return self->process != process_number();
 }
 
 bool factory_is_usable(const struct factory *self)
@@ -37,112 +35,52 @@ bool factory_is_usable(const struct factory *self)
     return !self->is_closing && !factory_is_inherited(self);
 }
 
-static void close_locks(struct factory *self)
-{
-    dlock_close(self->locks);
-    password_close(self->password);
-}
-
-static void *drive(void *user)
-{
-    struct factory *self = user;
-    struct pollfd work = {.fd = self->fd, .events = POLLIN};
-
-    bool is_closing = false;
-    while (!is_closing) {
-        (void)poll(&work, 1, -1);
-        dlock_process(self->locks);
-
-        pthread_mutex_lock(&self->mutex);
-        handles_notify(self);
-        is_closing = self->is_closing;
-        pthread_mutex_unlock(&self->mutex);
-    }
-
-    close_locks(self);
-    return NULL;
-}
-
-/* The driver blocks all signals, which belong to the program. Returns an errno. */
-static int start_driver(struct factory *self)
-{
-    self->fd = dlock_fd(self->locks);
-    if (self->fd < 0) {
-        return errno;
-    }
-
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&self->driver, NULL, drive, self);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return error;
-}
-
 bool factory_prepare(struct factory *self)
 {
-    if (!factory_is_usable(self)) {
-        raise_error(self, DLOCK_CANCELLED, "The locks are closed.");
+    /* A finalizer could wait forever for the lock of a daemon thread that no longer runs. */
+    if (!factory_is_usable(self) || process_is_exiting()) {
+        raise_error(self, DLOCK_CANCELLED, "The locks are closed.", NULL);
         return false;
     }
     if (self->has_driver) {
         return true;
     }
 
-    int error = start_driver(self);
+    int error = driver_start(self);
     if (error != 0) {
         char text[128];
         snprintf(text, sizeof text, "Cannot start dlock's thread: %s.", strerror(error));
-        raise_error(self, DLOCK_UNREACHABLE, text);
+        raise_error(self, DLOCK_UNREACHABLE, text, NULL);
         return false;
     }
     self->has_driver = true;
+    process_add(self);
     return true;
 }
 
-/* Each thread that calls this waits until the locks are released. */
-static void stop_driver(struct factory *self)
+void factory_close_locks(struct factory *self)
 {
-    pthread_mutex_lock(&self->mutex);
-    bool is_first = !self->is_closing;
-    if (is_first) {
-        self->is_closing = true;
-        dlock_stop(self->locks);   /* wakes the driver */
-    }
-    pthread_mutex_unlock(&self->mutex);
-
-    PyThreadState *state = PyEval_SaveThread();
-    if (is_first) {
-        pthread_join(self->driver, NULL);
-    }
-
-    pthread_mutex_lock(&self->mutex);
-    if (is_first) {
-        handles_notify(self);
-        self->is_closed = true;
-        pthread_cond_broadcast(&self->closed);
-    }
-    while (!self->is_closed) {
-        pthread_cond_wait(&self->closed, &self->mutex);
-    }
-    pthread_mutex_unlock(&self->mutex);
-    PyEval_RestoreThread(state);
+    dlock_close(self->locks);
+    password_close(self->password);
 }
 
+/* Each thread that calls this waits until the locks are released. */
 static void shut_down(struct factory *self)
 {
     if (self->has_driver && !factory_is_inherited(self)) {
-        stop_driver(self);
+        driver_stop(self);
+        PyThreadState *state = PyEval_SaveThread();
+        driver_join(self);
+        PyEval_RestoreThread(state);
     } else if (!self->is_closing) {
         self->is_closing = true;
-        close_locks(self);   /* sends nothing */
+        factory_close_locks(self);   /* sends nothing */
     }
 }
 
-static bool open_locks(struct factory *self, const char *url, const char *path, const char *first)
+static bool open_locks(struct factory *self, const char *url, dlock_config config, const char *path,
+                       const char *first)
 {
-    dlock_config config = DLOCK_INIT;
     if (path != NULL) {
         self->password = password_open(url, path, first);
         if (self->password == NULL) {
@@ -156,20 +94,24 @@ static bool open_locks(struct factory *self, const char *url, const char *path, 
     dlock_error error;
     self->locks = dlock_open(url, &config, &error);
     if (self->locks == NULL) {
-        raise_error(self, error.code, error.text);
+        raise_error(self, error.code, error.text, NULL);
         return false;
     }
-
     dlocki_tool_omit_advice(self->locks);
+
+    /* A daemon may close all descriptors before its first lock. To open the factory only then would
+     * be too late for the TLS files, if the daemon has changed its directory or its user. */
+    dlocki_tool_close_descriptors(self->locks);
     return true;
 }
 
 static PyObject *factory_new(PyTypeObject *type, PyObject *arguments, PyObject *Py_UNUSED(keywords))
 {
     const char *url;
+    int tls_insecure;
     const char *path = NULL;
     const char *first = "";
-    if (!PyArg_ParseTuple(arguments, "y|yy", &url, &path, &first)) {
+    if (!PyArg_ParseTuple(arguments, "yp|yy", &url, &tls_insecure, &path, &first)) {
         return NULL;
     }
 
@@ -177,11 +119,15 @@ static PyObject *factory_new(PyTypeObject *type, PyObject *arguments, PyObject *
     if (self == NULL) {
         return NULL;
     }
-    self->pid = getpid();
+    self->process = process_number();
     pthread_mutex_init(&self->mutex, NULL);
-    pthread_cond_init(&self->closed, NULL);
+    pthread_mutex_init(&self->joining, NULL);
+    for (int i = 0; i < BELLS; i++) {
+        bell_open(&self->bells[i]);
+    }
 
-    if (!import_exceptions(self) || !open_locks(self, url, path, first)) {
+    const dlock_config config = {.tls_insecure = tls_insecure != 0};
+    if (!import_exceptions(self) || !open_locks(self, url, config, path, first)) {
         Py_DECREF(&self->base);
         return NULL;
     }
@@ -192,9 +138,13 @@ static void factory_free(PyObject *object)
 {
     struct factory *self = (struct factory *)object;
     shut_down(self);
+    process_remove(self);
 
     if (!factory_is_inherited(self)) {
-        pthread_cond_destroy(&self->closed);
+        for (int i = 0; i < BELLS; i++) {
+            bell_close(&self->bells[i]);
+        }
+        pthread_mutex_destroy(&self->joining);
         pthread_mutex_destroy(&self->mutex);
     }
     Py_XDECREF(self->exception_for);

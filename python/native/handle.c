@@ -1,69 +1,36 @@
 /* A handle of dlock.h, with the result of its last call. */
 #include "native.h"
 
-/* Python runs signal handlers only between calls, so a thread waits in steps of this length. */
-enum { STEP_NS = 50000000, SECOND_NS = 1000000000 };
-
-struct handle {
-    PyObject base;
-    struct factory *factory;
-    dlock_lock lock;
-    dlock_info info;
-    bool needs_release;
-
-    /* These change only with the factory's mutex, or before a call starts. */
-    _Atomic bool is_done;
-    pthread_cond_t done;
-    struct pipe *pipe;     /* of the event loop that waits; NULL = none */
-    struct handle *next;   /* in the factory's list of finished calls   */
-    bool answer;
-    dlock_error error;
-    uint64_t fence;
-    int32_t seat;
-};
+#include "cli/base/command.h"
 
 /* ---------------------------------------------------------------------------- the end of a call */
 
-/* The caller is notified later. Otherwise its next call could have to wait for this callback. */
 static void on_done(dlock_lock *lock, bool answer, void *user)
 {
     struct handle *self = user;
-    struct factory *factory = self->factory;
 
-    pthread_mutex_lock(&factory->mutex);
-    self->answer = answer;
-    self->error = *dlock_why(lock);
+    pthread_mutex_lock(&self->factory->mutex);
     self->fence = dlock_fence(lock);
     self->seat = dlock_seat(lock);
-    self->next = factory->finished;
-    factory->finished = self;
-    pthread_mutex_unlock(&factory->mutex);
+    self->finished_at = clock_ms();
+    call_finish(self, lock, answer);
+    pthread_mutex_unlock(&self->factory->mutex);
 }
 
-static void notify(struct handle *self)
+static void on_lost(dlock_lock *lock, void *Py_UNUSED(user))
 {
-    self->is_done = true;
-    if (self->pipe != NULL) {
-        pipe_notify(self->pipe, self);
+    struct handle *watch = ((struct grant *)lock)->watch;
+    if (watch != NULL) {
+        pthread_mutex_lock(&watch->factory->mutex);
+        call_finish(watch, lock, true);
+        pthread_mutex_unlock(&watch->factory->mutex);
     }
-    pthread_cond_signal(&self->done);
 }
 
-void handles_notify(struct factory *factory)
+static void end_watch(struct handle *self)
 {
-    for (struct handle *each = factory->finished; each != NULL; each = each->next) {
-        notify(each);
-    }
-    factory->finished = NULL;
-}
-
-static void unlist(struct handle *self)
-{
-    for (struct handle **at = &self->factory->finished; *at != NULL; at = &(*at)->next) {
-        if (*at == self) {
-            *at = self->next;
-            return;
-        }
+    if (self->grant.watch != NULL) {
+        call_cancel(self->grant.watch);
     }
 }
 
@@ -71,65 +38,69 @@ static void unlist(struct handle *self)
 static void abandon(struct handle *self)
 {
     self->needs_release = false;
-    if (factory_is_inherited(self->factory)) {
-        return;
+    if (!factory_is_inherited(self->factory)) {
+        dlock_abandon(&self->grant.lock);
+        call_cancel(self);
+        end_watch(self);
     }
-    dlock_abandon(&self->lock);
-
-    pthread_mutex_lock(&self->factory->mutex);
-    self->answer = false;
-    self->error = (dlock_error){.code = DLOCK_CANCELLED, .text = "The call was cancelled."};
-    if (!self->is_done) {
-        unlist(self);
-        notify(self);
-    }
-    pthread_mutex_unlock(&self->factory->mutex);
 }
 
 /* -------------------------------------------------------------------------- the start of a call */
 
-static PyObject *raise_why(const struct handle *self)
+static PyObject *fail(const struct handle *self, int code, const char *text)
 {
-    dlock_error error = *dlock_why(&self->lock);
-    return raise_error(self->factory, error.code, error.text);
+    return raise_error(self->factory, code, text, self->key);
 }
 
-static void replace_pipe(struct handle *self, PyObject *pipe)
+static PyObject *raise_why(const struct handle *self)
 {
-    PyObject *former = (PyObject *)self->pipe;
-    Py_XINCREF(pipe);
+    dlock_error error = *dlock_why(&self->grant.lock);
+    return fail(self, error.code, error.text);
+}
 
-    pthread_mutex_lock(&self->factory->mutex);
-    self->pipe = (struct pipe *)pipe;
-    pthread_mutex_unlock(&self->factory->mutex);
+static PyObject *handle_watch(PyObject *object, PyObject *Py_UNUSED(arguments))
+{
+    struct handle *self = (struct handle *)object;
+    PyObject *type = (PyObject *)Py_TYPE(object);
+    PyObject *watch = PyObject_CallFunctionObjArgs(type, &self->factory->base, NULL);
 
-    Py_XDECREF(former);
+    Py_XINCREF(watch);
+    self->grant.watch = (struct handle *)watch;
+    return watch;
 }
 
 static PyObject *handle_acquire(PyObject *object, PyObject *arguments)
 {
     struct handle *self = (struct handle *)object;
-    const char *key;
-    Py_ssize_t length;
+    PyObject *key;
     long long wait_ms;
     long long lease_ms;
     int holders;
     const char *label;
-    if (!PyArg_ParseTuple(arguments, "y#LLiz", &key, &length, &wait_ms, &lease_ms, &holders,
-                          &label) ||
+    long long max_hold_ms;
+    int no_scripts;
+    if (!PyArg_ParseTuple(arguments, "SLLizLp", &key, &wait_ms, &lease_ms, &holders, &label,
+                          &max_hold_ms, &no_scripts) ||
         !factory_prepare(self->factory)) {
         return NULL;
     }
+    Py_INCREF(key);
+    self->key = key;
 
     const dlock_options options = {
         .expiry_ms = lease_ms,
         .wait_ms = wait_ms,
-        .key_length = (size_t)length,
+        .key_length = (size_t)PyBytes_Size(key),
+        .no_queue = no_scripts != 0,
+        .no_fence = no_scripts != 0,
         .auto_renew = true,
+        .max_hold_ms = max_hold_ms,
+        .on_lost = self->grant.watch != NULL ? on_lost : NULL,
         .label = label,
         .holders = holders,
     };
-    if (!dlock_acquire_start(self->factory->locks, &self->lock, key, &options, on_done, self)) {
+    if (!dlock_acquire_start(self->factory->locks, &self->grant.lock, PyBytes_AsString(key),
+                             &options, on_done, self)) {
         return raise_why(self);
     }
     self->needs_release = true;
@@ -139,95 +110,69 @@ static PyObject *handle_acquire(PyObject *object, PyObject *arguments)
 static PyObject *handle_inspect(PyObject *object, PyObject *arguments)
 {
     struct handle *self = (struct handle *)object;
-    const char *key;
-    Py_ssize_t length;
-    if (!PyArg_ParseTuple(arguments, "y#", &key, &length) || !factory_prepare(self->factory)) {
+    PyObject *key;
+    if (!PyArg_ParseTuple(arguments, "S", &key) || !factory_prepare(self->factory)) {
         return NULL;
     }
 
-    if (!dlock_inspect_start(self->factory->locks, &self->lock, key, (size_t)length, &self->info,
-                             on_done, self)) {
+    if (!dlock_inspect_start(self->factory->locks, &self->grant.lock, PyBytes_AsString(key),
+                             (size_t)PyBytes_Size(key), &self->info, on_done, self)) {
         return raise_why(self);
     }
     return none();
 }
 
-static PyObject *handle_release(PyObject *object, PyObject *Py_UNUSED(arguments))
+static PyObject *start_release(struct handle *self, int64_t keep_ms)
+{
+    if (self->pipe != NULL) {
+        call_set_pipe(self, NULL);
+    }
+    self->is_done = false;
+
+    int64_t until = keep_ms > 0 ? self->finished_at + keep_ms : 0;
+    if (until <= clock_ms()) {
+        bool is_started = dlock_release_start(&self->grant.lock, on_done, self);
+        return is_started ? PyBool_FromLong(true) : raise_why(self);
+    }
+
+    dlock_error error;
+    bool is_started = keeper_start(self, until, &error);
+    return is_started ? PyBool_FromLong(true) : fail(self, error.code, error.text);
+}
+
+static PyObject *handle_release(PyObject *object, PyObject *arguments)
 {
     struct handle *self = (struct handle *)object;
+    long long keep_ms;
+    if (!PyArg_ParseTuple(arguments, "L", &keep_ms)) {
+        return NULL;
+    }
     if (!self->needs_release) {
         return PyBool_FromLong(false);
     }
     self->needs_release = false;
 
     if (factory_is_inherited(self->factory)) {
-        return raise_error(self->factory, DLOCK_LOST, "The lock belongs to the parent process.");
+        return fail(self, DLOCK_LOST, "The lock belongs to the parent process.");
     }
+    end_watch(self);
     if (self->factory->is_closing) {
-        return raise_error(self->factory, DLOCK_LOST,
-                           "The lock ended when its Locks object was closed.");
+        return fail(self, DLOCK_LOST, "The lock ended when its Locks object was closed.");
     }
-
-    replace_pipe(self, NULL);
-    self->is_done = false;
-    if (!dlock_release_start(&self->lock, on_done, self)) {
-        return raise_why(self);
-    }
-    return PyBool_FromLong(true);
+    return start_release(self, keep_ms);
 }
 
 /* -------------------------------------------------------------------------------------- waiting */
 
-/* A change of the wall clock must not delay Ctrl-C. */
-#ifdef __APPLE__
-static void condition_open(pthread_cond_t *condition)
-{
-    pthread_cond_init(condition, NULL);
-}
-
-static void wait_one_step(struct handle *self)
-{
-    const struct timespec step = {.tv_nsec = STEP_NS};
-    pthread_cond_timedwait_relative_np(&self->done, &self->factory->mutex, &step);
-}
-#else
-static void condition_open(pthread_cond_t *condition)
-{
-    pthread_condattr_t attributes;
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(condition, &attributes);
-    pthread_condattr_destroy(&attributes);
-}
-
-static void wait_one_step(struct handle *self)
-{
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += (until.tv_nsec + STEP_NS) / SECOND_NS;
-    until.tv_nsec = (until.tv_nsec + STEP_NS) % SECOND_NS;
-    pthread_cond_timedwait(&self->done, &self->factory->mutex, &until);
-}
-#endif
-
-static bool is_over(const struct handle *self)
-{
-    return self->is_done || factory_is_inherited(self->factory);
-}
-
-static PyObject *handle_wait(PyObject *object, PyObject *Py_UNUSED(arguments))
+static PyObject *handle_wait(PyObject *object, PyObject *is_brief)
 {
     struct handle *self = (struct handle *)object;
-    if (!is_over(self)) {
+    if (!call_is_over(self)) {
         PyThreadState *state = PyEval_SaveThread();
-        pthread_mutex_lock(&self->factory->mutex);
-        if (!self->is_done) {
-            wait_one_step(self);
-        }
-        pthread_mutex_unlock(&self->factory->mutex);
+        bell_wait(&self->factory->bells[self->bell], &self->is_done, is_brief == Py_True);
         PyEval_RestoreThread(state);
     }
-    return PyBool_FromLong(is_over(self));
+    return PyBool_FromLong(call_is_over(self));
 }
 
 static PyObject *handle_notify_through(PyObject *object, PyObject *pipe)
@@ -238,9 +183,9 @@ static PyObject *handle_notify_through(PyObject *object, PyObject *pipe)
     }
 
     if (!factory_is_inherited(self->factory)) {
-        replace_pipe(self, pipe);
+        call_set_pipe(self, pipe);
     }
-    if (is_over(self)) {
+    if (call_is_over(self)) {
         pipe_notify((struct pipe *)pipe, self);
     }
     return none();
@@ -248,27 +193,39 @@ static PyObject *handle_notify_through(PyObject *object, PyObject *pipe)
 
 static PyObject *handle_is_done(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
-    return PyBool_FromLong(is_over((struct handle *)object));
+    return PyBool_FromLong(call_is_over((struct handle *)object));
+}
+
+static PyObject *handle_outage(PyObject *object, PyObject *Py_UNUSED(arguments))
+{
+    struct handle *self = (struct handle *)object;
+    dlock_progress progress;
+    bool is_unreachable =
+        dlock_progress_get(&self->grant.lock, &progress) && progress.why.code == DLOCK_UNREACHABLE;
+    return is_unreachable ? PyUnicode_FromString(progress.why.text) : none();
+}
+
+static bool is_in_use(const struct handle *self)
+{
+    return self->needs_release && factory_is_usable(self->factory);
 }
 
 static bool is_held(const struct handle *self)
 {
-    return self->needs_release && factory_is_usable(self->factory) &&
-           dlock_is_acquired(&self->lock);
+    return is_in_use(self) && dlock_is_acquired(&self->grant.lock);
 }
 
 static PyObject *handle_result(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
     struct handle *self = (struct handle *)object;
     if (factory_is_inherited(self->factory)) {
-        return raise_error(self->factory, DLOCK_CANCELLED,
-                           "The call belongs to the parent process.");
+        return fail(self, DLOCK_CANCELLED, "The call belongs to the parent process.");
     }
     if (self->needs_release && self->factory->is_closing) {
-        return raise_error(self->factory, DLOCK_CANCELLED, "The locks are closed.");
+        return fail(self, DLOCK_CANCELLED, "The locks are closed.");
     }
     if (!self->answer && self->error.code != DLOCK_OK) {
-        return raise_error(self->factory, self->error.code, self->error.text);
+        return fail(self, self->error.code, self->error.text);
     }
 
     /* A busy event loop may read the result of an acquire long after the lock was granted. */
@@ -289,6 +246,12 @@ static PyObject *handle_needs_release(PyObject *object, PyObject *Py_UNUSED(argu
 static PyObject *handle_is_held(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
     return PyBool_FromLong(is_held((struct handle *)object));
+}
+
+static PyObject *handle_is_lost(PyObject *object, PyObject *Py_UNUSED(arguments))
+{
+    const struct handle *self = (struct handle *)object;
+    return PyBool_FromLong(is_in_use(self) && !is_held(self));
 }
 
 static PyObject *handle_is_inherited(PyObject *object, PyObject *Py_UNUSED(arguments))
@@ -315,7 +278,7 @@ static PyObject *handle_new(PyTypeObject *type, PyObject *arguments, PyObject *P
     }
     Py_INCREF(factory);
     self->factory = (struct factory *)factory;
-    condition_open(&self->done);
+    self->bell = self->factory->handle_count++ % BELLS;
     return &self->base;
 }
 
@@ -336,14 +299,18 @@ static void warn_of_drop(bool was_held)
 static void handle_free(PyObject *object)
 {
     struct handle *self = (struct handle *)object;
-    bool is_dropped = self->needs_release && factory_is_usable(self->factory);
+    bool is_dropped = is_in_use(self);
     bool was_held = is_held(self);
+
+    /* Other finalizers may still need the lock. So the handle and its factory stay. */
+    if (is_dropped && process_is_exiting()) {
+        return;
+    }
     abandon(self);
 
-    if (!factory_is_inherited(self->factory)) {
-        pthread_cond_destroy(&self->done);
-    }
+    Py_XDECREF((PyObject *)self->grant.watch);
     Py_XDECREF((PyObject *)self->pipe);
+    Py_XDECREF(self->key);
     Py_DECREF(&self->factory->base);
     object_free(object);
 
@@ -353,16 +320,19 @@ static void handle_free(PyObject *object)
 }
 
 static PyMethodDef methods[] = {
+    {"watch", handle_watch, METH_NOARGS, NULL},
     {"acquire", handle_acquire, METH_VARARGS, NULL},
     {"inspect", handle_inspect, METH_VARARGS, NULL},
-    {"release", handle_release, METH_NOARGS, NULL},
+    {"release", handle_release, METH_VARARGS, NULL},
     {"abandon", handle_abandon, METH_NOARGS, NULL},
-    {"wait", handle_wait, METH_NOARGS, NULL},
+    {"wait", handle_wait, METH_O, NULL},
     {"notify_through", handle_notify_through, METH_O, NULL},
     {"result", handle_result, METH_NOARGS, NULL},
+    {"outage", handle_outage, METH_NOARGS, NULL},
     {"is_done", handle_is_done, METH_NOARGS, NULL},
     {"needs_release", handle_needs_release, METH_NOARGS, NULL},
     {"is_held", handle_is_held, METH_NOARGS, NULL},
+    {"is_lost", handle_is_lost, METH_NOARGS, NULL},
     {"is_inherited", handle_is_inherited, METH_NOARGS, NULL},
     {NULL, NULL, 0, NULL},
 };

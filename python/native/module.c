@@ -50,9 +50,15 @@ static int fill(PyObject *module)
     return is_filled ? 0 : -1;
 }
 
+static PyObject *module_process(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+    return PyLong_FromLong(process_number());
+}
+
 PyMODINIT_FUNC PyInit__native(void)
 {
     static PyMethodDef functions[] = {
+        {"process_number", module_process, METH_NOARGS, NULL},
         {"read_password", password_read, METH_O, NULL},
         {NULL, NULL, 0, NULL},
     };

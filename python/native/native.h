@@ -5,17 +5,20 @@
  * a renewal. No thread waits for the GIL while it has a factory's mutex.
  *
  * A forked child has no driver, and may have a locked copy of that mutex. So it never uses the
- * mutex, the conditions or the pipes that it has inherited. */
+ * mutex, the bells or the pipes that it has inherited. */
 #ifndef NATIVE_H
 #define NATIVE_H
 
+/* Use no format with '#': if it is compiled for Python 3.13 or later, it fails in earlier ones. */
 #define Py_LIMITED_API 0x03090000
-#define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
 #include "cli/base/library.h"
 
 #include <pthread.h>
+#ifdef __linux__
+#include <sys/syscall.h>
+#endif
 
 /* --- module.c */
 
@@ -53,28 +56,61 @@ extern PyType_Spec pipe_spec;
 /* Needs no GIL, and never blocks. */
 void pipe_notify(struct pipe *self, const void *handle);
 
+/* --- bell.c */
+
+struct bell {
+#ifdef SYS_futex
+    _Atomic uint32_t rings;
+#else
+    pthread_mutex_t mutex;
+    pthread_cond_t condition;
+#endif
+};
+
+void bell_open(struct bell *self);
+void bell_close(struct bell *self);
+
+/* Wakes all threads that wait. Set their flag first. */
+void bell_ring(struct bell *self);
+
+/* May return before the flag is set, and a brief wait soon does. */
+void bell_wait(struct bell *self, const _Atomic bool *flag, bool is_brief);
+
 /* --- factory.c */
+
+/* The handles of a factory share this number of bells. */
+enum { BELLS = 64 };
 
 struct factory {
     PyObject base;
     PyObject *exception_for;
     dlock_factory *locks;
-    struct password *password;   /* NULL = there is no password file                     */
-    pid_t pid;                   /* of the process that opened it                        */
+    struct password *password;   /* NULL = there is no password file            */
+    long process;                /* the number of the process that opened it    */
+    unsigned handle_count;
+    struct bell bells[BELLS];
+    struct factory *next;        /* among the factories that have a driver      */
+
     int fd;
     bool has_driver;
     pthread_t driver;
-    pthread_mutex_t mutex;       /* for the members below, and the results of handles    */
-    pthread_cond_t closed;
-    bool is_closing;             /* is set with the GIL too, so no call starts afterward */
-    bool is_closed;
-    struct handle *finished;     /* calls whose callers have yet to be notified          */
+    pthread_mutex_t joining;     /* for is_joined                               */
+    bool is_joined;
+
+    /* Only the driver uses these. */
+    struct keeper *retrying;
+    int64_t retry_at;
+
+    /* The mutex protects the members after it, and the results of handles. */
+    pthread_mutex_t mutex;
+    _Atomic bool is_closing;     /* is set with the GIL too, so no call follows */
+    struct handle *finished;     /* calls whose callers have yet to be notified */
 };
 
 extern PyType_Spec factory_spec;
 
-/* Raises the exception for a code of dlock.h, and returns NULL. */
-PyObject *raise_error(const struct factory *self, int code, const char *text);
+/* Raises the exception for a code of dlock.h, and returns NULL. `key` may be NULL. */
+PyObject *raise_error(const struct factory *self, int code, const char *text, PyObject *key);
 
 bool factory_is_inherited(const struct factory *self);
 bool factory_is_usable(const struct factory *self);
@@ -82,11 +118,88 @@ bool factory_is_usable(const struct factory *self);
 /* Starts the driver if there is none. False: an exception is set. */
 bool factory_prepare(struct factory *self);
 
+void factory_close_locks(struct factory *self);
+
+/* --- driver.c */
+
+/* Returns an errno. */
+int driver_start(struct factory *self);
+
+/* The first makes the driver release the locks and end, and the second waits for that. Both may be
+ * repeated, in any thread. */
+void driver_stop(struct factory *self);
+void driver_join(struct factory *self);
+
+/* --- process.c */
+
+/* Differs from the number of each process from which this one was forked. */
+long process_number(void);
+
+/* Have Python's exit handlers run? From then on, only finalizers in this thread run Python code. */
+bool process_is_exiting(void);
+
+/* A factory that was added is closed after the interpreter has stopped. */
+void process_add(struct factory *factory);
+void process_remove(const struct factory *factory);
+
 /* --- handle.c */
+
+/* on_lost receives the address of `lock`, which moves from a handle to a keeper. */
+struct grant {
+    dlock_lock lock;
+    struct handle *watch;    /* is done when the lock is lost or released; NULL = none */
+};
+
+struct handle {
+    PyObject base;
+    struct factory *factory;
+    PyObject *key;           /* of an acquire; else NULL                    */
+    struct grant grant;
+    dlock_info info;
+    bool needs_release;
+    unsigned bell;           /* an index in the factory's bells             */
+
+    /* These change only with the factory's mutex, or before a call starts. */
+    _Atomic bool is_done;
+    struct pipe *pipe;       /* of the event loop that waits; NULL = none   */
+    struct keeper *keeper;   /* that carries out the call; NULL = none      */
+    struct handle *next;     /* in the factory's list of finished calls     */
+    bool answer;
+    dlock_error error;
+    uint64_t fence;
+    int32_t seat;
+    int64_t finished_at;
+};
 
 extern PyType_Spec handle_spec;
 
-/* Notifies the callers of all finished calls. Needs the mutex. */
-void handles_notify(struct factory *factory);
+/* --- call.c */
+
+/* Stores the result, unless the call was cancelled. Needs the mutex. */
+void call_finish(struct handle *self, const dlock_lock *lock, bool answer);
+
+/* Notifies the callers of all finished calls. */
+void calls_notify(struct factory *factory);
+
+/* Ends the caller's wait, but not the work of the library or of a keeper. */
+void call_cancel(struct handle *self);
+
+/* `pipe` may be NULL. */
+void call_set_pipe(struct handle *self, PyObject *pipe);
+
+bool call_is_over(const struct handle *self);
+
+/* --- keeper.c */
+
+/* Starts the call that makes the handle's lock expire at `until`, by clock_ms(). */
+bool keeper_start(struct handle *handle, int64_t until, dlock_error *error);
+
+/* Afterwards no keeper uses the handle. Needs the mutex. */
+void keeper_detach(struct handle *handle);
+
+/* For the driver: the limit of its poll, the attempts that are due, and the end of all retries. */
+int keepers_pause_ms(const struct factory *factory);
+void keepers_retry(struct factory *factory);
+void keepers_end(struct factory *factory);
 
 #endif /* NATIVE_H */

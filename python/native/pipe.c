@@ -8,7 +8,7 @@ enum { READ_MAX = 512 };
 
 struct pipe {
     PyObject base;
-    pid_t pid;
+    long process;
     int ends[2];
     atomic_bool has_overflowed;
 };
@@ -49,7 +49,7 @@ static PyObject *pipe_new(PyTypeObject *type, PyObject *Py_UNUSED(arguments),
     if (self == NULL) {
         return NULL;
     }
-    self->pid = getpid();
+    self->process = process_number();
     self->ends[0] = -1;
     self->ends[1] = -1;
 
@@ -67,7 +67,7 @@ static void pipe_free(PyObject *object)
 {
     struct pipe *self = (struct pipe *)object;
     for (int i = 0; i < 2; i++) {
-        if (self->ends[i] >= 0 && self->pid == getpid()) {
+        if (self->ends[i] >= 0 && self->process == process_number()) {
             close(self->ends[i]);
         }
     }
@@ -82,7 +82,7 @@ static PyObject *pipe_fileno(PyObject *object, PyObject *Py_UNUSED(arguments))
 static PyObject *pipe_read(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
     struct pipe *self = (struct pipe *)object;
-    if (self->pid != getpid()) {
+    if (self->process != process_number()) {
         return none();
     }
 

@@ -43,7 +43,7 @@ $(patsubst %.c,build/hiredis/%.o,$(filter %.c,$(SOURCES))): | build/matrix/ready
 # The parts of matrix.sh besides PORTS: those that mostly wait for servers, and those that compute.
 MATRIX_WAITING := kqueue redis valkey hiredis newest-redis newest-valkey kvrocks twemproxy haproxy \
     alternatives
-MATRIX_COMPUTING := lua54 two_hiredis macos freebsd openssl
+MATRIX_COMPUTING := lua54 two_hiredis macos freebsd openssl python
 # $(call MATRIX_LISTS,suites for the other hiredis,suites for the newest servers) and
 # $(call MATRIX_USES,the same,the same,systems)
 MATRIX_LISTS = PARSING='$(1)' SERVED='$(SERVED)' NEWEST='$(2)' PORTABLE='$(PORTABLE)'

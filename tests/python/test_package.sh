@@ -49,6 +49,12 @@ cp -RP .gitignore LICENSE dlock.h cli python tools "$work/repository"
 pip install --target "$work/from-git" "git+file://$work/repository#subdirectory=python"
 check 'pip installs from a git URL' imports "$work/from-git"
 
+# pip unpacks each link as a file of text.
+git -C "$work/repository" archive --prefix=dlock/ -o "$work/dlock.zip" HEAD
+pip install --target "$work/from-zip" "file://$work/dlock.zip#subdirectory=python"
+check 'pip installs from a zip' imports "$work/from-zip"
+check 'that package has the licence' cmp LICENSE "$(find "$work/from-zip" -name LICENSE)"
+
 run 100 env -C "$work/repository/python" "$python" -c \
     'import setuptools.build_meta as backend, sys; backend.build_sdist(sys.argv[1])' "$work"
 rm -rf "$work/repository"
@@ -61,6 +67,10 @@ check 'the extension exports one symbol' \
     is "$(nm -D --defined-only "$PYTHONPATH"/dlock/*.so | cut -d ' ' -f 3)" PyInit__native
 check 'the extension needs no shared hiredis' \
     is "$(nm -D --undefined-only "$PYTHONPATH"/dlock/*.so | grep redisReader)" ''
+libraries() { readelf -d "$@" | sed -n 's/.*(NEEDED).*\[\(.*\)\]/\1/p'; }
+libraries "$python" "$("$python" -c 'import _ssl; print(_ssl.__file__)')" >"$work/libraries"
+check 'it needs only libraries that Python needs too' \
+    is "$(libraries "$PYTHONPATH"/dlock/*.so | grep -v '^ld-' | grep -vxFf "$work/libraries")" ''
 check "the wheel has hiredis's licence" \
     cmp tools/hiredis/copyright.hiredis "$PYTHONPATH/dlock/copyright.hiredis"
 

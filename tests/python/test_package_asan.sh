@@ -12,8 +12,10 @@ pip install --target "$PYTHONPATH" "$work/source"
 check 'pip builds it with the sanitizers' is "$status" 0
 
 # Python does not free everything at its exit. greenlet copies stacks, which ASan takes for errors.
+# The recipes would only be slow, and ASan makes system calls of its own.
 run_pytest env LD_PRELOAD="$(gcc -print-file-name=libasan.so)" ASAN_OPTIONS=detect_leaks=0 \
-    PYTHONMALLOC=malloc $python -m pytest --capture=sys --ignore tests/python/suite/test_green.py
+    PYTHONMALLOC=malloc $python -m pytest --capture=sys --ignore tests/python/suite/test_green.py \
+    --ignore tests/python/suite/test_recipes.py --ignore tests/python/suite/test_cost.py
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

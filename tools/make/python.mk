@@ -9,7 +9,9 @@ NEEDS_python := $(NEEDS_cc) $(NEEDS_python_headers) openssl/ssl.h=libssl-dev pip
     setuptools.py=python3-setuptools wheel.py=python3-wheel
 NEEDS_python_tests := $(NEEDS_python) $(NEEDS_redis) $(NEEDS_certificates) gcc=gcc git=git \
     mypy=mypy pytest.py=python3-pytest gevent.py=python3-gevent eventlet.py=python3-eventlet \
-    uwsgi_python3=uwsgi-plugin-python3
+    uwsgi_python3=uwsgi-plugin-python3 gunicorn.py=python3-gunicorn uvicorn.py=python3-uvicorn \
+    fastapi.py=python3-fastapi celery.py=python3-celery redis.py=python3-redis \
+    apscheduler.py=python3-apscheduler strace=strace
 
 PYTHON_SUITES := 'tests/python/test_package.sh build/debug/any' tests/python/test_package_asan.sh
 

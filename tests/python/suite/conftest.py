@@ -18,6 +18,13 @@ def server(shared_server):
 
 
 @pytest.fixture
+def own_server():
+    """For a test that stops the server, or changes its settings."""
+    with running_server() as server:
+        yield server
+
+
+@pytest.fixture
 def threads():
     with ThreadPoolExecutor(8) as threads:
         yield threads

@@ -1,6 +1,10 @@
 """Servers and programs for the tests."""
 import contextlib
 import os
+import pathlib
+import re
+import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -18,11 +22,29 @@ def until(condition):
         time.sleep(0.02)
 
 
+def samples(after, before):
+    """The blocks of Python between two headings of docs/python.md."""
+    page = (pathlib.Path(__file__).parents[3] / "docs/python.md").read_text()
+    part = page[page.index(after):page.index(before)]
+    return "".join(re.findall(r"```python\n(.*?)```", part, re.DOTALL))
+
+
 class Server:
     def __init__(self, folder):
         self.folder = folder
         self.socket = f"{folder}/socket"
         self.url = self.url_with("")
+
+    def start(self):
+        command = ["redis-server", "--port", "0", "--bind", "127.0.0.1", "--save", "",
+                   "--unixsocket", self.socket, "--dir", self.folder, "--logfile", "log"]
+        self.process = subprocess.Popen(command, env=WITHOUT_ASAN)
+        until(lambda: self("ping") == "PONG")
+
+    def stop(self):
+        """The next start has the same data."""
+        self("shutdown", "save")
+        self.process.wait(PATIENCE)
 
     def url_with(self, login):
         return f"unix://{login}{self.socket}?command_timeout_ms=20000"
@@ -56,11 +78,28 @@ class Server:
 def running_server():
     with tempfile.TemporaryDirectory() as folder:
         server = Server(folder)
-        command = ["redis-server", "--port", "0", "--bind", "127.0.0.1", "--save", "",
-                   "--unixsocket", server.socket, "--dir", folder, "--logfile", "log"]
-        with subprocess.Popen(command, env=WITHOUT_ASAN) as process:
-            try:
-                until(lambda: server("ping") == "PONG")
-                yield server
-            finally:
-                process.kill()
+        try:
+            server.start()
+            yield server
+        finally:
+            server.process.kill()
+            server.process.wait()
+
+
+@contextlib.contextmanager
+def running_program(command, folder):
+    """Ends its workers too."""
+    with subprocess.Popen(command, cwd=folder, start_new_session=True) as program:
+        try:
+            yield program
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(program.pid, signal.SIGKILL)
+
+
+def ask_web_server(address, request):
+    with socket.socket(socket.AF_UNIX) as client:
+        until(lambda: client.connect_ex(address) == 0)
+        client.settimeout(PATIENCE)
+        client.sendall(f"{request} HTTP/1.0\r\n\r\n".encode())
+        return b"".join(iter(lambda: client.recv(100), b"")).decode()

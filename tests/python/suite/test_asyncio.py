@@ -3,6 +3,7 @@ import asyncio
 import fcntl
 import math
 import os
+import warnings
 
 import dlock
 import pytest
@@ -123,6 +124,27 @@ def test_a_closed_coroutine_releases(locks, server):
     coroutine.send(None)
     coroutine.close()
     assert server.is_free()
+
+
+def test_a_blocking_acquire_in_async_with_gives_a_warning(locks, server, loop):
+    async def slip():
+        async with locks.acquire("key"):
+            pass
+
+    async def no_slip():
+        async with await asyncio.to_thread(locks.acquire, "key", wait=PATIENCE):
+            pass
+        async with await locks.acquire_async("key"):
+            pass
+
+    with pytest.warns(RuntimeWarning, match="acquire_async") as given:
+        finish(loop, slip())
+    assert given[0].filename == __file__
+
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        pytest.raises(RuntimeWarning, finish, loop, slip())
+        asyncio.run(no_slip())
 
 
 def test_a_loss_is_reported(locks, server, loop):

@@ -10,7 +10,7 @@ import pytest
 ])
 def test_greenlets_take_turns_and_time_out(server, first):
     server.run(first=first, code="""
-        import resource
+        import contextlib, resource
         resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
         mutex, fences = locks.lock("key", wait=PATIENCE), []
 
@@ -33,6 +33,13 @@ def test_greenlets_take_turns_and_time_out(server, first):
         for greenlet in [green.spawn(work) for _ in range(100)]:
             join(greenlet)
         assert len(fences) == 100 and fences == sorted(set(fences))
+
+        losses = []
+        with contextlib.suppress(dlock.Lost), locks.acquire("lost", lease=3, on_lost=losses.append):
+            server("del", "lost")
+            until(lambda: losses)
+        with locks.acquire("not lost", on_lost=losses.append):
+            pass
 
         is_patched = time.sleep is green.sleep
         if is_patched:  # then the main greenlet yields too

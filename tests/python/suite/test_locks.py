@@ -4,17 +4,14 @@ import copy
 import ctypes
 import math
 import pickle
-import re
-from pathlib import Path
 
 import dlock
 import pytest
-from support import PATIENCE, until
+from support import PATIENCE, samples, until
 
 
 def test_the_samples_of_the_manual(server, tmp_path):
-    page = (Path(__file__).parents[3] / "docs/python.md").read_text()
-    code = "".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL))
+    code = samples("# Python", "## Recipes")
     server.set_password("secret")
     (tmp_path / "token").write_text("secret\n")
 
@@ -45,7 +42,16 @@ def test_no_block_runs_without_an_acquire(locks):
 
 def test_busy_names_no_option_of_c(locks):
     with locks.acquire("key"):
-        assert "wait_ms" not in str(pytest.raises(dlock.Busy, locks.acquire, "key").value)
+        text = str(pytest.raises(dlock.Busy, locks.acquire, "key").value)
+    assert "wait_ms" not in text and "factory" not in text
+
+
+@pytest.mark.parametrize("key", ["lock:é", b"lock:\xff"])
+def test_busy_and_lost_name_the_key(locks, server, key):
+    with pytest.raises(dlock.Lost) as lost, locks.acquire(key):
+        busy = pytest.raises(dlock.Busy, locks.acquire, key)
+        server("flushall")
+    assert repr(key) in str(busy.value) and repr(key) in str(lost.value)
 
 
 def test_readers_and_seats(locks):
@@ -67,10 +73,13 @@ def test_the_label_and_the_lease_reach_the_server(locks, server):
 
 @pytest.mark.parametrize("name, error, values", [
     ("key", TypeError, [None, 7]), ("key", ValueError, ["", "é" * 129]),
-    ("wait", TypeError, [None, "5"]), ("wait", ValueError, [-1, math.nan]),
-    ("lease", TypeError, [None]), ("lease", ValueError, [0, math.inf, 2**64 + 30]),
+    ("wait", TypeError, [None, "5", True]), ("wait", ValueError, [-1, math.nan]),
+    ("lease", TypeError, [None, True]), ("lease", ValueError, [0, math.inf, 2**64 + 30]),
     ("holders", TypeError, [1.5, True]), ("holders", ValueError, [0, -2, 2**32 + 1]),
     ("label", TypeError, [b"a"]), ("label", ValueError, ["a\0", "é", "a" * 65]),
+    ("max_hold", TypeError, ["5", True]), ("max_hold", ValueError, [0, -1, math.nan]),
+    ("keep", TypeError, ["5", True]), ("keep", ValueError, [-1, math.inf]),
+    ("on_lost", TypeError, [7, asyncio.sleep]),
 ])
 def test_a_wrong_argument_is_named(locks, name, error, values):
     for value in values:
@@ -86,6 +95,11 @@ def test_wrong_urls(server):
     with dlock.Locks(f"unix://{server.folder}/missing") as locks:
         pytest.raises(dlock.Unreachable, locks.acquire, "key")
         pytest.raises(dlock.Unreachable, locks.locked, "key")
+
+
+def test_max_hold_ends_the_renewals(locks, server):
+    with pytest.raises(dlock.Lost), locks.acquire("key", wait=PATIENCE, lease=2, max_hold=1):
+        until(server.is_free)
 
 
 def test_renewal_needs_no_gil(locks):

@@ -1,4 +1,4 @@
-"""Passwords and TLS."""
+"""Passwords, TLS, and servers without scripts."""
 import pickle
 import socket
 import subprocess
@@ -78,6 +78,41 @@ def test_tls_trusts_the_authorities_of_the_system(server, tmp_path, monkeypatch)
     with dlock.Locks(url) as locks:
         pytest.raises(dlock.Error, locks.acquire, "key").match("certificate")
 
+    with dlock.Locks(url, tls_insecure=True) as locks, pickle.loads(pickle.dumps(locks)) as copy:
+        locks.acquire("key").release()
+        copy.acquire("key").release()
+
+    # A daemon changes its directory before its first lock.
+    monkeypatch.chdir(tmp_path)
+    with dlock.Locks(url + "&tls_ca_file=certificate") as locks:
+        monkeypatch.undo()
+        locks.acquire("key").release()
+
     monkeypatch.setenv("SSL_CERT_FILE", certificate)  # where OpenSSL finds the system's
     with dlock.Locks(url) as locks:
         locks.acquire("key").release()
+
+
+def test_errors_advise_what_python_can_do(server):
+    def refusal(url, **keywords):
+        with pytest.raises((TypeError, ValueError, dlock.Error)) as caught:
+            dlock.Locks(url, **keywords).acquire("k" * 256)
+        return str(caught.value)
+
+    server.set_password("secret")
+    server("acl", "setuser", "app", "-@scripting")
+    assert "needs Locks(url, no_scripts=True), one" in refusal(server.url_with("app:secret@"))
+    assert "Locks(url, tls_insecure=True)." in refusal("rediss://127.0.0.1:1?ssl_cert_reqs=none")
+    assert refusal(server.url, tls_insecure=True).startswith("tls_insecure is set, but")
+    assert refusal(server.url, tls_insecure="false").startswith("tls_insecure must be a bool")
+    assert refusal(server.url + "&prefix=app:").endswith("because the URL has a prefix.")
+
+
+def test_no_scripts_refuses_what_needs_them(server):
+    with pickle.loads(pickle.dumps(dlock.Locks(server.url, no_scripts=True))) as locks:
+        pytest.raises(ValueError, locks.lock, "key", holders=2).match("no_scripts")
+        pytest.raises(ValueError, locks.acquire, "key", label="a").match("no_scripts")
+        pytest.raises(dlock.Error, locks.locked, "key").match("no_scripts")
+
+        with locks.acquire("key") as lock:
+            assert lock.fence == 0

@@ -17,7 +17,8 @@ def test_it_behaves_like_a_lock_of_threading(locks, threads):
         assert not threads.submit(mutex.acquire, False).result(PATIENCE)
         assert not threads.submit(mutex.acquire, timeout=1).result(PATIENCE)
 
-        threads.submit(mutex.release).result()
+        with ThreadPoolExecutor(1) as successor:
+            successor.submit(mutex.release).result()
         assert not mutex.locked()
         pytest.raises(RuntimeError, mutex.release)
         pytest.raises(ValueError, mutex.acquire, False, 1)
@@ -31,6 +32,51 @@ def test_a_second_acquire_raises_and_keeps_the_lock(locks):
             pass
         assert lock.held
         assert not pickle.loads(pickle.dumps(mutex)).acquire()
+
+
+def test_a_failed_acquire_gives_no_right_to_release(locks):
+    def block():
+        with pytest.raises(dlock.Busy), mutex:
+            pass
+
+    mutex = locks.lock("key", wait=0)
+    with ThreadPoolExecutor(1) as latecomer:
+        for fail in mutex.acquire, block:
+            with mutex as lock:
+                assert not latecomer.submit(fail).result()
+                pytest.raises(RuntimeError, latecomer.submit(mutex.release).result)
+                assert lock.held
+
+            assert latecomer.submit(mutex.acquire).result()
+            latecomer.submit(mutex.release).result()
+            assert mutex.acquire()
+            latecomer.submit(mutex.release).result()
+
+
+def test_held_and_fence_answer_for_the_caller(locks, server, threads):
+    mutex = locks.lock("key", lease=3)
+    with pytest.raises(dlock.Lost), mutex as lock:
+        assert (mutex.held, mutex.fence) == (True, lock.fence)
+        assert threads.submit(lambda: (mutex.held, mutex.fence)).result() == (False, 0)
+
+        server("del", "key")
+        until(lambda: not mutex.held)
+        assert mutex.fence == lock.fence
+    assert (mutex.held, mutex.fence) == (False, 0)
+
+
+def test_a_block_that_was_released_early_does_not_release_for_the_next(locks, threads):
+    mutex = locks.lock("key")
+    with mutex:
+        mutex.release()
+        mutex.acquire()
+    assert not mutex.locked()
+
+    with pytest.raises(RuntimeError, match="does not hold"), mutex:
+        mutex.release()
+        assert threads.submit(mutex.acquire).result()
+    assert mutex.locked()
+    mutex.release()
 
 
 def test_a_former_holder_does_not_release_for_the_next(locks, server, threads):

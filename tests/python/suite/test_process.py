@@ -1,15 +1,12 @@
-"""Signals, forks, descriptors and exits."""
-import contextlib
+"""Signals, forks and descriptors."""
 import itertools
 import os
-import signal
-import socket
 import subprocess
 import sys
 
 import dlock
 import pytest
-from support import PATIENCE, until
+from support import PATIENCE
 
 
 def test_ctrl_c_ends_a_wait(server):
@@ -68,33 +65,10 @@ def test_signals_and_low_descriptors_belong_to_the_program(server):
     """)
 
 
-def test_an_exit_releases_and_ends_waits_quietly(server):
-    assert server.run("""
-        import atexit
-        lock = locks.acquire("key")
-        threading.Thread(target=locks.lock("key").acquire, daemon=True).start()
-        atexit.register(lambda: locks.acquire("other").release())
-        until(lambda: server.waiters() == 1)
-    """) == ""
-    assert server.is_free()
-
-
-def test_a_release_after_the_exit_handler_says_why_it_fails(server):
-    assert "Lost: The lock ended when its Locks object was closed" in server.run("""
-        def rows():
-            with locks.acquire("key"):
-                yield
-
-        unfinished = rows()
-        next(unfinished)
-    """)
-
-
-def test_an_exit_reports_a_lost_lock_that_was_never_released(server):
-    assert "was lost" in server.run("""
-        lock = locks.acquire("key", lease=3, wait=PATIENCE)
-        server("del", "key")
-        until(lambda: not lock.held)
+def test_an_unused_locks_has_no_descriptor(server):
+    server.run(first="import os; before = os.listdir('/dev/fd')", code="""
+        assert os.listdir("/dev/fd") == before
+        locks.acquire("key").release()
     """)
 
 
@@ -173,35 +147,3 @@ def test_forks_while_other_threads_are_in_calls(server):
                 sys.exit(0)
             assert os.wait()[1] == 0
     """)
-
-
-def test_uwsgi(server, tmp_path):
-    (tmp_path / "app.py").write_text(f"""if True:
-        import dlock
-        mutex = dlock.Locks({server.url!r}).lock("key")
-        mutex.locked()
-
-        @mutex
-        def application(environment, start):
-            start("200 OK", [])
-            return [b"locked: %d" % mutex.locked()]
-    """)
-    address = f"{server.folder}/web"
-
-    # A second worker might still be starting at the end, and would then miss its signal.
-    command = ["uwsgi_python3", "--master", "--die-on-term", "--need-app", "--processes", "1",
-               "--http-socket", address, "--wsgi-file", "app.py"]
-
-    uwsgi = subprocess.Popen(command, cwd=tmp_path, start_new_session=True)
-    with uwsgi, socket.socket(socket.AF_UNIX) as client:
-        try:
-            until(lambda: client.connect_ex(address) == 0)
-            client.settimeout(PATIENCE)
-            client.sendall(b"GET / HTTP/1.0\r\n\r\n")
-            assert b"".join(iter(lambda: client.recv(100), b"")).endswith(b"locked: 1")
-
-            uwsgi.terminate()
-            assert uwsgi.wait(PATIENCE) == 0
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(uwsgi.pid, signal.SIGKILL)

@@ -1,0 +1,55 @@
+"""Who calls a Mutex: a thread, task or greenlet, or a generator, which can move between those."""
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
+from types import FrameType
+
+from ._waiting import loaded, running_loop
+
+# Names a frame while it exists. A reference would keep its variables alive, and with them perhaps
+# a dropped generator that holds the lock.
+FrameId = tuple[int, int]
+
+_CONTEXT_METHODS = {"__enter__", "__exit__", "__aenter__", "__aexit__"}
+
+
+def frame_id(frame: FrameType) -> FrameId:
+    return id(frame), id(frame.f_code)
+
+
+def running() -> object:
+    """The running task, greenlet or thread."""
+    task = running_loop() and loaded("asyncio", "current_task")()
+    if task:
+        return task
+
+    current_greenlet = loaded("greenlet", "getcurrent")
+    if current_greenlet and current_greenlet().parent is not None:
+        return current_greenlet()
+    return threading.current_thread()
+
+
+def may_be_in_pool(runner: object) -> bool:
+    return isinstance(runner, threading.Thread) and runner is not threading.main_thread()
+
+
+def _is_context_manager(generator: FrameType) -> bool:
+    return generator.f_back is not None and generator.f_back.f_code.co_name in _CONTEXT_METHODS
+
+
+def generators(frame: FrameType | None) -> Iterator[FrameId]:
+    """The generators that this frame runs in, from the innermost. One from @contextmanager does
+    not count, because it acquires for its caller."""
+    is_in_task = False
+    while frame is not None:
+        flags = frame.f_code.co_flags
+        if flags & (CO_COROUTINE | CO_ASYNC_GENERATOR):
+            is_in_task = True
+        elif is_in_task:
+            return  # this is the event loop, which all tasks share
+
+        if flags & (CO_GENERATOR | CO_ASYNC_GENERATOR) and not _is_context_manager(frame):
+            yield frame_id(frame)
+        frame = frame.f_back

@@ -1,0 +1,91 @@
+/* Lets a thread sleep until a flag is set. On Linux, a condition variable would cost one more
+ * system call than a futex. */
+#include "native.h"
+
+/* Python runs signal handlers only between calls, so a thread waits in steps of this length. */
+enum { STEP_NS = 50000000, SECOND_NS = 1000000000 };
+
+#ifdef SYS_futex
+
+/* linux/futex.h would need the kernel's headers. */
+enum { WAIT_PRIVATE = 128, WAKE_PRIVATE = 129 };
+
+void bell_open(struct bell *self)
+{
+    self->rings = 0;
+}
+
+void bell_close(struct bell *Py_UNUSED(self))
+{
+}
+
+void bell_ring(struct bell *self)
+{
+    self->rings++;
+    (void)syscall(SYS_futex, &self->rings, WAKE_PRIVATE, INT_MAX, NULL, NULL, 0);
+}
+
+void bell_wait(struct bell *self, const _Atomic bool *flag, bool is_brief)
+{
+    const long step[] = {0, STEP_NS};   /* the kernel's timespec, whatever the size of time_t is */
+    uint32_t rings = self->rings;
+    if (!*flag) {
+        (void)syscall(SYS_futex, &self->rings, WAIT_PRIVATE, rings, is_brief ? step : NULL, NULL,
+                      0);
+    }
+}
+
+#else
+
+/* A change of the wall clock must not delay Ctrl-C. */
+void bell_open(struct bell *self)
+{
+    pthread_condattr_t attributes;
+    pthread_condattr_init(&attributes);
+#ifndef __APPLE__
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+#endif
+    pthread_cond_init(&self->condition, &attributes);
+    pthread_condattr_destroy(&attributes);
+    pthread_mutex_init(&self->mutex, NULL);
+}
+
+void bell_close(struct bell *self)
+{
+    pthread_cond_destroy(&self->condition);
+    pthread_mutex_destroy(&self->mutex);
+}
+
+void bell_ring(struct bell *self)
+{
+    pthread_mutex_lock(&self->mutex);
+    pthread_cond_broadcast(&self->condition);
+    pthread_mutex_unlock(&self->mutex);
+}
+
+static void wait_one_step(struct bell *self)
+{
+#ifdef __APPLE__
+    const struct timespec step = {.tv_nsec = STEP_NS};
+    pthread_cond_timedwait_relative_np(&self->condition, &self->mutex, &step);
+#else
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += (until.tv_nsec + STEP_NS) / SECOND_NS;
+    until.tv_nsec = (until.tv_nsec + STEP_NS) % SECOND_NS;
+    pthread_cond_timedwait(&self->condition, &self->mutex, &until);
+#endif
+}
+
+void bell_wait(struct bell *self, const _Atomic bool *flag, bool is_brief)
+{
+    pthread_mutex_lock(&self->mutex);
+    if (!*flag && is_brief) {
+        wait_one_step(self);
+    } else if (!*flag) {
+        pthread_cond_wait(&self->condition, &self->mutex);
+    }
+    pthread_mutex_unlock(&self->mutex);
+}
+
+#endif

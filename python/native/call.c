@@ -1,0 +1,86 @@
+/* Passes the result of a call from the driver to the thread or event loop that waits for it. */
+#include "native.h"
+
+/* The caller is notified later. Otherwise its next call could have to wait for this callback. */
+void call_finish(struct handle *self, const dlock_lock *lock, bool answer)
+{
+    if (self->is_done) {
+        return;
+    }
+
+    self->answer = answer;
+    self->error = *dlock_why(lock);
+    self->next = self->factory->finished;
+    self->factory->finished = self;
+}
+
+static void mark_done(struct handle *self)
+{
+    self->is_done = true;
+    if (self->pipe != NULL) {
+        pipe_notify(self->pipe, self);
+    }
+}
+
+/* A thread that is woken while the mutex is locked may have to sleep again. Once it is unlocked, a
+ * handle may be freed at any time. That is why the bells belong to the factory. */
+void calls_notify(struct factory *factory)
+{
+    bool is_due[BELLS] = {false};
+
+    pthread_mutex_lock(&factory->mutex);
+    for (struct handle *each = factory->finished; each != NULL; each = each->next) {
+        is_due[each->bell] = is_due[each->bell] || each->pipe == NULL;
+        mark_done(each);
+    }
+    factory->finished = NULL;
+    pthread_mutex_unlock(&factory->mutex);
+
+    for (int i = 0; i < BELLS; i++) {
+        if (is_due[i]) {
+            bell_ring(&factory->bells[i]);
+        }
+    }
+}
+
+static void unlist(struct handle *self)
+{
+    for (struct handle **at = &self->factory->finished; *at != NULL; at = &(*at)->next) {
+        if (*at == self) {
+            *at = self->next;
+            return;
+        }
+    }
+}
+
+void call_cancel(struct handle *self)
+{
+    pthread_mutex_lock(&self->factory->mutex);
+    keeper_detach(self);
+    self->answer = false;
+    self->error = (dlock_error){.code = DLOCK_CANCELLED, .text = "The call was cancelled."};
+
+    if (!self->is_done) {
+        unlist(self);
+        mark_done(self);
+        bell_ring(&self->factory->bells[self->bell]);
+    }
+    pthread_mutex_unlock(&self->factory->mutex);
+}
+
+void call_set_pipe(struct handle *self, PyObject *pipe)
+{
+    PyObject *former = (PyObject *)self->pipe;
+    Py_XINCREF(pipe);
+
+    pthread_mutex_lock(&self->factory->mutex);
+    self->pipe = (struct pipe *)pipe;
+    pthread_mutex_unlock(&self->factory->mutex);
+
+    Py_XDECREF(former);
+}
+
+bool call_is_over(const struct handle *self)
+{
+    return self->is_done || factory_is_inherited(self->factory);
+}

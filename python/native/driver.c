@@ -1,0 +1,68 @@
+/* The thread that drives a factory, and closes it at the end. */
+#include "native.h"
+
+#include <poll.h>
+#include <signal.h>
+
+static void *drive(void *user)
+{
+    struct factory *self = user;
+    struct pollfd work = {.fd = self->fd, .events = POLLIN};
+
+    while (!self->is_closing) {
+        (void)poll(&work, 1, keepers_pause_ms(self));
+        keepers_retry(self);
+        dlock_process(self->locks);
+        calls_notify(self);
+    }
+
+    /* driver_stop() uses the library until it unlocks the mutex. */
+    pthread_mutex_lock(&self->mutex);
+    pthread_mutex_unlock(&self->mutex);
+
+    keepers_end(self);
+    factory_close_locks(self);
+    calls_notify(self);
+    return NULL;
+}
+
+/* The driver blocks all signals, which belong to the program. */
+int driver_start(struct factory *self)
+{
+    int error = dlocki_tool_reopen_descriptors(self->locks);
+    if (error != 0) {
+        return error;
+    }
+    self->fd = dlock_fd(self->locks);
+    if (self->fd < 0) {
+        return errno;
+    }
+
+    sigset_t all;
+    sigset_t before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    error = pthread_create(&self->driver, NULL, drive, self);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return error;
+}
+
+void driver_stop(struct factory *self)
+{
+    pthread_mutex_lock(&self->mutex);
+    if (!self->is_closing) {
+        self->is_closing = true;
+        dlock_stop(self->locks);   /* wakes the driver */
+    }
+    pthread_mutex_unlock(&self->mutex);
+}
+
+void driver_join(struct factory *self)
+{
+    pthread_mutex_lock(&self->joining);
+    if (!self->is_joined) {
+        pthread_join(self->driver, NULL);
+        self->is_joined = true;
+    }
+    pthread_mutex_unlock(&self->joining);
+}

@@ -1,0 +1,113 @@
+/* The argument `keep`. A keeper takes a lock over from its handle, and sets its expiry. It never
+ * releases the lock, because a late process would then repeat the work. It outlives the handle, so
+ * that it can retry while the server is unreachable, and so that Ctrl-C does not stop it. */
+#include "native.h"
+
+#include "cli/base/command.h"
+
+enum { RETRY_MS = 100 };
+
+struct keeper {
+    struct grant grant;
+    struct factory *factory;
+    struct handle *caller;   /* waits for the first attempt; needs the mutex; NULL = none */
+    int64_t until;
+    struct keeper *next;     /* among those that will retry                               */
+};
+
+static void end(struct keeper *self)
+{
+    dlock_forget(&self->grant.lock);
+    free(self);
+}
+
+void keeper_detach(struct handle *handle)
+{
+    if (handle->keeper != NULL) {
+        handle->keeper->caller = NULL;
+        handle->keeper = NULL;
+    }
+}
+
+static void on_done(dlock_lock *lock, bool answer, void *user)
+{
+    struct keeper *self = user;
+    struct factory *factory = self->factory;
+
+    pthread_mutex_lock(&factory->mutex);
+    if (self->caller != NULL) {
+        call_finish(self->caller, lock, answer);
+        keeper_detach(self->caller);
+    }
+    pthread_mutex_unlock(&factory->mutex);
+
+    bool may_retry = !answer && dlock_why(lock)->code == DLOCK_UNREACHABLE && !factory->is_closing;
+    if (!may_retry) {
+        end(self);
+        return;
+    }
+
+    if (factory->retrying == NULL) {
+        factory->retry_at = clock_ms() + RETRY_MS;
+    }
+    self->next = factory->retrying;
+    factory->retrying = self;
+}
+
+/* Fails once the lock is lost, which happens at `until` at the latest. */
+static bool attempt(struct keeper *self)
+{
+    int64_t left_ms = self->until - clock_ms();
+    return dlocki_tool_release_after_start(&self->grant.lock, left_ms > 0 ? left_ms : 1, on_done,
+                                           self);
+}
+
+bool keeper_start(struct handle *handle, int64_t until, dlock_error *error)
+{
+    struct keeper *self = malloc(sizeof *self);
+    if (self == NULL) {
+        *error = (dlock_error){.code = DLOCK_MEMORY, .text = "Out of memory."};
+        return false;
+    }
+    *self = (struct keeper){.factory = handle->factory, .caller = handle, .until = until};
+    (void)dlock_move(&self->grant.lock, &handle->grant.lock);
+
+    handle->keeper = self;
+    if (attempt(self)) {
+        return true;
+    }
+
+    *error = *dlock_why(&self->grant.lock);
+    handle->keeper = NULL;
+    end(self);
+    return false;
+}
+
+int keepers_pause_ms(const struct factory *factory)
+{
+    return factory->retrying != NULL ? RETRY_MS : -1;
+}
+
+static struct keeper *remove_first(struct factory *factory)
+{
+    struct keeper *first = factory->retrying;
+    factory->retrying = first->next;
+    return first;
+}
+
+void keepers_retry(struct factory *factory)
+{
+    while (factory->retrying != NULL && clock_ms() >= factory->retry_at) {
+        struct keeper *keeper = remove_first(factory);
+        if (!attempt(keeper)) {
+            end(keeper);
+        }
+    }
+}
+
+void keepers_end(struct factory *factory)
+{
+    while (factory->retrying != NULL) {
+        end(remove_first(factory));
+    }
+}

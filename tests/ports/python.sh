@@ -1,0 +1,44 @@
+#!/bin/sh
+# Builds a wheel with conda-forge's newest Python, and uses it there and on the oldest.
+
+cd "$(dirname "$0")/../.." || exit 1
+. tests/support/checks.sh
+export CC="${CC:-cc}" CFLAGS='-O0 -g0' PYTHONDONTWRITEBYTECODE=1 PIP_ROOT_USER_ACTION=ignore
+# conda's own command would link its OpenSSL, and not the system's.
+export LDSHARED="$CC -shared"
+
+oldest=$(sh tools/conda.sh python 3.9) && newest=$(sh tools/conda.sh python 3.15) &&
+    threaded=$(sh tools/conda.sh python-freethreading 3.14) || exit 1
+
+# Only the oldest comes with setuptools.
+mkdir "$work/tools"
+cp -R "${oldest%/bin/*}"/lib/python3.9/site-packages/setuptools* \
+    "${oldest%/bin/*}"/lib/python3.9/site-packages/_distutils_hack "$work/tools"
+cp -RL python "$work/source"
+rm -rf "$work/source/build"
+
+build_with() {
+    run 400 env PYTHONPATH="$work/tools" "$1" -m pip wheel --quiet --no-index --no-cache-dir \
+        --no-build-isolation --wheel-dir "$work" "$work/source"
+}
+
+build_with "${threaded%/*}/python"
+check 'a free-threaded Python is refused in one line' \
+    eval "says '[1 lines of output]' && says 'dlock does not support a free-threaded Python'"
+
+build_with "$newest"
+check 'the newest Python builds a wheel' is "$status" 0
+run 100 "$oldest" -m pip install --quiet --no-index --target "$work/installed" "$work"/dlock-*.whl
+check 'the oldest installs it' is "$status" 0
+
+start_server
+for python in "$oldest" "$newest"; do
+    version=$("$python" --version)
+    run 100 env PYTHONPATH="$work/installed" "$python" -W error tests/python/tour.py \
+        "unix://$socket?command_timeout_ms=20000"
+    check "$version: the calls work" is "$status $(cat "$out")" '0 finalized with the lock'
+    check "$version: the exit releases" is "$(redis exists until-exit)" 0
+done
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

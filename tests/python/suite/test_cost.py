@@ -1,0 +1,31 @@
+"""The system calls of an acquire and its release, in all threads."""
+import re
+import statistics
+import subprocess
+import sys
+
+from support import PATIENCE
+
+
+def test_a_pair_makes_fewer_system_calls_than_with_redis_py(server, tmp_path):
+    def count(lock):
+        code = f"""if True:
+            import dlock, os, redis
+            lock = {lock}
+            for _ in range(1000):
+                lock.acquire()
+                lock.release()
+                os.getppid()
+        """
+        subprocess.run(["strace", "-f", "-o", tmp_path / "calls", sys.executable, "-c", code],
+                       check=True, timeout=3 * PATIENCE)
+        calls = re.findall(r"^\d+ +(\w+)\(", (tmp_path / "calls").read_text(), re.MULTILINE)
+        return [len(pair.split()) for pair in " ".join(calls).split("getppid")[1:-1]]
+
+    ours = count(f"dlock.Locks({server.url!r}).lock('key')")
+    theirs = count(f"redis.Redis(unix_socket_path={server.socket!r}).lock('key', timeout=30)")
+    print("medians: dlock", statistics.median(ours), "redis-py", statistics.median(theirs))
+
+    # On a busy machine the two threads often meet at a mutex, which adds calls to those pairs.
+    lower_quartile = statistics.quantiles(ours)[0]
+    assert lower_quartile < min(theirs)

@@ -1,0 +1,103 @@
+"""The argument `keep`."""
+import asyncio
+import time
+
+import dlock
+import pytest
+from support import PATIENCE, until
+
+
+def remaining(server):
+    return int(server("pttl", "key")) / 1000
+
+
+@pytest.mark.parametrize("holders", [1, 2, dlock.SHARED])
+def test_the_lock_stays_after_the_program(server, holders):
+    assert server.run(f"""
+        with locks.acquire("key", keep=1000, holders={holders}) as lock:
+            time.sleep(0.2)
+        assert not lock.held
+    """) == ""
+    assert 500 < remaining(server) < 999.9
+
+
+def test_it_counts_from_the_grant_and_not_from_the_wait(locks, server, threads):
+    def work():
+        with locks.acquire("key", keep=1000, wait=PATIENCE):
+            pass
+
+    with locks.acquire("key"):
+        waiter = threads.submit(work)
+        until(lambda: server.waiters() == 1)
+        time.sleep(0.5)
+        released_at = time.monotonic()
+    waiter.result()
+    assert remaining(server) > 999.9 - (time.monotonic() - released_at)
+
+
+def test_it_shortens_a_lease_in_asyncio(locks, server):
+    async def work():
+        async with locks.lock("key", lease=5000, keep=1000):
+            pass
+
+    asyncio.run(work())
+    assert 500 < remaining(server) <= 1000
+
+
+def test_anything_else_releases(locks, server):
+    for end in KeyError, SystemExit:
+        with pytest.raises(end), locks.acquire("key", keep=1000):
+            raise end
+
+    locks.acquire("key", keep=1000).release()
+    mutex = locks.lock("key", keep=1000)
+    assert mutex.acquire()
+    mutex.release()
+
+    with locks.acquire("key", keep=0.01):
+        time.sleep(0.02)
+    assert server.is_free()
+
+
+def test_a_mutex_does_not_wait_to_repeat_the_work(locks):
+    tick = locks.lock("key", keep=PATIENCE)(lambda: None)
+    tick()
+    pytest.raises(dlock.Busy, tick)
+
+
+@pytest.mark.parametrize("is_known", [False, True])
+def test_a_lost_lock_is_not_kept(locks, server, is_known):
+    with pytest.raises(dlock.Lost), locks.acquire("key", keep=1000, lease=3) as lock:
+        server("del", "key")
+        until(lambda: not (is_known and lock.held))
+    assert server.is_free()
+
+
+def test_a_cancelled_end_still_keeps(locks, server):
+    async def work():
+        async with locks.acquire_async("key", lease=5000, keep=1000):
+            server("client", "pause", "300")
+            asyncio.current_task().cancel()
+
+    pytest.raises(asyncio.CancelledError, asyncio.run, work())
+    locks.locked("key")  # its reply follows all earlier commands
+    assert 500 < remaining(server) <= 1000
+
+
+def test_it_is_retried_after_an_outage(own_server, caplog):
+    with dlock.Locks(own_server.url) as locks:
+        with locks.acquire("key", lease=500, keep=1000, on_lost=print):
+            own_server.stop()
+        assert "keeps trying to keep" in caplog.text
+
+        time.sleep(0.3)
+        own_server.start()
+        until(lambda: remaining(own_server) > 500)
+
+
+def test_a_close_does_not_release_what_could_not_be_kept(own_server):
+    with dlock.Locks(own_server.url) as locks:
+        with locks.acquire("key", lease=500, keep=1000):
+            own_server.stop()
+        own_server.start()
+    assert not own_server.is_free()

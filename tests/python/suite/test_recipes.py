@@ -1,0 +1,80 @@
+"""The recipes of docs/python.md, with the real frameworks."""
+import subprocess
+import sys
+
+from support import PATIENCE, ask_web_server, running_program, samples, until
+
+# Stands for the functions that do a recipe's work.
+WORK = """
+def record(*words):
+    with open("work", "a") as file:
+        print(*words, file=file)
+
+async def charge(*words):
+    record(*words)
+
+send = clean_up = record
+"""
+
+
+def write_module(folder, server, recipe):
+    (folder / "work").touch()
+    start = f"import dlock\nlocks = dlock.Locks({server.url!r})\n"
+    (folder / "recipe.py").write_text(start + WORK + recipe)
+
+
+def work(folder):
+    return [line.split() for line in (folder / "work").read_text().splitlines()]
+
+
+def test_a_fastapi_endpoint(locks, server, tmp_path):
+    write_module(tmp_path, server, samples("### A FastAPI", "### A Celery"))
+    address = f"{server.folder}/fastapi"
+
+    with running_program([sys.executable, "-m", "uvicorn", "--uds", address, "recipe:app"],
+                         tmp_path):
+        with locks.acquire("lock:orders:7") as mine:
+            assert " 409 " in ask_web_server(address, "POST /orders/7/payment")
+        assert " 200 " in ask_web_server(address, "POST /orders/7/payment")
+
+    [(order, fence)] = work(tmp_path)
+    assert order == "7" and int(fence) > mine.fence and not locks.locked("lock:orders:7")
+
+
+def test_a_celery_task(locks, server, tmp_path):
+    recipe = samples("### A Celery", "### A scheduler")
+    broker = f"redis+socket://{server.socket}"
+    write_module(tmp_path, server, recipe.replace("redis://127.0.0.1:6379", broker))
+    log = tmp_path / "log"
+    log.touch()
+
+    worker = [sys.executable, "-m", "celery", "--app", "recipe", "worker", "--concurrency", "2",
+              "--without-mingle", "--without-gossip", "--loglevel", "info", "--logfile", log]
+    with running_program(worker, tmp_path):
+        with locks.acquire("lock:invoices:7") as mine:
+            subprocess.run([sys.executable, "-c", "import recipe; recipe.send_invoice.delay(7)"],
+                           cwd=tmp_path, check=True, timeout=PATIENCE)
+            until(lambda: "Retry in" in log.read_text())
+        until(lambda: "succeeded" in log.read_text())
+
+    [(order, fence)] = work(tmp_path)
+    assert order == "7" and int(fence) > mine.fence
+
+
+def test_a_scheduler_in_four_workers(server, tmp_path):
+    recipe = samples("### A scheduler", "## Testing")
+    recipe = recipe.replace('minute="*"', 'second="*"').replace("keep=30", "keep=0.5")
+    write_module(tmp_path, server, f"{recipe}\napplication = print\nrecord()\n")
+
+    def fences():
+        return sorted(int(line[0]) for line in work(tmp_path) if line)
+
+    gunicorn = [sys.executable, "-m", "gunicorn", "--workers", "4", "--timeout", str(PATIENCE),
+                "--bind", f"unix:{server.folder}/scheduler", "recipe"]
+    with running_program(gunicorn, tmp_path):
+        until(lambda: work(tmp_path).count([]) == 4)
+        before = len(fences())
+        until(lambda: len(fences()) >= before + 3)
+
+    # A fence is the server's time in microseconds. Unlike a tick, it is exact on a busy machine.
+    assert all(later - earlier > 490_000 for earlier, later in zip(fences(), fences()[1:]))
