@@ -15,7 +15,7 @@ DLOCK_DEF bool dlocki_tool_release_after_start(dlock_lock *lock, int64_t delay_m
 DLOCK_DEF void dlocki_tool_close_descriptors(dlock_factory *factory)
 {
     dlocki_waker_close(factory, &factory->waker);
-    factory->cancel_fd = -1;
+    dlocki_store(&factory->cancel_fd, -1);
 }
 
 DLOCK_DEF int dlocki_tool_reopen_descriptors(dlock_factory *factory)
@@ -25,11 +25,12 @@ DLOCK_DEF int dlocki_tool_reopen_descriptors(dlock_factory *factory)
     }
 
     const int error = -dlocki_waker_open(factory, &factory->waker);
-    factory->cancel_fd = factory->waker.write_fd;
+    dlocki_store(&factory->cancel_fd, factory->waker.write_fd);
     return error;
 }
 
 DLOCK_DEF int *dlocki_tool_open_fork_mark(void)
 {
-    return dlocki_system.mark_open != NULL ? (int *)(uintptr_t)dlocki_system.mark_open() : NULL;
+    const int *mark = dlocki_system.mark_open != NULL ? dlocki_system.mark_open() : NULL;
+    return (int *)(uintptr_t)mark;   /* NOLINT(performance-no-int-to-ptr): it only drops const */
 }

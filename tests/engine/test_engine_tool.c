@@ -42,6 +42,55 @@ static void a_takeover_keeps_the_validity_and_sends_nothing(void **state)
     crowd_close(crowd);
 }
 
+static void note_answer(dlock_lock *lock, bool answer, void *user)
+{
+    (void)lock;
+    *(bool *)user = answer;
+}
+
+static void a_release_after_need_not_block(void **state)
+{
+    (void)state;
+    struct crowd *crowd = crowd_begin(2, LATENCY);
+    struct call *holder = crowd_take(crowd, 0, "k", &try_once);
+    bool answer = false;
+    assert_true(dlocki_tool_release_after_start(&holder->lock, 500, note_answer, &answer));
+    crowd_run(crowd, SETTLE);
+    assert_true(answer);
+
+    dlock_info info;
+    assert_true(dlock_inspect(crowd->factories[1], "k", 0, &info, NULL));
+    assert_in_range(info.remaining_ms, 1, 500);
+    crowd_run(crowd, 500);
+    crowd_close(crowd);
+}
+
+static void descriptors_are_reopened_only_once(void **state)
+{
+    (void)state;
+    struct crowd *crowd = crowd_begin(1, LATENCY);
+    dlock_factory *factory = dlocki_open_in(crowd->factories[0]->kernel,
+                                            crowd->factories[0]->context, "redis://a", NULL, NULL);
+    dlocki_tool_close_descriptors(factory);
+    assert_int_equal(factory->waker.read_fd, -1);
+
+    assert_int_equal(dlocki_tool_reopen_descriptors(factory), 0);
+    const int fd = factory->cancel_fd;
+    assert_true(fd >= 0);
+    assert_int_equal(dlocki_tool_reopen_descriptors(factory), 0);
+    assert_int_equal(factory->cancel_fd, fd);
+
+    dlock_close(factory);
+    crowd_close(crowd);
+}
+
+static void the_fork_mark_is_set_in_the_parent(void **state)
+{
+    (void)state;
+    const int *mark = dlocki_tool_open_fork_mark();
+    assert_true(mark == NULL || *mark != 0);
+}
+
 static bool have_same_servers(const char *one, const char *other)
 {
     dlocki_tool_url *first = dlocki_tool_parse_url(one, false);
@@ -71,6 +120,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_planned_failover_is_a_pause_and_a_cause),
         cmocka_unit_test(a_takeover_keeps_the_validity_and_sends_nothing),
+        cmocka_unit_test(a_release_after_need_not_block),
+        cmocka_unit_test(descriptors_are_reopened_only_once),
+        cmocka_unit_test(the_fork_mark_is_set_in_the_parent),
         cmocka_unit_test(urls_are_compared_without_their_logins_and_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
