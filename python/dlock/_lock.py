@@ -202,7 +202,7 @@ class Lock(Block):
             raise error
         if not was_held:
             raise exception_for(LOST, "The lock's lease expired before its release.", key)
-        log.warning("The block that held %s has ended, and dlock keeps trying to %s the lock. %s",
+        log.warning("The block that held %s has ended, but dlock could not %s the lock yet. %s",
                     key_text(key), "keep" if self._keep_ms(end) else "release", error)
 
 

@@ -3,6 +3,9 @@
 
 #include "cli/base/command.h"
 
+/* A shorter rest of `keep` could end before the reply comes, and so hide a loss. */
+enum { KEEP_MIN_MS = 10 };
+
 /* ---------------------------------------------------------------------------- the end of a call */
 
 static void on_done(dlock_lock *lock, bool answer, void *user)
@@ -130,7 +133,7 @@ static PyObject *start_release(struct handle *self, int64_t keep_ms)
     self->is_done = false;
 
     int64_t until = keep_ms > 0 ? self->finished_at + keep_ms : 0;
-    if (until <= clock_ms()) {
+    if (until < clock_ms() + KEEP_MIN_MS) {
         bool is_started = dlock_release_start(&self->grant.lock, on_done, self);
         return is_started ? PyBool_FromLong(true) : raise_why(self);
     }

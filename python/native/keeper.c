@@ -5,13 +5,14 @@
 
 #include "cli/base/command.h"
 
-enum { RETRY_MS = 100 };
+enum { RETRY_MS = 100, ROUNDING_MS = 4 };
 
 struct keeper {
     struct grant grant;
     struct factory *factory;
     struct handle *caller;   /* waits for the first attempt; needs the mutex; NULL = none */
     int64_t until;
+    int64_t valid_until;     /* of the first attempt                                       */
     struct keeper *next;     /* among those that will retry                               */
 };
 
@@ -29,6 +30,19 @@ void keeper_detach(struct handle *handle)
     }
 }
 
+/* The lock was valid at the end of the block. If it has expired since, no work was unprotected. */
+static void report(struct keeper *self, bool answer)
+{
+    struct handle *caller = self->caller;
+    call_finish(caller, &self->grant.lock, answer);
+    keeper_detach(caller);
+
+    if (caller->error.code == DLOCK_LOST && clock_ms() >= self->valid_until) {
+        caller->error = (dlock_error){.code = DLOCK_UNREACHABLE,
+                                      .text = "The server did not reply before the lock expired."};
+    }
+}
+
 static void on_done(dlock_lock *lock, bool answer, void *user)
 {
     struct keeper *self = user;
@@ -36,8 +50,7 @@ static void on_done(dlock_lock *lock, bool answer, void *user)
 
     pthread_mutex_lock(&factory->mutex);
     if (self->caller != NULL) {
-        call_finish(self->caller, lock, answer);
-        keeper_detach(self->caller);
+        report(self, answer);
     }
     pthread_mutex_unlock(&factory->mutex);
 
@@ -62,6 +75,15 @@ static bool attempt(struct keeper *self)
                                            self);
 }
 
+/* The call cuts the validity to its delay, minus the library's allowance for clock drift. */
+static int64_t validity_end(const dlock_lock *lock, int64_t until)
+{
+    int64_t now = clock_ms();
+    int64_t cut_ms = (until - now) * 99 / 100;
+    int64_t remaining_ms = dlock_remaining_ms(lock);
+    return now + (cut_ms < remaining_ms ? cut_ms : remaining_ms) - ROUNDING_MS;
+}
+
 bool keeper_start(struct handle *handle, int64_t until, dlock_error *error)
 {
     struct keeper *self = malloc(sizeof *self);
@@ -70,6 +92,7 @@ bool keeper_start(struct handle *handle, int64_t until, dlock_error *error)
         return false;
     }
     *self = (struct keeper){.factory = handle->factory, .caller = handle, .until = until};
+    self->valid_until = validity_end(&handle->grant.lock, until);
     (void)dlock_move(&self->grant.lock, &handle->grant.lock);
 
     handle->keeper = self;

@@ -22,9 +22,9 @@ def until(condition):
         time.sleep(0.02)
 
 
-def samples(after, before):
-    """The blocks of Python between two headings of docs/python.md."""
-    page = (pathlib.Path(__file__).parents[3] / "docs/python.md").read_text()
+def samples(path, after, before):
+    """The blocks of Python between two headings of a page."""
+    page = (pathlib.Path(__file__).parents[3] / path).read_text()
     part = page[page.index(after):page.index(before)]
     return "".join(re.findall(r"```python\n(.*?)```", part, re.DOTALL))
 

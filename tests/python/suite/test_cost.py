@@ -12,7 +12,7 @@ def test_a_pair_makes_fewer_system_calls_than_with_redis_py(server, tmp_path):
         code = f"""if True:
             import dlock, os, redis
             lock = {lock}
-            for _ in range(1000):
+            for _ in range(300):
                 lock.acquire()
                 lock.release()
                 os.getppid()

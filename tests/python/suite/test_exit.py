@@ -1,8 +1,9 @@
 """The end of a program."""
 import sys
+from pathlib import Path
 
 import pytest
-from support import PATIENCE, ask_web_server, running_program
+from support import PATIENCE, ask_web_server, running_program, until
 
 
 def test_an_exit_releases_and_ends_waits_quietly(server):
@@ -86,7 +87,7 @@ GUNICORN = [sys.executable, "-m", "gunicorn", "--preload", "--bind", "unix:{}", 
 @pytest.mark.parametrize("command", [UWSGI, GUNICORN], ids=["uwsgi", "gunicorn"])
 def test_a_worker_of_a_web_server_locks_and_releases_at_its_exit(server, tmp_path, command):
     (tmp_path / "app.py").write_text(f"""if True:
-        import ctypes, dlock
+        import ctypes, dlock, os
         locks = dlock.Locks({server.url!r})
         mutex = locks.lock("request")
         mutex.locked()
@@ -96,14 +97,16 @@ def test_a_worker_of_a_web_server_locks_and_releases_at_its_exit(server, tmp_pat
             leader = locks.acquire("key", lease=1000)
             ctypes.pythonapi.Py_IncRef(ctypes.py_object(leader))  # as a daemon thread would
             start("200 OK", [])
-            return [b"locked: %d" % mutex.locked()]
+            return [b"%d %d" % (mutex.locked(), os.getpid())]
     """)
     address = f"{server.folder}/web"
 
     with running_program([word.format(address) for word in command], tmp_path) as program:
-        assert ask_web_server(address, "GET /").endswith("locked: 1")
-        assert not server.is_free()
+        is_locked, worker = ask_web_server(address, "GET /").split()[-2:]
+        assert is_locked == "1" and not server.is_free()
 
+        # uWSGI does not stop the interpreter of a worker that has yet to finish its request.
+        until(lambda: "sleeping" in Path(f"/proc/{worker}/status").read_text())
         program.terminate()
         assert program.wait(PATIENCE) == 0
     assert server.is_free()

@@ -1,5 +1,6 @@
 """The argument `keep`."""
 import asyncio
+import signal
 import time
 
 import dlock
@@ -88,11 +89,20 @@ def test_it_is_retried_after_an_outage(own_server, caplog):
     with dlock.Locks(own_server.url) as locks:
         with locks.acquire("key", lease=500, keep=1000, on_lost=print):
             own_server.stop()
-        assert "keeps trying to keep" in caplog.text
+        assert "could not keep" in caplog.text
 
         time.sleep(0.3)
         own_server.start()
         until(lambda: remaining(own_server) > 500)
+
+
+@pytest.mark.parametrize("lease, keep", [(500, 2), (2, 500)])
+def test_an_expiry_after_the_block_is_no_loss(own_server, caplog, lease, keep):
+    with dlock.Locks(f"unix://{own_server.socket}?command_timeout_ms=2000") as locks:
+        with locks.acquire("key", lease=lease, keep=keep, wait=PATIENCE):
+            own_server.process.send_signal(signal.SIGSTOP)
+        own_server.process.send_signal(signal.SIGCONT)
+    assert "has ended, but dlock could not" in caplog.text
 
 
 def test_a_close_does_not_release_what_could_not_be_kept(own_server):

@@ -11,7 +11,7 @@ from support import PATIENCE, samples, until
 
 
 def test_the_samples_of_the_manual(server, tmp_path):
-    code = samples("# Python", "## Recipes")
+    code = samples("docs/python.md", "# Python", "## Recipes")
     server.set_password("secret")
     (tmp_path / "token").write_text("secret\n")
 

@@ -32,7 +32,7 @@ def in_a_task(locks, work):
 @pytest.mark.parametrize("run", [in_a_block, in_a_task])
 def test_finished_work_raises_nothing_and_is_released_later(locks, own_server, caplog, run):
     run(locks, own_server.stop)
-    assert "'key' has ended, and dlock keeps trying to release" in caplog.text
+    assert "'key' has ended, but dlock could not release" in caplog.text
 
     own_server.start()
     until(own_server.is_free)
@@ -51,6 +51,12 @@ def test_a_lease_that_ends_in_the_outage_is_a_loss(locks, own_server):
     with pytest.raises(dlock.Lost), locks.acquire("key", lease=2, wait=math.inf) as lock:
         own_server.stop()
         until(lambda: not lock.held)
+
+
+def test_an_expiry_that_the_library_has_yet_to_notice_is_a_loss(locks, own_server, monkeypatch):
+    with pytest.raises(dlock.Lost), locks.acquire("key"):
+        own_server.stop()
+        monkeypatch.setattr(dlock.Lock, "held", False)  # as just after the process was paused
 
 
 def test_only_a_wait_without_a_server_is_logged_once(locks, own_server, server, threads, caplog):

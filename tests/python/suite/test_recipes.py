@@ -4,6 +4,8 @@ import sys
 
 from support import PATIENCE, ask_web_server, running_program, samples, until
 
+PAGE = "docs/python.md"
+
 # Stands for the functions that do a recipe's work.
 WORK = """
 def record(*words):
@@ -28,7 +30,7 @@ def work(folder):
 
 
 def test_a_fastapi_endpoint(locks, server, tmp_path):
-    write_module(tmp_path, server, samples("### A FastAPI", "### A Celery"))
+    write_module(tmp_path, server, samples(PAGE, "### A FastAPI", "### A Celery"))
     address = f"{server.folder}/fastapi"
 
     with running_program([sys.executable, "-m", "uvicorn", "--uds", address, "recipe:app"],
@@ -42,7 +44,7 @@ def test_a_fastapi_endpoint(locks, server, tmp_path):
 
 
 def test_a_celery_task(locks, server, tmp_path):
-    recipe = samples("### A Celery", "### A scheduler")
+    recipe = samples(PAGE, "### A Celery", "### A scheduler")
     broker = f"redis+socket://{server.socket}"
     write_module(tmp_path, server, recipe.replace("redis://127.0.0.1:6379", broker))
     log = tmp_path / "log"
@@ -62,7 +64,7 @@ def test_a_celery_task(locks, server, tmp_path):
 
 
 def test_a_scheduler_in_four_workers(server, tmp_path):
-    recipe = samples("### A scheduler", "## Testing")
+    recipe = samples(PAGE, "### A scheduler", "## Testing")
     recipe = recipe.replace('minute="*"', 'second="*"').replace("keep=30", "keep=0.5")
     write_module(tmp_path, server, f"{recipe}\napplication = print\nrecord()\n")
 
