@@ -15,8 +15,9 @@ FrameId = tuple[int, int]
 _CONTEXT_METHODS = {"__enter__", "__exit__", "__aenter__", "__aexit__"}
 
 
-def frame_id(frame: FrameType) -> FrameId:
-    return id(frame), id(frame.f_code)
+def frame_id(frame: FrameType | None) -> FrameId:
+    """A caller in C may have no frame."""
+    return id(frame), id(frame and frame.f_code)
 
 
 def running() -> object:
@@ -35,13 +36,15 @@ def may_be_in_pool(runner: object) -> bool:
     return isinstance(runner, threading.Thread) and runner is not threading.main_thread()
 
 
-def _is_context_manager(generator: FrameType) -> bool:
-    return generator.f_back is not None and generator.f_back.f_code.co_name in _CONTEXT_METHODS
+def _acquires_for_its_caller(generator: FrameType) -> bool:
+    """True under @contextmanager, and for an expression, which can have no `with`."""
+    caller = generator.f_back
+    is_context_manager = caller is not None and caller.f_code.co_name in _CONTEXT_METHODS
+    return is_context_manager or generator.f_code.co_name == "<genexpr>"
 
 
-def generators(frame: FrameType | None) -> Iterator[FrameId]:
-    """The generators that this frame runs in, from the innermost. One from @contextmanager does
-    not count, because it acquires for its caller."""
+def generators(frame: FrameType | None) -> Iterator[FrameType]:
+    """The generators that this frame runs in and that can hold a lock, from the innermost."""
     is_in_task = False
     while frame is not None:
         flags = frame.f_code.co_flags
@@ -50,6 +53,6 @@ def generators(frame: FrameType | None) -> Iterator[FrameId]:
         elif is_in_task:
             return  # this is the event loop, which all tasks share
 
-        if flags & (CO_GENERATOR | CO_ASYNC_GENERATOR) and not _is_context_manager(frame):
-            yield frame_id(frame)
+        if flags & (CO_GENERATOR | CO_ASYNC_GENERATOR) and not _acquires_for_its_caller(frame):
+            yield frame
         frame = frame.f_back

@@ -5,8 +5,9 @@ from __future__ import annotations
 
 import sys
 import weakref
+from types import FrameType
 
-from ._callers import FrameId, generators, running
+from ._callers import FrameId, frame_id, generators, running
 from ._lock import Lock
 from ._native import process_number
 
@@ -20,14 +21,16 @@ class Hold:
     """One acquire of a Mutex. It belongs to the generator whose `with` has made it, or else to the
     thread, task or greenlet."""
 
-    def __init__(
-        self, lock: Lock, block: FrameId | None = None, generator: FrameId | None = None
-    ) -> None:
+    block: FrameId | None = None  # the frame that has the `with`
+
+    # With an ExitStack, the hold may outlive its generator. No other one must then get that id.
+    generator: FrameType | None = None
+
+    def __init__(self, lock: Lock) -> None:
         self.lock = lock
-        self.block = block  # the frame that has the `with`
         self.process = process_number()  # a child holds no lock of its parent
         self.runner = _runner()
-        self.owner = self.process, generator or self.runner
+        self.owner: tuple[int, object] = self.process, self.runner
 
 
 class Holds:
@@ -37,8 +40,17 @@ class Holds:
         self._vacated: set[FrameId] = set()  # open blocks whose hold release() has ended
         self._has_generators = False  # spares most programs the search for them
 
-    def note_generator(self) -> None:
+    def bind(self, hold: Hold, block: FrameType | None) -> None:
+        """Before the acquire: gives the hold to this frame's `with`."""
+        hold.block = frame_id(block)
+        generator = next(generators(block), None)
+        if generator is None:
+            return
+
         self._has_generators = True
+        hold.owner = hold.process, frame_id(generator)
+        if generator is not block:
+            hold.generator = generator
 
     def note_failure(self, runner: object) -> None:
         if runner is not None:
@@ -65,7 +77,7 @@ class Holds:
 
         process = process_number()
         for generator in generators(sys._getframe(1)) if self._has_generators else ():
-            hold = self._by_owner.get((process, generator))
+            hold = self._by_owner.get((process, frame_id(generator)))
             if hold is not None:
                 return hold
         return self._by_owner.get((process, _runner()))
@@ -95,14 +107,14 @@ class Holds:
         if block in self._vacated:
             self._vacated.discard(block)
             return hold
-        return hold or self._inherited() or self._of_another(is_exclusive)
+        return hold or self.begun_here() or self._inherited() or self._of_another(is_exclusive)
 
     def for_release(self, is_exclusive: bool) -> Hold | None:
         """Any thread may release a threading.Lock. But after a failed acquire, that is a slip."""
         hold = self.own() or self._inherited()
         if hold is not None or running() in self._failed:
             return hold
-        return self._of_another(is_exclusive)
+        return self._of_another(is_exclusive) or self.begun_here()
 
     def _all(self) -> list[Hold]:
         return list(self._by_owner.copy().values())

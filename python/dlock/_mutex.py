@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ._arguments import Request, milliseconds, wrong_type
-from ._callers import frame_id, generators, may_be_in_pool, running
+from ._callers import frame_id, may_be_in_pool, running
 from ._errors import Busy
 from ._holds import Hold, Holds
 from ._lock import Lock
@@ -86,7 +86,7 @@ class Mutex(Block):
         __enter__ = Block._acquire_and_enter
 
     async def __aenter__(self) -> Lock:
-        hold = self._hold_for_block(2)
+        hold = self._hold_for_block(1)
         try:
             self._refuse_reentry()
             await hold.lock._acquire_async()
@@ -97,7 +97,7 @@ class Mutex(Block):
             raise
 
     async def __aexit__(self, kind: object, end: BaseException | None, traceback: object) -> None:
-        block = frame_id(sys._getframe(1))
+        block = frame_id(sys._getframe().f_back)
         hold = self._require(self._holds.for_end_of(block, self._is_exclusive))
         self._holds.remove(hold)
         await hold.lock.__aexit__(kind, end, traceback)
@@ -133,12 +133,10 @@ class Mutex(Block):
     def __reduce__(self) -> tuple[type[Mutex], tuple[Locks, Request]]:
         return Mutex, (self._locks, self._request)
 
-    def _hold_for_block(self, depth: int = 1) -> Hold:
-        frame = sys._getframe(depth)
-        generator = next(generators(frame), None)
-        if generator is not None:
-            self._holds.note_generator()
-        return Hold(Lock(self._locks, self._request), frame_id(frame), generator)
+    def _hold_for_block(self, depth: int = 0) -> Hold:
+        hold = Hold(Lock(self._locks, self._request))
+        self._holds.bind(hold, sys._getframe(depth).f_back)
+        return hold
 
     def _would_reenter(self) -> bool:
         """A paused generator needs its consumer to release the lock, so that consumer must not
@@ -172,7 +170,7 @@ class Mutex(Block):
         self._holds.note_failure(hold.runner())
 
     def _exit(self, end: BaseException | None) -> None:
-        block = frame_id(sys._getframe(1))
+        block = frame_id(sys._getframe().f_back)
         hold = self._require(self._holds.for_end_of(block, self._is_exclusive))
         try:
             self._holds.remove(hold)
@@ -182,7 +180,7 @@ class Mutex(Block):
             raise
 
     def _abandon(self, hold: Hold | None = None) -> None:
-        hold = hold or self._holds.of_block(frame_id(sys._getframe(1)))
+        hold = hold or self._holds.of_block(frame_id(sys._getframe().f_back))
         if hold is not None:
             self._holds.remove(hold)
             hold.lock._abandon()

@@ -70,6 +70,15 @@ def test_a_generator_that_the_exit_closes_releases_quietly(server):
     assert server("exists", "key", "other") == "0"
 
 
+def test_an_exit_handler_may_end_a_block(server):
+    assert server.run("""
+        import atexit
+        mutex = locks.lock("key")
+        mutex.__enter__()
+        atexit.register(mutex.__exit__, None, None, None)
+    """) == ""
+
+
 def test_an_exit_reports_a_lost_lock_that_was_never_released(server):
     assert "was lost" in server.run("""
         lock = locks.acquire("key", lease=3, wait=PATIENCE)

@@ -152,5 +152,27 @@ def test_tasks_do_not_share_the_generator_that_runs_their_loop(locks):
             await asyncio.sleep(0)
         await other
 
+    def results():
+        yield asyncio.run(main())
+
     mutex = locks.lock("key", wait=PATIENCE)
-    list(asyncio.run(main()) for _ in range(1))
+    list(results())
+
+
+def test_a_block_may_outlive_the_generator_that_entered_it(locks, threads):
+    def enter(stack):
+        yield stack.enter_context(seats)
+
+    def work():
+        with contextlib.ExitStack() as stack:
+            [lock] = enter(stack)
+        return lock
+
+    seats = locks.lock("key", holders=2)
+    with contextlib.ExitStack() as stack:
+        [mine] = enter(stack)
+        assert not threads.submit(work).result().held and mine.held
+
+    with contextlib.ExitStack() as stack:
+        list(stack.enter_context(mutex) for mutex in [seats])
+        assert seats.held
