@@ -98,7 +98,7 @@ static void dlocki_begin(dlock_factory *factory, dlocki_record *lock, int call, 
  * under way too: the leader then pumps, and no call relies on that thread again. */
 static inline bool dlocki_may_share_write(const dlock_factory *factory, const dlocki_record *lock)
 {
-    return factory->crew.next_writer != NULL && lock->_home->link.connection.flight_count > 0 &&
+    return factory->handles.last_roused != NULL && lock->_home->link.connection.flight_count > 0 &&
            lock->_arrival % DLOCKI_WRITE_SHARERS != 0;   /* or the server would wait for all */
 }
 
@@ -121,9 +121,9 @@ static void dlocki_sleep(dlock_factory *factory, dlocki_record *lock)
         factory->crew.next_leader = NULL;
     }
 
-    bool must_write = factory->crew.next_writer == lock;
+    bool must_write = factory->handles.last_roused == lock;
     if (must_write) {
-        factory->crew.next_writer = NULL;
+        factory->handles.last_roused = NULL;
     }
     if (must_write || lock->_in_phase.list == &factory->handles.pending) {
         dlocki_pump(factory);

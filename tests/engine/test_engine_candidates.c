@@ -607,22 +607,19 @@ static void a_slow_login_after_a_useless_address_gets_its_time(void **state)
     }
 }
 
-static void a_slow_login_long_after_silent_addresses_gets_its_time(void **state)
+/* The first call gives up before the next address is tried. */
+static void a_slow_login_long_after_a_silent_address_gets_its_time(void **state)
 {
     (void)state;
     pods_build(4, 4);
-    the_world.stopped = true;
-    dlock_factory *factory = dns_join("redis://db");
-    assert_false(dlock_inspect(factory, "k", 0, NULL, NULL));
+    spoil(0, IS_FROZEN);
+    dns_join("redis://db");
+    struct call *hasty = ask_for(0, &(dlock_options){.wait_ms = 500});
+    assert_fails(BOUND, hasty, DLOCK_UNREACHABLE);
     run(2 * BOUND);
 
-    the_world.stopped = false;
-    world_cut(&the_world, ANY_SIDE, NULL);
-    run(SETTLE);
-    for (int server = 0; server < 4; server++) {
-        several_fault(server, FAULT_DELAY, ANY_COMMAND)->delay_ms = 900;
-    }
-    locks_within(1000, &(dlock_options){.expiry_ms = LEASE, .wait_ms = 1000});
+    several_fault(1, FAULT_DELAY, ANY_COMMAND)->delay_ms = 900;
+    locks_at(1);
     pods_end();
 }
 
@@ -845,7 +842,7 @@ int main(void)
         cmocka_unit_test(slow_servers_are_not_taken_for_frozen_ones),
         cmocka_unit_test(a_slow_login_is_no_reason_to_skip_an_address),
         cmocka_unit_test(a_slow_login_after_a_useless_address_gets_its_time),
-        cmocka_unit_test(a_slow_login_long_after_silent_addresses_gets_its_time),
+        cmocka_unit_test(a_slow_login_long_after_a_silent_address_gets_its_time),
         cmocka_unit_test(fail_open_applies_if_all_addresses_are_frozen),
         cmocka_unit_test(a_useless_first_address_of_a_quorum_member_is_left),
         cmocka_unit_test(a_member_of_a_quorum_has_one_vote),

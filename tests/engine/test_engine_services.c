@@ -68,6 +68,7 @@ static void fail_open_does_not_apply_just_after_a_refusal(void **state)
     crowd_take(&the_crowd, 0, "other", RENEWED);
     ghost_hold(&the_world, "k", AGES);
     run(2000);
+    works_again(the_crowd.factories[0], "free");   /* an idle connection would get less time */
 
     reply_late(ASK, 15);
     struct call *call = ask_for(0, &(dlock_options){.wait_ms = 30, .fail_open = true});

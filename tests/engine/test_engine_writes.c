@@ -11,7 +11,7 @@ static dlock_factory *begin_with_stalled_thread(void)
     works_again(factory, "k");
     run(2 * FAR_TRIP);
 
-    factory->crew.next_writer = &stalled;
+    factory->handles.last_roused = &stalled;
     return factory;
 }
 
