@@ -20,6 +20,7 @@ enum { STORIES_MAX = 100, PROBE_MIN = 100 * MS };
 static struct {
     const char *lock;
     const char *scenario;
+    const char *accept;
     int64_t servers;
     int64_t lease_ms;
     int64_t patience_ms;
@@ -47,18 +48,20 @@ static const char usage[] =
     "\n"
     "  --quorum N           test a Redlock on the 3 to 9 independent servers in REDIS_URLS\n"
     "  --scenario NAME,...  run only these scenarios, or the stories in these files\n"
+    "  --accept KIND,...    report these kinds of violation, such as expired, but do not fail\n"
     "  --list               list the scenarios\n"
     "  --steps              list the steps that a story can use\n"
     "  --lease-ms N         the lease (1000)\n"
     "  --patience-ms N      how long a worker may take, beyond two leases (5000)\n"
     "  --attempts N         tries on a slow machine, each with twice the lease (4)\n"
     "  --rounds N           how often to run each scenario (1)\n"
-    "  --timelines          show the timeline of every run\n"
+    "  --timelines          show the timeline of every run, not one for each kind of violation\n"
     "  --json FILE          write the results as JSON\n"
     "  --junit FILE         write them as JUnit XML\n"
     "  --markdown FILE      write them as Markdown, such as to $GITHUB_STEP_SUMMARY\n"
     "\n"
-    "Exit status: 0 no violation, 1 a violation, 2 not proven, or could not run.\n";
+    "Exit status: 0 no violation, or only accepted ones; 1 a violation; 2 not proven, or could\n"
+    "not run.\n";
 
 static void list_scenarios(FILE *out)
 {
@@ -87,6 +90,7 @@ static void list_steps(FILE *out)
 static const struct setting options[] = {
     {"lock", .text = &settings.lock},
     {"scenario", .text = &settings.scenario},
+    {"accept", .text = &settings.accept},
     {"list", .list = list_scenarios},
     {"steps", .list = list_steps},
     {"quorum", .number = &settings.servers, .least = QUORUM_MIN, .most = SERVERS_MAX},
@@ -134,6 +138,34 @@ static bool load_stories(void)
     return good;
 }
 
+static bool accept_kind(const char *name)
+{
+    char kinds[TEXT_MAX] = "";
+    for (int rule = 0; rule < RULES; rule++) {
+        if (judge_rules[rule].weight != WEIGHT_VIOLATION) {
+            continue;
+        }
+        if (strcmp(judge_rules[rule].name, name) == 0) {
+            settings.report.accepted[rule] = true;
+            return true;
+        }
+        size_t length = strlen(kinds);
+        snprintf(kinds + length, sizeof kinds - length, " %s", judge_rules[rule].name);
+    }
+    complain("--accept: \"%s\" is not a kind of violation; these are:%s", name, kinds);
+    return false;
+}
+
+static bool read_accepted(void)
+{
+    bool good = true;
+    char *names = (char *)settings.accept;   /* it points into argv, which is writable */
+    while (good && names != NULL) {
+        good = accept_kind(strsep(&names, ","));
+    }
+    return good;
+}
+
 static void on_signal(int number)
 {
     stage_interrupted = number;
@@ -169,12 +201,17 @@ static bool applies(const struct story *story, const struct stage *stage)
            timeline_end(stage->timeline, END_SKIPPED, "the lock does not use REDIS_URL");
 }
 
-/* A violation is proven however the run ended. Any other result needs the whole story. */
+/* A violation is proven however the run ended. Any other result needs the whole story: after an
+ * accepted violation, the rest could have shown another. */
 static enum result result_of(const struct run *run)
 {
     enum weight worst = WEIGHT_NOTE;
+    bool has_accepted = false;
     for (int rule = 0; rule < RULES; rule++) {
-        if (run->ruling.breaches[rule].event != NULL) {
+        bool is_broken = run->ruling.breaches[rule].event != NULL;
+        if (is_broken && settings.report.accepted[rule]) {
+            has_accepted = true;
+        } else if (is_broken) {
             worst = MAX(worst, judge_rules[rule].weight);
         }
     }
@@ -183,6 +220,9 @@ static enum result result_of(const struct run *run)
     }
     if (run->timeline.ending != END_COMPLETE) {
         return run->timeline.ending == END_SKIPPED ? SKIPPED : NOT_PROVEN;
+    }
+    if (has_accepted) {
+        return ACCEPTED;
     }
     return worst == WEIGHT_UNAVOIDABLE ? UNAVOIDABLE : PASSED;
 }
@@ -301,7 +341,7 @@ int main(int argc, char **argv)
         complain("name a worker with --lock COMMAND, or make stress-any LOCK=COMMAND; see --help");
         return abandon();
     }
-    if (!load_stories() ||
+    if (!read_accepted() || !load_stories() ||
         !report_open(&report, &settings.report, (size_t)(story_count * settings.rounds))) {
         return abandon();
     }

@@ -18,14 +18,25 @@ enum {
 };
 
 const struct rule_info judge_rules[RULES] = {
-    [RULE_OVERLAP] = {"overlap", WEIGHT_VIOLATION},
-    [RULE_EXPIRED] = {"expired", WEIGHT_VIOLATION},
-    [RULE_FOREIGN_RELEASE] = {"foreign-release", WEIGHT_VIOLATION},
-    [RULE_EMPTY_VOTE] = {"empty-vote", WEIGHT_VIOLATION},
-    [RULE_STUCK] = {"stuck", WEIGHT_VIOLATION},
-    [RULE_STARVED] = {"starved", WEIGHT_VIOLATION},
-    [RULE_FALSE_BUSY] = {"false-busy", WEIGHT_VIOLATION},
-    [RULE_FALSE_ERROR] = {"false-error", WEIGHT_VIOLATION},
+    [RULE_OVERLAP] = {"overlap", WEIGHT_VIOLATION, "Acquire with one atomic command."},
+    [RULE_EXPIRED] = {"expired", WEIGHT_VIOLATION,
+                      "Read the clock before the request, and again before you trust the lock."},
+    [RULE_STALE_HOLD] =
+        {"stale-hold", WEIGHT_VIOLATION,
+         "Compare the owner and renew in one script. Trust the lock only for one lease "
+         "from the request of the last renewal that succeeded."},
+    [RULE_FOREIGN_RELEASE] = {"foreign-release", WEIGHT_VIOLATION,
+                              "Compare the owner and delete in one script."},
+    [RULE_EMPTY_VOTE] = {"empty-vote", WEIGHT_VIOLATION,
+                         "Do not count a server until its uptime exceeds the longest lease."},
+    [RULE_STUCK] = {"stuck", WEIGHT_VIOLATION,
+                    "Set the expiry together with the key, and not while you wait."},
+    [RULE_STARVED] = {"starved", WEIGHT_VIOLATION,
+                      "Retry even without a notification. Stop renewing before you release. "
+                      "On a quorum, give each request a timeout, and release partial grants."},
+    [RULE_FALSE_BUSY] = {"false-busy", WEIGHT_VIOLATION,
+                         "Report failures as errors. On a retry, recognize your own value."},
+    [RULE_FALSE_ERROR] = {"false-error", WEIGHT_VIOLATION, "Report it as busy."},
     [RULE_DATA_LOSS] = {"data-loss", WEIGHT_UNAVOIDABLE},
     [RULE_FALSE_LOST] = {"false-lost", WEIGHT_NOTE},
     [RULE_OLD_FENCE] = {"old-fence", WEIGHT_NOTE},
@@ -39,6 +50,7 @@ struct hold {
     int64_t lease_end;            /* at the earliest              */
     int64_t sure_until;
     server_set stored;            /* these are sure to have granted it */
+    const struct event *successor;   /* the first grant that proves its end, or NULL */
 };
 
 /* What the judge knows of one worker. */
@@ -225,6 +237,34 @@ static void check_claim(struct court *court, const struct event *event)
     }
 }
 
+/* A renewal can make a hold last for any time, but not beyond the next worker's grant. This needs
+ * only the order of events, so it holds however long a worker takes to make the claim. */
+static void check_stale(struct court *court, const struct event *event)
+{
+    const struct party *party = &court->parties[event->worker];
+    const struct event *successor = party->hold.successor;
+    if (successor != NULL && successor->time <= party->undecided) {
+        find(court, RULE_STALE_HOLD, event,
+             "%c still claims the lock, but %c has acquired it since", worker_letter(event->worker),
+             worker_letter(successor->worker));
+    }
+}
+
+/* A grant ends each hold that began before it was asked for. A grant within a lease, or after a
+ * server lost leases, is a matter for check_claim: the earlier holder cannot know of it. */
+static void replace_holds(struct court *court, const struct event *grant)
+{
+    const struct event *call = court->parties[grant->worker].call;
+    for (int i = 0; i < WORKERS; i++) {
+        struct hold *hold = &court->parties[i].hold;
+        bool is_earlier = hold->answer != NULL && hold->answer < call;
+        bool had_its_lease = grant->time >= hold->lease_end && hold->asked > court->forgot;
+        if (is_earlier && had_its_lease && hold->successor == NULL) {
+            hold->successor = grant;
+        }
+    }
+}
+
 static void check_fence(struct court *court, const struct event *event, int64_t begin)
 {
     for (int i = 0; i < WORKERS && event->fenced; i++) {
@@ -243,8 +283,9 @@ static void begin_hold(struct court *court, const struct event *event)
     int64_t begin = earliest_begin(court, event);
     int64_t end = begin + court->lease;
     check_fence(court, event, begin);
-    party->hold =
-        (struct hold){event, party->call->time, end, MIN(end, party->alive_until), party->granted};
+    replace_holds(court, event);
+    party->hold = (struct hold){
+        event, party->call->time, end, MIN(end, party->alive_until), party->granted, NULL};
     check_claim(court, event);
 }
 
@@ -386,6 +427,7 @@ static void apply_rules(struct court *court, const struct event *event)
         break;
     case SAID_YES:
         check_claim(court, event);
+        check_stale(court, event);
         break;
     case SAID_BUSY:
         check_busy(court, event);
@@ -462,5 +504,6 @@ void judge_timeline(const struct timeline *timeline, struct ruling *ruling)
     }
     for (int i = 0; i < WORKERS; i++) {
         ruling->sure_until[i] = court.parties[i].hold.sure_until;
+        ruling->replaced[i] = court.parties[i].hold.successor != NULL;
     }
 }

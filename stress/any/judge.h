@@ -7,6 +7,7 @@
 enum rule {
     RULE_OVERLAP,
     RULE_EXPIRED,
+    RULE_STALE_HOLD,
     RULE_FOREIGN_RELEASE,
     RULE_EMPTY_VOTE,
     RULE_STUCK,
@@ -24,6 +25,7 @@ enum weight { WEIGHT_NOTE, WEIGHT_UNAVOIDABLE, WEIGHT_VIOLATION };
 extern const struct rule_info {
     const char *name;
     enum weight weight;
+    const char *remedy;   /* the usual one; only a violation has it */
 } judge_rules[RULES];
 
 /* It points into the timeline. */
@@ -34,6 +36,7 @@ struct ruling {
     } breaches[RULES];
     const char *doubt;            /* why a rule could not be decided; NULL = all were */
     int64_t sure_until[WORKERS];  /* each worker's last hold lasts at least this long */
+    bool replaced[WORKERS];       /* another worker has acquired since that hold began */
 };
 
 void judge_timeline(const struct timeline *timeline, struct ruling *ruling);

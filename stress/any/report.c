@@ -9,12 +9,14 @@
 
 enum {
     CONTEXT = 6,   /* routine events that are shown on each side of another event, per server */
+    SCREEN = 24,   /* lines of a timeline on standard output                               */
+    DETAILS_MIN = 5,   /* of these lines are kept for routine events */
     WIDTH = 80     /* of what the server ran or replied                           */
 };
 
 static const char *const result_names[RESULTS] = {
     [PASSED] = "passed",   [VIOLATION] = "violated",    [UNAVOIDABLE] = "unavoidable",
-    [SKIPPED] = "skipped", [NOT_PROVEN] = "not proven",
+    [SKIPPED] = "skipped", [NOT_PROVEN] = "not proven", [ACCEPTED] = "accepted",
 };
 
 static const char *const weight_names[] = {
@@ -26,6 +28,11 @@ static const char *const weight_names[] = {
 static bool is_complete(const struct report *report)
 {
     return *report->why_early == '\0';
+}
+
+static bool accepts_any(const struct report *report)
+{
+    return memchr(report->options.accepted, true, RULES) != NULL;
 }
 
 static const char *actor_of(const struct event *event)
@@ -106,13 +113,40 @@ void report_timeline(FILE *out, const struct run *run)
     print_events(out, run, run->timeline.count);
 }
 
+/* On a screen, the server's line stands for the proxy's. */
+static bool is_detail(const struct run *run, size_t index)
+{
+    return !is_notable(run, index) && run->timeline.events[index].kind != PROXY_FORWARDED;
+}
+
+/* Prints the last notable events before `end`, and as many of the last details as still fit. */
+static void print_excerpt(FILE *out, const struct run *run, size_t end)
+{
+    size_t room = SCREEN;
+    size_t first_notable = end;
+    while (first_notable > 0 && room > DETAILS_MIN) {
+        room -= is_notable(run, --first_notable);
+    }
+    size_t first_detail = end;
+    while (first_detail > first_notable && room > 0) {
+        room -= is_detail(run, --first_detail);
+    }
+
+    for (size_t i = first_notable; i < end; i++) {
+        if (is_notable(run, i) || (i >= first_detail && is_detail(run, i))) {
+            print_event(out, run, &run->timeline.events[i]);
+        }
+    }
+}
+
 /* The number of events that explain the result. */
 static size_t count_evidence(const struct run *run)
 {
+    bool has_violation = run->result == VIOLATION || run->result == ACCEPTED;
     size_t count = run->result == NOT_PROVEN ? run->timeline.count : 0;
     for (int rule = 0; rule < RULES; rule++) {
         const struct event *event = run->ruling.breaches[rule].event;
-        if (event != NULL && run->result == VIOLATION && event >= run->timeline.events + count) {
+        if (event != NULL && has_violation && event >= run->timeline.events + count) {
             count = (size_t)(event - run->timeline.events) + 1;
         }
     }
@@ -151,6 +185,19 @@ static void print_findings(FILE *out, const struct run *run)
     }
 }
 
+static void print_accepted(FILE *out, const struct report *report)
+{
+    for (int rule = 0; rule < RULES; rule++) {
+        int runs = report->found[rule];
+        if (report->options.accepted[rule] && runs == 0) {
+            fprintf(out, "accepted: %s, which did not occur\n", judge_rules[rule].name);
+        } else if (report->options.accepted[rule]) {
+            fprintf(out, "accepted: %s, in %d %s\n", judge_rules[rule].name, runs,
+                    runs == 1 ? "run" : "runs");
+        }
+    }
+}
+
 static void print_totals(FILE *out, const struct report *report, const char *title)
 {
     const char *separator = ":";
@@ -163,6 +210,7 @@ static void print_totals(FILE *out, const struct report *report, const char *tit
     }
     fprintf(out, "%s%s\n", report->runs == 0 ? ": no results" : "",
             is_complete(report) ? "" : "; ended early");
+    print_accepted(out, report);
     if (report->totals[PASSED] + report->totals[SKIPPED] < report->runs) {
         fputs("\"Results\" in " MANUAL " explains each finding.\n", out);
     }
@@ -208,6 +256,19 @@ static void json_run(FILE *out, const struct run *run, size_t events)
     fprintf(out, "]}");
 }
 
+static void json_accepted(FILE *out, const struct report *report)
+{
+    const char *comma = "";
+    fprintf(out, "\"accepted\": {");
+    for (int rule = 0; rule < RULES; rule++) {
+        if (report->options.accepted[rule]) {
+            fprintf(out, "%s\"%s\": %d", comma, judge_rules[rule].name, report->found[rule]);
+            comma = ", ";
+        }
+    }
+    fprintf(out, "},\n");
+}
+
 static bool json_close(const struct report *report, const char *title)
 {
     FILE *out = report->json;
@@ -216,9 +277,14 @@ static bool json_close(const struct report *report, const char *title)
     if (!is_complete(report)) {
         json_text(out, "error", report->why_early, ",\n");
     }
+    if (accepts_any(report)) {
+        json_accepted(out, report);
+    }
     fprintf(out, "\"complete\": %s,\n\"totals\": {", is_complete(report) ? "true" : "false");
     for (int i = 0; i < RESULTS; i++) {
-        fprintf(out, "%s\"%s\": %d", i > 0 ? ", " : "", result_names[i], report->totals[i]);
+        if (i != ACCEPTED || accepts_any(report)) {
+            fprintf(out, "%s\"%s\": %d", i > 0 ? ", " : "", result_names[i], report->totals[i]);
+        }
     }
     fprintf(out, "}\n}\n");
     bool written = ferror(out) == 0;
@@ -260,12 +326,14 @@ static char *text_close(struct text *text)
     return allocated(fclose(text->out) == 0 ? text->bytes : NULL);
 }
 
-static char *timeline_text(const struct run *run, size_t events)
+typedef void event_printer(FILE *out, const struct run *run, size_t count);
+
+static char *timeline_text(const struct run *run, size_t events, event_printer *print)
 {
     struct text text;
     FILE *out = text_open(&text);
     fprintf(out, "%s, with a lease of %.3f s:\n", run->scenario, in_seconds(run->timeline.lease));
-    print_events(out, run, events);
+    print(out, run, events);
     return text_close(&text);
 }
 
@@ -274,7 +342,7 @@ static struct summary_case case_of(const struct run *run, size_t events)
 {
     static const enum outcome outcomes[RESULTS] = {
         [PASSED] = OUTCOME_PASSED,   [VIOLATION] = OUTCOME_FAILED, [UNAVOIDABLE] = OUTCOME_PASSED,
-        [SKIPPED] = OUTCOME_SKIPPED, [NOT_PROVEN] = OUTCOME_ERROR,
+        [SKIPPED] = OUTCOME_SKIPPED, [NOT_PROVEN] = OUTCOME_ERROR, [ACCEPTED] = OUTCOME_PASSED,
     };
     struct text name;
     struct text message;
@@ -284,7 +352,8 @@ static struct summary_case case_of(const struct run *run, size_t events)
     }
 
     text_open(&message);
-    if (run->result == VIOLATION) {
+    if (run->result == VIOLATION || run->result == ACCEPTED) {
+        fputs(run->result == ACCEPTED ? "accepted: " : "", message.out);
         print_findings(message.out, run);
     } else {
         /* JUnit has no outcome for "unavoidable". */
@@ -295,7 +364,7 @@ static struct summary_case case_of(const struct run *run, size_t events)
         .name = text_close(&name),
         .outcome = outcomes[run->result],
         .message = text_close(&message),
-        .details = events > 0 ? timeline_text(run, events) : NULL,
+        .details = events > 0 ? timeline_text(run, events, print_events) : NULL,
         .seconds = run->seconds,
     };
 }
@@ -329,6 +398,55 @@ static bool write_summary(struct report *report, const char *verdict, const char
     return summary_write(&summary, report->options.junit, report->options.markdown);
 }
 
+/* ------------------------------------------------------------------------------------- examples */
+
+static void offer_example(struct example *example, const struct run *run, size_t events)
+{
+    if (example->text == NULL || events < example->length) {
+        free(example->text);
+        *example = (struct example){timeline_text(run, events, print_excerpt), events};
+    }
+}
+
+/* One event can break two rules. Its timeline is then shown once, for the later rule, which is the
+ * more specific. */
+static void keep_examples(struct report *report, const struct run *run)
+{
+    const struct event *shown = NULL;
+    for (int rule = RULES - 1; rule >= 0; rule--) {
+        const struct event *event = run->ruling.breaches[rule].event;
+        bool fails =
+            judge_rules[rule].weight == WEIGHT_VIOLATION && !report->options.accepted[rule];
+        if (event != NULL && fails && event != shown) {
+            offer_example(&report->examples[rule], run, (size_t)(event - run->timeline.events) + 1);
+            shown = event;
+        }
+    }
+    if (run->result == NOT_PROVEN && run->timeline.count > 0) {
+        offer_example(&report->not_proven, run, run->timeline.count);
+    }
+}
+
+/* Returns false if there are none. */
+static bool print_examples(const struct report *report)
+{
+    bool printed = report->not_proven.text != NULL;
+    if (printed) {
+        printf("\n%s", report->not_proven.text);
+    }
+    for (int rule = 0; rule < RULES; rule++) {
+        if (report->examples[rule].text != NULL) {
+            printf("\n%susual remedy: %s\n", report->examples[rule].text, judge_rules[rule].remedy);
+            printed = true;
+        }
+    }
+    if (printed) {
+        printf(
+            "\nThese are excerpts. The report files and --timelines have the whole timelines.\n");
+    }
+    return printed;
+}
+
 /* ----------------------------------------------------------------------------------- the report */
 
 bool report_open(struct report *report, const struct report_options *options, size_t runs)
@@ -358,6 +476,10 @@ void report_add(struct report *report, const struct run *run)
         json_run(report->json, run, events);
     }
     report->cases[report->runs++] = case_of(run, events);
+    keep_examples(report, run);
+    for (int rule = 0; rule < RULES; rule++) {
+        report->found[rule] += run->ruling.breaches[rule].event != NULL;
+    }
     report->totals[run->result]++;
     report->seconds += run->seconds;
 }
@@ -366,7 +488,8 @@ void report_end_early(struct report *report, const char *why, const struct run *
 {
     if (is_complete(report)) {
         snprintf(report->why_early, sizeof report->why_early, "%s", why);
-        report->last_timeline = run != NULL ? timeline_text(run, run->timeline.count) : NULL;
+        report->last_timeline =
+            run != NULL ? timeline_text(run, run->timeline.count, print_events) : NULL;
     }
 }
 
@@ -382,7 +505,9 @@ static void print_verdict(FILE *out, const struct report *report)
 {
     int made = report->runs - report->totals[SKIPPED];
     const char *runs = made == 1 ? "run" : "runs";
-    if (report_status(report) == GOOD) {
+    if (report_status(report) == GOOD && report->totals[ACCEPTED] > 0) {
+        fprintf(out, "good: only accepted violations in %d %s", made, runs);
+    } else if (report_status(report) == GOOD) {
         fprintf(out, "good: no violation in %d %s", made, runs);
     } else if (report_status(report) == VIOLATED) {
         fprintf(out, "BAD: a violation in %d of %d %s", report->totals[VIOLATION], made, runs);
@@ -394,16 +519,24 @@ static void print_verdict(FILE *out, const struct report *report)
     }
 }
 
-static void print_report(const struct report *report, const char *verdict, const char *totals)
+/* Returns false if there are none. */
+static bool print_timelines(const struct report *report)
 {
-    bool long_report = false;
-    printf("\nverdict: %s\n%s", verdict, totals);
+    bool printed = false;
     for (int i = 0; i < report->runs; i++) {
         if (report->cases[i].details != NULL) {
             printf("\n%s", report->cases[i].details);
-            long_report = true;
+            printed = true;
         }
     }
+    return printed;
+}
+
+static void print_report(const struct report *report, const char *verdict, const char *totals)
+{
+    printf("\nverdict: %s\n%s", verdict, totals);
+    bool long_report =
+        report->options.all_timelines ? print_timelines(report) : print_examples(report);
 
     /* The timelines have pushed the verdict off the screen. */
     if (long_report) {
@@ -429,6 +562,10 @@ bool report_close(struct report *report, const char *title)
         free((char *)report->cases[i].message);
         free((char *)report->cases[i].details);
     }
+    for (int rule = 0; rule < RULES; rule++) {
+        free(report->examples[rule].text);
+    }
+    free(report->not_proven.text);
     free(report->cases);
     free(report->last_timeline);
     free(verdict);

@@ -1,5 +1,5 @@
-/* Prints the results: a line for each run, then the verdict, the totals and the timelines. Also
- * writes them as JSON, JUnit XML and Markdown. */
+/* Prints the results: a line for each run, then the verdict, the totals and one timeline for each
+ * kind of violation. Also writes them, with all timelines, as JSON, JUnit XML and Markdown. */
 #ifndef ANY_REPORT_H
 #define ANY_REPORT_H
 
@@ -11,7 +11,7 @@
 /* An installed program has no checkout. */
 #define MANUAL "any-lock.md (in docs/ or share/doc/dlock/)"
 
-enum result { PASSED, VIOLATION, UNAVOIDABLE, SKIPPED, NOT_PROVEN, RESULTS };
+enum result { PASSED, VIOLATION, ACCEPTED, UNAVOIDABLE, SKIPPED, NOT_PROVEN, RESULTS };
 
 /* The last attempt at a scenario. */
 struct run {
@@ -30,12 +30,22 @@ struct report_options {
     const char *junit;
     const char *markdown;
     bool all_timelines;
+    bool accepted[RULES];   /* these violations do not fail the test */
+};
+
+/* The shortest of the timelines that show the same thing. */
+struct example {
+    char *text;   /* NULL = there was none */
+    size_t length;   /* its events, before it was cut to fit a screen */
 };
 
 struct report {
     struct report_options options;
     int runs;
     int totals[RESULTS];
+    int found[RULES];              /* the runs that broke each rule             */
+    struct example examples[RULES];
+    struct example not_proven;
     double seconds;
     struct summary_case *cases;    /* one for each run; it owns their texts     */
     char why_early[3 * TEXT_MAX];  /* empty unless the test has ended early     */

@@ -4,6 +4,9 @@ const struct scenario scenarios[] = {
     {"calm", "A held lock makes a second worker wait, and a release lets it in.",
      "A acquires; B must wait; A releases; B acquires; A must wait"},
 
+    {"release", "A release frees the lock before its lease ends.",
+     "A acquires; A releases; 0.1 leases pass; B must not wait"},
+
     {"full-lease", "The lock is still held late in its lease.",
      "A acquires; 0.6 leases pass; B must wait"},
 
@@ -12,8 +15,16 @@ const struct scenario scenarios[] = {
      "A releases; a waiter acquires; 0.6 leases pass; the holder releases\n"
      "a waiter acquires; the holder checks its lock"},
 
+    {"long-hold", "A holder claims the lock only for as long as its renewals last.",
+     "A acquires; B starts to acquire; A works for 1.2 leases; A is cut off\n"
+     "A works for 1.2 leases"},
+
     {"contention", "Three workers that compete hold the lock one at a time.",
      "all compete for 1.5 leases"},
+
+    {"race", "An acquire checks and takes the lock in one atomic step.",
+     "A's next reply will be delayed; A starts to acquire; wait until the fault hits A\n"
+     "B tries; A's faults end; a waiter acquires; A must wait; B must wait"},
 
     {"kill-holder", "The lock of a dead holder becomes free.",
      "A acquires; B must wait; A is killed; B acquires"},
@@ -44,6 +55,18 @@ const struct scenario scenarios[] = {
     {"stop-acquire", "A grant is not trusted after the process paused inside the acquire.",
      "A's next reply will be delayed; A starts to acquire; wait until the fault hits A\n"
      "A is stopped; 1.1 leases pass; B acquires; A's faults end; A must wait"},
+
+    {"stop-renewal",
+     "A holder that paused does not renew a lock that another worker has held since.",
+     "A acquires; A is stopped; B acquires; B releases"},
+
+    {"late-renewal", "A renewal is one atomic step, and is not trusted if its reply is late.",
+     "A acquires; A's next reply will be delayed; 0.9 leases pass; A is cut off\n"
+     "B acquires"},
+
+    {"lost-release", "A release that fails still ends the renewals.",
+     "A acquires; A's next request will be lost; A releases; 1.1 leases pass\n"
+     "B acquires"},
 
     {"cut-release", "A release that is sent again leaves the next holder's lock alone.",
      "A acquires; A's next reply will be delayed; A starts to release\n"

@@ -46,7 +46,8 @@ static void count_idle_time(struct stage *stage)
     stage->sampled += elapsed;
     for (int i = 0; i < WORKERS; i++) {
         const struct worker *worker = &stage->workers[i];
-        sessions[i] = worker->wants || worker->call != CALL_NONE ? worker->process.pid : 0;
+        bool matters = worker->wants || worker->watched || worker->call != CALL_NONE;
+        sessions[i] = matters ? worker->process.pid : 0;
         needed = needed || sessions[i] != 0;
     }
     for (int i = 0; i < servers; i++) {

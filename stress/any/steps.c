@@ -81,9 +81,14 @@ static bool acquire(struct stage *stage, struct worker *worker)
     return stage_await(stage, worker, stage_holds) || give_up(stage, worker);
 }
 
+static bool has_rested(const struct stage *stage, const struct worker *worker)
+{
+    return worker_waited(worker) - worker->old_waited >= stage->subject->probe;
+}
+
 static bool has_tried(const struct stage *stage, const struct worker *worker)
 {
-    return worker->holds || worker_waited(worker) - worker->old_waited >= stage->subject->probe;
+    return worker->holds || has_rested(stage, worker);
 }
 
 static bool try_acquire(struct stage *stage, struct worker *worker)
@@ -117,13 +122,16 @@ static bool serve_waiter(struct stage *stage)
     return waiter == NULL || stage_await(stage, waiter, is_held) || give_up(stage, waiter);
 }
 
+static bool is_holder(struct stage *stage, const struct worker *worker)
+{
+    return worker->holds ||
+           timeline_end(stage->timeline, END_FATAL, "the story must let %c acquire first",
+                        worker_letter(worker->index));
+}
+
 static bool ask_holder(struct stage *stage, struct worker *worker, enum call call)
 {
-    if (!worker->holds) {
-        return timeline_end(stage->timeline, END_FATAL, "the story must let %c acquire first",
-                            worker_letter(worker->index));
-    }
-    if (!stage_await_answer(stage, worker)) {
+    if (!is_holder(stage, worker) || !stage_await_answer(stage, worker)) {
         return false;
     }
     worker_ask(worker, call);
@@ -246,10 +254,97 @@ static bool must_not_wait(struct stage *stage, struct worker *worker)
            timeline_end(timeline, END_SLOW, "a lease may have ended before %c could react", name);
 }
 
+static bool is_replaced(const struct stage *stage, const struct worker *worker)
+{
+    struct ruling ruling;
+    judge_timeline(stage->timeline, &ruling);
+    return worker->holds && ruling.replaced[worker->index];
+}
+
+/* When a worker was last seen to answer, or to wait by its own choice. */
+struct pulse {
+    int64_t waited;
+    int64_t time;
+};
+
+/* A false claim shows only between a waiter's grant and the claim's end. If the machine stalls the
+ * holder or a waiter for that time, the watch proves nothing. */
+static bool check_pulses(struct stage *stage, struct pulse pulses[WORKERS])
+{
+    struct timeline *timeline = stage->timeline;
+    int64_t now = timeline_now(timeline);
+    for (int i = 0; i < WORKERS; i++) {
+        const struct worker *worker = &stage->workers[i];
+        bool matters = worker->watched || worker->wants;
+        if (matters && now - pulses[i].time > timeline->lease / 3) {
+            return timeline_end(timeline, END_SLOW, "%c stalled for a third of a lease",
+                                worker_letter(i));
+        }
+        int64_t waited = worker_waited(worker);
+        bool waits = waited > pulses[i].waited;
+        pulses[i] = (struct pulse){waited, waits ? now : MAX(pulses[i].time, worker->answered)};
+    }
+    return true;
+}
+
+/* Asks again and again, because a false claim may last only until the next renewal. */
+static bool keep_asking(struct stage *stage, struct worker *worker, int64_t span)
+{
+    struct timeline *timeline = stage->timeline;
+    int64_t began = timeline_now(timeline);
+    struct pulse pulses[WORKERS];
+    for (int i = 0; i < WORKERS; i++) {
+        pulses[i] = (struct pulse){worker_waited(&stage->workers[i]), began};
+    }
+
+    bool good = true;
+    while (good && timeline_now(timeline) < began + span) {
+        bool is_due = timeline_now(timeline) > worker->answered + timeline->lease / 20;
+        if (worker->call == CALL_NONE && is_due) {
+            worker_ask(worker, CALL_HELD);
+        }
+        good = stage_turn(stage) && check_pulses(stage, pulses);
+    }
+    return good;
+}
+
+static bool has_answered_or_rested(const struct stage *stage, const struct worker *worker)
+{
+    return stage_has_answered(stage, worker) || has_rested(stage, worker);
+}
+
+static bool let_rest(struct stage *stage, struct worker *worker, stage_goal *enough)
+{
+    worker->old_waited = worker_waited(worker);
+    return stage_await(stage, worker, enough);
+}
+
+/* A library acts without a command, too: its watchdog renews the lease. So the holder is asked
+ * during the span, and once more after it has done all that was due. */
+static bool watch(struct stage *stage, struct worker *worker, int64_t span)
+{
+    worker->watched = true;
+    bool good = keep_asking(stage, worker, span) && let_rest(stage, worker, has_rested);
+    if (good && worker->call == CALL_NONE) {
+        worker_ask(worker, CALL_HELD);
+        good = let_rest(stage, worker, has_answered_or_rested);
+    }
+    worker->watched = false;
+    return good;
+}
+
+static bool work(struct stage *stage, struct worker *worker, int64_t span)
+{
+    return is_holder(stage, worker) && watch(stage, worker, span);
+}
+
 static bool check_lock(struct stage *stage, struct worker *worker)
 {
     if (!ask_holder(stage, worker, CALL_HELD)) {
         return false;
+    }
+    if (is_replaced(stage, worker)) {
+        return watch(stage, worker, 0);
     }
     int64_t rival_until = rival_sure_until(stage, worker);
     return rival_until > 0 ? probe(stage, worker, rival_until) : stage_await_answer(stage, worker);
@@ -446,6 +541,7 @@ const struct phrase phrases[] = {
     {"W must wait", 0, .on_worker = must_wait},
     {"W must not wait", 0, .on_worker = must_not_wait},
     {"W checks its lock", 0, .on_worker = check_lock},
+    {"W works for N leases", 0, .on_worker_span = work},
     {"W has a fence", 0, .on_worker = require_fence},
     {"a waiter acquires", 0, .on_stage = serve_waiter},
     {"N leases pass", 0, .on_span = let_pass},
@@ -543,6 +639,9 @@ static bool play_step(struct stage *stage, const struct step *step)
     if (index == NO_WORKER || stage->workers[index].process.pid == 0) {
         return timeline_end(timeline, END_FATAL, "the story has no worker for \"%s\"", step->text);
     }
+    if (phrase->on_worker_span != NULL) {
+        return phrase->on_worker_span(stage, &stage->workers[index], span);
+    }
     if (phrase->on_worker != NULL) {
         return phrase->on_worker(stage, &stage->workers[index]);
     }
@@ -565,6 +664,12 @@ static void serve_all(struct stage *stage)
     for (int i = 0; i < WORKERS; i++) {
         recover(stage, &stage->workers[i]);
     }
+
+    /* A watchdog that renews at all does so within a lease. */
+    for (struct worker *each = stage->workers; each < stage->workers + WORKERS && good; each++) {
+        good = !is_replaced(stage, each) || watch(stage, each, stage->timeline->lease);
+    }
+
     while (good && serve_waiter(stage) && find_holder(stage) != NO_WORKER) {
         good = release(stage, &stage->workers[find_holder(stage)]);
     }

@@ -18,6 +18,7 @@ struct phrase {
     const char *pattern;
     unsigned traits;
     bool (*on_worker)(struct stage *stage, struct worker *worker);
+    bool (*on_worker_span)(struct stage *stage, struct worker *worker, int64_t span);
     bool (*on_span)(struct stage *stage, int64_t span);
     bool (*on_stage)(struct stage *stage);
     bool (*on_backend)(struct backend *backend);
@@ -42,8 +43,9 @@ struct step {
     char text[80];
 };
 
-/* Plays the steps, and then the end that all stories share: the faults stop, each waiter gets its
- * turn, the workers are killed, and a last worker must get the lock. */
+/* Plays the steps, and then the end that all stories share: the faults stop, each holder that was
+ * replaced is watched for a lease, each waiter gets its turn, the workers are killed, and a last
+ * worker must get the lock. */
 void steps_play(struct stage *stage, const struct step *steps, int count);
 
 #endif /* ANY_STEPS_H */

@@ -109,7 +109,7 @@ static bool accept_answer(struct worker *worker, const struct answer *answer, co
     }
     event->fenced = fenced;
     event->fence = fence;
-    event->routine = worker->wants && worker->attempts > 1;
+    event->routine = (worker->wants && worker->attempts > 1) || worker->watched;
     event->lag = event->time - worker_waited(worker) - worker->old_lag;
     if (failed_slowly(worker, event)) {
         worker->old_waited = worker_waited(worker);
@@ -155,7 +155,7 @@ void worker_ask(struct worker *worker, enum call call)
     }
     struct event *event = timeline_add(worker->timeline, calls[call].kind, worker->index,
                                        "> %s %s%s", calls[call].verb, worker->key, lease);
-    event->routine = call == CALL_ACQUIRE && worker->attempts > 1;
+    event->routine = (call == CALL_ACQUIRE && worker->attempts > 1) || worker->watched;
     worker->call = call;
     worker->asked = event->time;
     worker->holds = worker->holds && call != CALL_RELEASE;

@@ -22,6 +22,7 @@ struct worker {
     bool lost;              /* it has reported the loss of that hold                       */
     bool fenced;            /* its last grant had a fence                                  */
     bool stopped;
+    bool watched;           /* it gets time to act on its own, and is asked repeatedly     */
     int attempts;           /* since it began to want the lock                             */
     int traps;              /* that were armed after the story last set one                */
     int64_t old_replies;    /* worker_replies at that time                                 */

@@ -16,6 +16,21 @@ judge() {
     run 500 "$any" --lease-ms 400 --attempts 8 --lock "$@"
 }
 
+# begin NAME WORKER OPTION...
+begin() {
+    name=$1
+    shift
+    TMPDIR=$home "$any" --lease-ms 600 --attempts 8 --lock "$@" >"$work/$name.out" 2>&1 &
+    echo $! >"$work/$name.pid"
+    children="$children $!"
+}
+
+collect() {
+    wait "$(cat "$work/$1.pid")"
+    status=$?
+    cp "$work/$1.out" "$out"
+}
+
 # ends STATUS TEXT
 ends() { is "$status" "$1" && says "$2"; }
 
@@ -26,6 +41,11 @@ counts() {
 
 # caught SCENARIO VIOLATION
 caught() { is "$status" 1 && grep -q "^$1  *violated: .*$2" "$out" && says "JUDGE  $2: "; }
+
+# advises VIOLATION: the report has the remedy that the page gives for it.
+advises() {
+    grep -qxF "usual remedy: $(sed -n "s/^| .$1. | .* | \(.*\) |\$/\1/p" docs/any-lock.md)" "$out"
+}
 
 conclude() {
     echo "$passed passed, $failed failed"

@@ -5,21 +5,6 @@
 dlock=$(realpath "${2:?the second argument is the worker, such as build/debug/any-dlock}")
 . "$(dirname "$0")/any.sh"
 
-# begin NAME WORKER OPTION...
-begin() {
-    name=$1
-    shift
-    TMPDIR=$home "$any" --lease-ms 600 --attempts 8 --lock "$@" >"$work/$name.out" 2>&1 &
-    echo $! >"$work/$name.pid"
-    children="$children $!"
-}
-
-collect() {
-    wait "$(cat "$work/$1.pid")"
-    status=$?
-    cp "$work/$1.out" "$out"
-}
-
 # with RESULT: the scenarios that had it. What the storm finds is a matter of chance.
 with() { sed -n "/^storm/d; s/^\([a-z-]*\)  *$1.*/\1/p" "$out" | paste -s -d ' ' -; }
 
@@ -35,6 +20,7 @@ shared_home=$home
 while read -r defect scenario violation; do
     judge "$control $defect" --quorum 3 "$roomy" --scenario "$scenario" --patience-ms 200
     check "$defect: $scenario finds $violation" caught "$scenario" "$violation"
+    check "$defect: the remedy is the page's" advises "$violation"
 done <<END
 unanimous dead-minority starved
 patient slow-minority starved
@@ -72,15 +58,15 @@ check 'each way to lose a lease takes effect, and is counted separately' \
 check 'a lock without a fence skips the test of fences' is "$(with skipped)" lose-fence
 
 collect flock
-check 'flock passes' counts 0 '6 passed, 22 skipped'
+check 'flock passes' counts 0 '7 passed, 27 skipped'
 check 'a lock without a lease is not blamed' says 'stop-holder     skipped: the lock did not expire'
 
 collect dlock
-check 'dlock passes' ends 0 'verdict: good: no violation in 28 runs'
+check 'dlock passes' ends 0 'verdict: good: no violation in 34 runs'
 check 'and skips nothing' is "$(grep -cE 'skipped|not proven' "$out")" 0
 
 collect redlock
-check 'a sound Redlock passes' counts 0 '37 passed, 3 unavoidable, 1 skipped'
+check 'a sound Redlock passes' counts 0 '43 passed, 3 unavoidable, 1 skipped'
 check 'and a restart excuses nothing on a quorum' \
     is "$(with unavoidable)" 'eviction clock-forward clock-bare'
 

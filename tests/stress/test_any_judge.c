@@ -18,6 +18,7 @@ enum { A, B, C, D };
 #define ASKS(ms, who) AT(ms, who, ASKED_ACQUIRE)
 #define GETS(ms, who) AT(ms, who, SAID_ACQUIRED)
 #define TAKES(ms, who) ASKS(ms, who), GETS((ms) + 1, who)
+#define CLAIMS(ms, who) AT(ms, who, ASKED_HELD), AT((ms) + 1, who, SAID_YES)
 #define FREES(ms, who) AT(ms, who, ASKED_RELEASE), AT((ms) + 1, who, PROXY_FORWARDED)
 
 #define REACHES(ms, who, at) ON(ms, who, PROXY_FORWARDED, at), ON(ms, who, SERVER_REPLIED, at)
@@ -93,7 +94,27 @@ static void a_late_claim_counts_only_if_the_library_could_know(void **state)
     FINDS("", ASKS(0, A), TAKES(1100, B), GETS(1200, A));
     FINDS("expired", ASKS(0, A), TAKES(1100, B), AT(1199, A, PROXY_DELIVERED), GETS(1200, A));
     FINDS("", TAKES(0, A), AT(900, A, ASKED_HELD), TAKES(1100, B), AT(1200, A, SAID_YES));
-    FINDS("expired", TAKES(0, A), TAKES(1100, B), AT(1199, A, ASKED_HELD), AT(1200, A, SAID_YES));
+    FINDS("expiredstale-hold", TAKES(0, A), TAKES(1100, B), AT(1199, A, ASKED_HELD),
+          AT(1200, A, SAID_YES));
+}
+
+static void a_hold_is_over_for_good_once_another_worker_has_acquired(void **state)
+{
+    (void)state;
+    FINDS("stale-hold", TAKES(0, A), TAKES(1100, B), FREES(1200, B), CLAIMS(9000, A));
+    FINDS("stale-hold", TAKES(0, A), TAKES(1100, B), CLAIMS(9000, A));
+    FINDS("", TAKES(0, A), ASKS(2, B), CLAIMS(9000, A));
+    FINDS("", TAKES(0, A), TAKES(1100, B), FREES(1200, B), FREES(1300, A), TAKES(1400, A),
+          CLAIMS(1500, A));
+}
+
+static void a_holder_is_not_stale_for_a_grant_that_it_cannot_know_of(void **state)
+{
+    (void)state;
+    FINDS("", ASKS(0, B), TAKES(1100, A), GETS(2500, B), CLAIMS(2600, A));
+    FINDS("", TAKES(0, A), AT(1500, NO_WORKER, SERVER_FORGOT), TAKES(1600, B), FREES(1700, B),
+          CLAIMS(1800, A));
+    FINDS("overlap", TAKES(0, A), TAKES(100, B), FREES(200, B), CLAIMS(300, A));
 }
 
 static void an_overlap_after_a_late_release_is_blamed_on_it(void **state)
@@ -194,6 +215,8 @@ int main(void)
         cmocka_unit_test(a_lease_counts_from_the_first_request),
         cmocka_unit_test(the_lease_of_a_waiter_counts_from_the_hold_before_it),
         cmocka_unit_test(a_late_claim_counts_only_if_the_library_could_know),
+        cmocka_unit_test(a_hold_is_over_for_good_once_another_worker_has_acquired),
+        cmocka_unit_test(a_holder_is_not_stale_for_a_grant_that_it_cannot_know_of),
         cmocka_unit_test(an_overlap_after_a_late_release_is_blamed_on_it),
         cmocka_unit_test(lost_data_excuses_only_the_leases_before_it),
         cmocka_unit_test(busy_and_error_must_not_be_confused),

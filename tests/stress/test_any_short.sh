@@ -8,6 +8,7 @@ dlock=$(realpath "${2:?the second argument is the worker, such as build/debug/an
 while read -r defect scenario violation; do
     judge "$control $defect" --scenario "$scenario" --patience-ms 200
     check "$defect: $scenario finds $violation" caught "$scenario" "$violation"
+    check "$defect: the remedy is the page's" advises "$violation"
 done <<END
 no-lock calm overlap
 short full-lease overlap

@@ -133,6 +133,46 @@ assert report["lock"] == "control trusting" and report["totals"]["violated"] == 
 assert calm["result"] == "passed" and late["findings"][0]["name"] == "expired"
 assert late["timeline"][-1]["text"] == "< acquired"' "$work/json"
 
+# --- one timeline for each kind ---
+
+timelines() { sed -n 's/, with a lease of .*//p' "$1" | paste -s -d ' ' -; }
+story 'all compete for 2 leases'
+judge "$control no-lock" --scenario "$work/story,calm,$work/story" --markdown "$markdown"
+check 'only the shortest timeline of a kind is printed' is "$(timelines "$out")" calm
+check 'a report file has them all' is "$(grep -c 'JUDGE  overlap' "$markdown")" 3
+judge "$control no-lock" --scenario "$work/story"
+check 'a long timeline is cut to fit a screen' [ "$(wc -l <"$out")" -le 40 ]
+check 'it keeps the finding' caught "$work/story" overlap
+judge "$control no-lock" --scenario calm,calm --timelines
+check '--timelines prints them all' is "$(timelines "$out")" 'calm calm'
+judge "$control ageless" --scenario cut-off
+check 'a claim that breaks two rules is shown once' is "$(timelines "$out")" cut-off
+
+# --- accepted violations ---
+
+judge "$control trusting" --scenario calm,late-reply --accept expired,stuck --json "$work/json" \
+    --junit "$junit" --markdown "$markdown"
+check 'an accepted violation does not fail' counts 0 '1 passed, 1 accepted'
+for line in 'late-reply      accepted: expired' 'good: only accepted violations in 2 runs' \
+    'accepted: expired, in 1 run' 'accepted: stuck, which did not occur'; do
+    check "the report says: $line" says "$line"
+done
+check 'it is no failure in the reports' reported 0 0
+check 'they keep its timeline' grep -q 'JUDGE  expired' "$markdown"
+check '--json counts each accepted kind' /usr/bin/python3 -c '
+import json, sys
+report = json.load(open(sys.argv[1]))
+assert report["accepted"] == {"expired": 1, "stuck": 0} and report["totals"]["accepted"] == 1
+assert report["runs"][1]["result"] == "accepted" and report["runs"][1]["timeline"]' "$work/json"
+judge "$control ageless" --scenario cut-off --accept expired
+check 'another kind in the same run still fails' caught cut-off stale-hold
+story 'A acquires; B acquires; C releases'
+judge "$control no-lock" --scenario "$work/story" --accept overlap
+check 'an accepted violation does not hide a run that broke off' ends 2 'verdict: not proven'
+for kind in late data-loss ''; do
+    refuses "\"$kind\" is not a kind of violation; these are: overlap" true --accept "stuck,$kind"
+done
+
 # --- signals, while a worker with a child and the server are stopped ---
 
 story 'A is stopped; the server is stopped; B starts to acquire; 1000 leases pass'

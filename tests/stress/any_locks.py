@@ -1,0 +1,258 @@
+"""Workers for stress/any: correct locks, and subclasses that each add one classic bug.
+
+usage: any_locks.py CLASS
+
+It uses no Redis client, because importing one would take most of the tests' processor time.
+"""
+import os
+import socket
+import sys
+import threading
+import time
+
+PORT = int(os.environ["REDIS_URL"].rsplit(":", 1)[1])
+IF_OWNER = "if redis.call('GET', KEYS[1]) == ARGV[1] then return %s end return 0"
+DELETE = "redis.call('DEL', KEYS[1])"
+EXPIRE = "redis.call('PEXPIRE', KEYS[1], %d)"
+
+
+def redis(*words):
+    """Returns the reply as a text, or None for nil, 0 and an empty list."""
+    with socket.socket() as connection:
+        connection.connect(("127.0.0.1", PORT))
+        connection.sendall(" ".join(f'"{word}"' for word in words).encode() + b"\r\n")
+        reply = connection.recv(4096).decode()
+    if reply.startswith("-") or not reply.endswith("\r\n"):
+        raise OSError(reply.strip() or "no reply")
+    last_line = reply.splitlines()[-1]
+    return None if last_line in ("$-1", "*-1", ":0") else last_line
+
+
+# --- correct locks ---
+
+class Plain:
+    """One attempt, and no renewal."""
+
+    def __init__(self, key, lease_ms):
+        self.key, self.lease_ms, self.lease = key, lease_ms, lease_ms / 1000
+        self.owner = os.urandom(8).hex()
+        self.until = 0
+
+    def if_owner(self, command):
+        return redis("EVAL", IF_OWNER % command, 1, self.key, self.owner)
+
+    def start_lease(self, request):
+        began = time.monotonic()
+        stored = request()
+        if stored:
+            self.until = began + self.lease * 0.98
+        return stored
+
+    def store(self):
+        return redis("SET", self.key, self.owner, "NX", "PX", self.lease_ms)
+
+    def take(self):
+        return self.start_lease(self.store)
+
+    def held(self):
+        return time.monotonic() < self.until
+
+    def acquire(self):
+        if not self.take():
+            return False
+        if not self.held():
+            raise OSError("the reply came too late")
+        return True
+
+    def release(self):
+        return self.if_owner(DELETE)
+
+
+class Renewing(Plain):
+    """A watchdog renews the lease."""
+
+    renewals_per_lease = 3
+
+    def acquire(self):
+        self.released = threading.Event()
+        acquired = super().acquire()
+        if acquired:
+            threading.Thread(target=self.watch, daemon=True).start()
+        return acquired
+
+    def watch(self):
+        while not self.released.wait(self.lease / self.renewals_per_lease):
+            try:
+                self.renew()
+            except OSError:
+                self.on_error()
+
+    def renew(self):
+        self.start_lease(self.extend)
+
+    def extend(self):
+        return self.if_owner(EXPIRE % self.lease_ms)
+
+    def on_error(self):
+        pass
+
+    def release(self):
+        self.released.set()
+        return super().release()
+
+
+class Waiting(Plain):
+    """A release wakes a waiter, which also tries again in case the holder has died."""
+
+    def take(self):
+        while not super().take():
+            self.wait()
+        return True
+
+    def wait(self):
+        return redis("BLPOP", f"{self.key}-wake", 0.05)
+
+    def release(self):
+        return self.if_owner(f"{DELETE} + redis.call('RPUSH', KEYS[1] .. '-wake', 1)")
+
+
+# --- bugs of renewal ---
+
+class RenewsAnyOwner(Renewing):
+    def extend(self):
+        return redis("PEXPIRE", self.key, self.lease_ms)
+
+
+class RenewsByOverwriting(Renewing):
+    """It answers `held` with `unknown`, so the bug shows only in what its release frees."""
+
+    def extend(self):
+        return redis("SET", self.key, self.owner, "XX", "PX", self.lease_ms)
+
+
+class RenewsInTwoSteps(Renewing):
+    def extend(self):
+        is_owner = redis("GET", self.key) == self.owner
+        return is_owner and redis("SET", self.key, self.owner, "PX", self.lease_ms)
+
+
+class RenewsByAcquiring(Renewing):
+    def extend(self):
+        return super().extend() or self.store()
+
+
+class RenewsTooLittle(Renewing):
+    renewals_per_lease = 20
+
+    def extend(self):
+        return self.if_owner(EXPIRE % (self.lease_ms * 0.4))
+
+
+class IgnoresRefusal(Renewing):
+    def extend(self):
+        super().extend()
+        return True
+
+
+class IgnoresErrors(Renewing):
+    def on_error(self):
+        self.until = time.monotonic() + self.lease
+
+
+class TrustsLateRenewal(Renewing):
+    def renew(self):
+        if self.extend():
+            self.until = time.monotonic() + self.lease * 0.98
+
+
+# --- bugs of release ---
+
+class RenewsAfterFailedRelease(Renewing):
+    def release(self):
+        released = Plain.release(self)
+        self.released.set()
+        return released
+
+
+class ReleasesAnotherKey(Plain):
+    def release(self):
+        return redis("EVAL", IF_OWNER % DELETE, 1, f"lock:{self.key}", self.owner)
+
+
+class SharesItsOwner(Plain):
+    def store(self):
+        self.owner = socket.gethostname()
+        return super().store()
+
+
+class ReleasesAfterBusy(Plain):
+    def take(self):
+        taken = super().take()
+        if not taken:
+            redis("DEL", self.key)
+        return taken
+
+
+# --- bugs of waiting ---
+
+class WaitsOnlyForRelease(Waiting):
+    def wait(self):
+        return redis("BLPOP", f"{self.key}-wake", 0)
+
+
+class TakesTimeoutForGrant(Waiting):
+    def take(self):
+        if not Plain.take(self):
+            self.wait()
+            self.until = time.monotonic() + self.lease
+        return True
+
+
+class CountsLeaseFromCall(Waiting):
+    def take(self):
+        self.end_ms = int(time.time() * 1000) + self.lease_ms
+        return super().take()
+
+    def store(self):
+        return redis("SET", self.key, self.owner, "NX", "PXAT", self.end_ms)
+
+
+class ProlongsWhileWaiting(Waiting):
+    def store(self):
+        stored = super().store()
+        redis("PEXPIRE", self.key, self.lease_ms)
+        return stored
+
+
+class ChecksAndThenSets(Waiting):
+    def take(self):
+        while redis("EXISTS", self.key):
+            self.wait()
+        return self.start_lease(lambda: redis("SET", self.key, self.owner, "PX", self.lease_ms))
+
+
+class SetsExpiryLater(Waiting):
+    def store(self):
+        return redis("SETNX", self.key, self.owner) and redis("PEXPIRE", self.key, self.lease_ms)
+
+
+def serve(kind):
+    print("ready", kind.__name__, 1, flush=True)
+    for line in sys.stdin:
+        verb, key, *lease_ms = line.split()
+        try:
+            if verb == "acquire":
+                lock = kind(key, int(lease_ms[0]))
+                answer = "acquired" if lock.acquire() else "busy"
+            elif verb == "release":
+                answer = "released" if lock.release() else "lost"
+            elif kind is RenewsByOverwriting:
+                answer = "unknown"
+            else:
+                answer = "yes" if lock.held() else "no"
+        except OSError as error:
+            answer = f"error {error}"
+        print(answer, flush=True)
+
+
+serve(globals()[sys.argv[1]])
