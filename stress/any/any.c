@@ -295,6 +295,7 @@ static int run_all(struct report *report)
         .command = settings.lock,
         .patience = settings.patience_ms * MS,
         .probe = MAX(settings.lease_ms * MS / 10, PROBE_MIN),
+        .first_lease = settings.lease_ms * MS,
     };
     bool complete = true;
     for (int round = 0; complete && round < settings.rounds; round++) {

@@ -504,6 +504,7 @@ void judge_timeline(const struct timeline *timeline, struct ruling *ruling)
     }
     for (int i = 0; i < WORKERS; i++) {
         ruling->sure_until[i] = court.parties[i].hold.sure_until;
+        ruling->lease_end[i] = court.parties[i].hold.lease_end;
         ruling->replaced[i] = court.parties[i].hold.successor != NULL;
     }
 }

@@ -13,6 +13,7 @@ struct subject {
     const char *command;
     int64_t patience;       /* how long a worker may wait for a free lock, beyond two leases */
     int64_t probe;          /* how long a worker is watched while it must wait               */
+    int64_t first_lease;    /* of each scenario; a repetition has a longer one               */
     bool known;             /* a worker has run, and has filled in the rest                  */
     bool uses_redis;
     char title[TEXT_MAX];

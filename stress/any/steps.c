@@ -228,10 +228,27 @@ static int64_t last_request(const struct timeline *timeline)
     return timeline_now(timeline);
 }
 
+/* On a busy machine, a worker waits by its own choice for only a small part of a lease. So a
+ * repetition's longer lease adds nothing to the limit, unless the worker may have to time out. */
 static bool is_in_or_kept_out(const struct stage *stage, const struct worker *worker)
 {
-    return worker->holds ||
-           worker_waited(worker) - worker->old_waited >= stage->timeline->lease / 2;
+    const struct timeline *timeline = stage->timeline;
+    bool degraded = count_usable(stage, worker) < timeline->servers;
+    int64_t lease = degraded ? timeline->lease : stage->subject->first_lease;
+    return worker->holds || worker_waited(worker) - worker->old_waited >= lease / 2;
+}
+
+/* Can the lease of an earlier hold have ended since that time? */
+static bool lease_ended_since(const struct stage *stage, int64_t since)
+{
+    struct ruling ruling;
+    bool ended = false;
+    judge_timeline(stage->timeline, &ruling);
+    for (int i = 0; i < WORKERS; i++) {
+        int64_t end = ruling.lease_end[i];
+        ended = ended || (since < end && end <= timeline_now(stage->timeline));
+    }
+    return ended;
 }
 
 /* A success proves something only before the keys that others left behind have expired. */
@@ -245,12 +262,13 @@ static bool must_not_wait(struct stage *stage, struct worker *worker)
             return timeline_end(timeline, END_SKIPPED, "%c has a reason to wait", name);
         }
     }
+    int64_t began = timeline_now(timeline);
     worker_want(worker);
     if (stage_await(stage, worker, is_in_or_kept_out) && !worker->holds) {
         timeline_add(timeline, WORKER_KEPT_OUT, worker->index, "has waited for half a lease");
         return true;
     }
-    return (worker->holds && worker->answered < until) ||
+    return (worker->holds && worker->answered < until && !lease_ended_since(stage, began)) ||
            timeline_end(timeline, END_SLOW, "a lease may have ended before %c could react", name);
 }
 
@@ -298,6 +316,7 @@ static bool keep_asking(struct stage *stage, struct worker *worker, int64_t span
     }
 
     bool good = true;
+    worker->watched = true;
     while (good && timeline_now(timeline) < began + span) {
         bool is_due = timeline_now(timeline) > worker->answered + timeline->lease / 20;
         if (worker->call == CALL_NONE && is_due) {
@@ -305,6 +324,7 @@ static bool keep_asking(struct stage *stage, struct worker *worker, int64_t span
         }
         good = stage_turn(stage) && check_pulses(stage, pulses);
     }
+    worker->watched = false;
     return good;
 }
 
@@ -323,8 +343,9 @@ static bool let_rest(struct stage *stage, struct worker *worker, stage_goal *eno
  * during the span, and once more after it has done all that was due. */
 static bool watch(struct stage *stage, struct worker *worker, int64_t span)
 {
+    bool good = keep_asking(stage, worker, span);
     worker->watched = true;
-    bool good = keep_asking(stage, worker, span) && let_rest(stage, worker, has_rested);
+    good = good && let_rest(stage, worker, has_rested);
     if (good && worker->call == CALL_NONE) {
         worker_ask(worker, CALL_HELD);
         good = let_rest(stage, worker, has_answered_or_rested);
@@ -335,7 +356,7 @@ static bool watch(struct stage *stage, struct worker *worker, int64_t span)
 
 static bool work(struct stage *stage, struct worker *worker, int64_t span)
 {
-    return is_holder(stage, worker) && watch(stage, worker, span);
+    return is_holder(stage, worker) && keep_asking(stage, worker, span);
 }
 
 static bool check_lock(struct stage *stage, struct worker *worker)

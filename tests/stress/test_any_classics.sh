@@ -32,14 +32,14 @@ Waiting SetsExpiryLater cut-reply stuck"
 
 scenarios_of() { echo "$classics" | awk -v twin="$1" '$1 == twin { print $3 }' | sort -u; }
 
-# The runs mostly wait, so those of one family run at the same time. A watchdog must get its turn
-# within a part of the lease, so the lease is long.
+# The runs mostly wait, so those of one family run at the same time. A bug shows only if the watchdog
+# gets its turn within a part of the lease, so that lease is long.
 for twin in Renewing Plain Waiting; do
     fresh_home
     echo "$classics" | sed -n "s/^$twin //p" >"$work/family"
-    begin "$twin" "$lock $twin" "$roomy" --scenario "$(scenarios_of "$twin" | paste -s -d , -)"
+    begin "$twin" "$lock $twin" --scenario "$(scenarios_of "$twin" | paste -s -d , -)"
     while read -r bug scenario violation; do
-        begin "$bug" "$lock $bug" "$roomy" --scenario "$scenario" --patience-ms 200
+        begin "$bug" "$lock $bug" --lease-ms 3000 --scenario "$scenario" --patience-ms 200
     done <"$work/family"
 
     while read -r bug scenario violation; do

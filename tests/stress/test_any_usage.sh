@@ -136,7 +136,7 @@ assert late["timeline"][-1]["text"] == "< acquired"' "$work/json"
 # --- one timeline for each kind ---
 
 timelines() { sed -n 's/, with a lease of .*//p' "$1" | paste -s -d ' ' -; }
-story 'all compete for 2 leases'
+story "$(yes 'A acquires; A releases' | head -n 20)" 'A acquires; B must wait'
 judge "$control no-lock" --scenario "$work/story,calm,$work/story" --markdown "$markdown"
 check 'only the shortest timeline of a kind is printed' is "$(timelines "$out")" calm
 check 'a report file has them all' is "$(grep -c 'JUDGE  overlap' "$markdown")" 3
@@ -158,7 +158,8 @@ for line in 'late-reply      accepted: expired' 'good: only accepted violations 
     check "the report says: $line" says "$line"
 done
 check 'it is no failure in the reports' reported 0 0
-check 'they keep its timeline' grep -q 'JUDGE  expired' "$markdown"
+check 'JUnit keeps its timeline' grep -q 'JUDGE  expired' "$junit"
+check 'the Markdown names it' grep -q 'accepted: expired, in 1 run' "$markdown"
 check '--json counts each accepted kind' /usr/bin/python3 -c '
 import json, sys
 report = json.load(open(sys.argv[1]))
