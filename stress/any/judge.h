@@ -36,7 +36,7 @@ struct ruling {
     } breaches[RULES];
     const char *doubt;            /* why a rule could not be decided; NULL = all were */
     int64_t sure_until[WORKERS];  /* each worker's last hold lasts at least this long */
-    int64_t lease_end[WORKERS];   /* and its first lease at least this long */
+    int64_t lease_end[WORKERS];   /* the earliest end of that hold's first lease      */
     bool replaced[WORKERS];       /* another worker has acquired since that hold began */
 };
 

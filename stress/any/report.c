@@ -9,10 +9,11 @@
 
 enum {
     CONTEXT = 6,   /* routine events that are shown on each side of another event, per server */
-    SCREEN = 24,   /* lines of a timeline on standard output                               */
-    DETAILS_MIN = 5,   /* of these lines are kept for routine events */
     WIDTH = 80     /* of what the server ran or replied                           */
 };
+
+/* The events in an excerpt, and how many of them are reserved for routine ones. */
+enum { EXCERPT_MAX = 24, DETAILS_MIN = 5 };
 
 static const char *const result_names[RESULTS] = {
     [PASSED] = "passed",   [VIOLATION] = "violated",    [UNAVOIDABLE] = "unavoidable",
@@ -122,7 +123,7 @@ static bool is_detail(const struct run *run, size_t index)
 /* Prints the last notable events before `end`, and as many of the last details as still fit. */
 static void print_excerpt(FILE *out, const struct run *run, size_t end)
 {
-    size_t room = SCREEN;
+    size_t room = EXCERPT_MAX;
     size_t first_notable = end;
     while (first_notable > 0 && room > DETAILS_MIN) {
         room -= is_notable(run, --first_notable);

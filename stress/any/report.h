@@ -35,7 +35,7 @@ struct report_options {
 
 /* The shortest of the timelines that show the same thing. */
 struct example {
-    char *text;   /* NULL = there was none */
+    char *text;      /* NULL = there was none                         */
     size_t length;   /* its events, before it was cut to fit a screen */
 };
 

@@ -2,6 +2,7 @@
 # Each classic bug of any_locks.py is caught, and the correct lock that it comes from passes.
 #
 #     sh tests/stress/test_any_classics.sh build/debug/any
+# shellcheck source=tests/stress/any.sh
 . "$(dirname "$0")/any.sh"
 
 lock="/usr/bin/python3 -S tests/stress/any_locks.py"
@@ -32,8 +33,8 @@ Waiting SetsExpiryLater cut-reply stuck"
 
 scenarios_of() { echo "$classics" | awk -v twin="$1" '$1 == twin { print $3 }' | sort -u; }
 
-# The runs mostly wait, so those of one family run at the same time. A bug shows only if the watchdog
-# gets its turn within a part of the lease, so that lease is long.
+# The runs mostly wait, so those of one family run at the same time. A bug shows only if the
+# watchdog gets its turn within a part of the lease, so that lease is long.
 for twin in Renewing Plain Waiting; do
     fresh_home
     echo "$classics" | sed -n "s/^$twin //p" >"$work/family"
