@@ -233,8 +233,12 @@ static int64_t last_request(const struct timeline *timeline)
 static bool is_in_or_kept_out(const struct stage *stage, const struct worker *worker)
 {
     const struct timeline *timeline = stage->timeline;
-    bool degraded = count_usable(stage, worker) < timeline->servers;
-    int64_t lease = degraded ? timeline->lease : stage->subject->first_lease;
+    bool may_time_out = false;
+    for (int i = 0; i < timeline->servers; i++) {
+        may_time_out |= stage->backends[i].stopped || gate_withholds(&worker->gates[i]);
+    }
+
+    int64_t lease = may_time_out ? timeline->lease : stage->subject->first_lease;
     return worker->holds || worker_waited(worker) - worker->old_waited >= lease / 2;
 }
 
