@@ -69,10 +69,11 @@ next_is_alone() {
     timeout 20 "$dlock" "$@" "$key" sh -c 'date +%s%N >"$work/next"' && { silent || sleep 0.3; } &&
         [ "$(cat "$work/next")" -gt "$(last_tick)" ]
 }
-# A stopped dlock cannot renew its lock, so the guard must end the command.
+# check_stopped_dlock LEASE: a stopped dlock cannot renew its lock, so the guard must end the
+# command.
 check_stopped_dlock() {
     key=stopped
-    tick : --lease 2
+    tick : --lease "$1"
     kill -s STOP "$running"
     check 'dlock stopped: the command has ended before the next one begins' next_is_alone
     kill -s CONT "$running"

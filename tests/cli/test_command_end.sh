@@ -91,7 +91,7 @@ finish
 check 'the group of dlock killed: the command is told to end' until_true 20 [ -s "$told" ]
 check 'the group of dlock killed: nothing goes on' until_true 20 silent
 
-check_stopped_dlock
+check_stopped_dlock 2
 
 # As far as these processes can tell, the machine is asleep.
 key=asleep

@@ -50,7 +50,8 @@ kill "$(cat "$work/left")"
 
 check 'the command exits: dlock names what it has left' says "process $(cat "$work/left") ("
 
-check_stopped_dlock
+# The guard has a twentieth of the lease to act, and in this build no priority over other processes.
+check_stopped_dlock 10
 check_killed_dlock
 
 run 20 bash -c 'ulimit -n 1100 && for fd in {3..1030}; do eval "exec $fd</dev/null"; done &&
