@@ -263,8 +263,10 @@ git -C "$work/user/dlock" checkout -q .
 
 # --- a fuzz target of the user's, in that clone
 
+# `make check` limits the number of inputs in FUZZ_FLAGS. A user has no such limit.
 cp "$work/fuzzing-1.c" "$work/user/dlock/fuzz/mine.c"
-run 300 env -C "$work/user/dlock" MAKEFLAGS= sh -ec "$(shown sh docs/fuzzing.md)"
+run 300 env -C "$work/user/dlock" MAKEFLAGS= FUZZ_FLAGS=-seed=1 \
+    sh -ec "$(shown sh docs/fuzzing.md)"
 check 'docs/fuzzing.md: the fuzzer finds the bug' says heap-buffer-overflow
 check 'docs/fuzzing.md: the input is kept' [ -s "$work"/user/dlock/fuzz/findings/mine-* ]
 check 'docs/fuzzing.md: make fails' is "$status" 2
