@@ -209,6 +209,9 @@ static void a_thousand_that_wait_in_one_thread_are_served_in_order(void **state)
     dlock_factory *other = open_factory(live->server.url, NULL);
     dlock_lock held = DLOCK_INIT;
     dlock_options patient = {.wait_ms = DLOCK_FOREVER, .expiry_ms = 60000};
+    /* The loop does not turn while the calls start, and the first connection must outlast that. */
+    dlock_config config = {.connect_timeout_ms = 30000, .command_timeout_ms = 30000};
+    live_reopen(live, live->server.url, &config);
     memset(line_locks, 0, sizeof line_locks);
     memset(&line, 0, sizeof line);
     line.factory = live->factory;
