@@ -71,6 +71,7 @@ static void many_threads_need_fewer_writes_than_commands(void **state)
     workers_run(factory);
     dlock_close(factory);
     assert_in_range(writes, 1, THREADS * PAIRS * 19 / 10);
+    live_end(live_of(state));
 }
 
 static sem_t has_stalled;
@@ -120,6 +121,7 @@ static void a_thread_in_a_signal_handler_holds_up_no_other(void **state)
     assert_yes(dlock_release(&held[0]), &held[0]);
     worker_join(&waiters[0]);
     worker_join(&waiters[1]);
+    live_end(live);
 }
 
 int main(void)
