@@ -18,13 +18,18 @@ static void note_mute(const dlock_event *event, void *user)
     }
 }
 
+static struct world *begin_with(const dlock_config *config)
+{
+    memset(&mute, 0, sizeof mute);
+    crowd_begin(0, LATENCY);
+    join(NULL, config);
+    return &the_world;
+}
+
 static struct world *begin(void)
 {
     static const dlock_config config = {.on_event = note_mute, .client_name = "me"};
-    memset(&mute, 0, sizeof mute);
-    crowd_begin(0, LATENCY);
-    join(NULL, &config);
-    return &the_world;
+    return begin_with(&config);
 }
 
 static void always(int command, const char *reply)
@@ -160,6 +165,27 @@ static void nor_is_a_server_that_leaves_every_ask_without_a_reply(void **state)
     the_world.fault_count = 0;
     ghost_release(&the_world);
     assert_succeeds(3 * CHECK, call);
+    scene_end();
+}
+
+/* The command connection stays up, so the inbox has time to fail often, whatever its pauses are. */
+static void nor_is_a_server_that_fell_silent_before_the_inbox_broke(void **state)
+{
+    (void)state;
+    static const dlock_config patient = {.on_event = note_mute, .command_timeout_ms = 60000};
+    ghost_hold(begin_with(&patient), "k", AGES);
+    ask_for(0, PATIENT);
+    run(SETTLE);
+    world_fault(&the_world, FAULT_DEAF, ASK)->times = 0;
+    run(2 * CHECK);
+
+    int subscriptions = seen_count(DLOCKI_COMMAND_SUBSCRIBE);
+    world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
+    world_cut_inbox(&the_world);
+    run(5000);   /* the ask times out later, with its lease */
+    assert_true(seen_count(DLOCKI_COMMAND_SUBSCRIBE) > subscriptions + DLOCKI_REBUFFS);
+    assert_int_equal(mute.count, 0);
+    the_world.fault_count = 0;
     scene_end();
 }
 
@@ -441,6 +467,7 @@ int main(void)
         cmocka_unit_test(two_broken_connections_prove_nothing),
         cmocka_unit_test(an_outage_is_not_taken_for_missing_notifications),
         cmocka_unit_test(nor_is_a_server_that_leaves_every_ask_without_a_reply),
+        cmocka_unit_test(nor_is_a_server_that_fell_silent_before_the_inbox_broke),
         cmocka_unit_test(a_right_that_is_granted_later_is_used_and_its_loss_reported_again),
         cmocka_unit_test(a_new_command_connection_gives_the_inbox_a_new_chance),
         cmocka_unit_test(a_subscriber_that_scripts_do_not_see_polls),
