@@ -600,12 +600,12 @@ static int counters_per_key(void)
 /* Our keys on one of the user's servers, or in the user's cluster. */
 static void remove_keys(const char *url)
 {
-    static const char *const parts[] = {NULL, "queue", "fence", LOOKOUT_KEY};
+    static const char *const parts[] = {NULL, "queue", "fence", "label", LOOKOUT_KEY};
     dlock_error error;
     dlock_config config = {.command_timeout_ms = REMOVE_MS, .prefix = ""};
     dlock_factory *factory = dlock_open(url, &config, &error);
     bool good = factory != NULL;
-    for (int key = 0; key < run.work.keys; key++) {
+    for (int key = -1; key <= run.work.keys; key++) {   /* with the partner keys */
         char name[WORKER_KEY_MAX];
         char whole[LINK_KEY_MAX];
         worker_key(&run.work, key, name);

@@ -12,7 +12,7 @@ static const struct rule {
     int first;
     int last;
 } rules[] = {
-    {"holders exclude each other", FINDING_OVERLAP, FINDING_WRONG_SEAT},
+    {"holders exclude each other", FINDING_OVERLAP, FINDING_DEGRADED},
     {"fences grow", FINDING_SPLIT_FENCE, FINDING_TURNED_AWAY},
     {"no protected update is lost", FINDING_LOST_FENCED, FINDING_LEDGER},
     {"a lock lasts for its lease", FINDING_GONE, FINDING_EXPIRED},

@@ -22,8 +22,10 @@ static void a_dead_waiter_counts_only_if_the_queue_has_passed_it(void **state)
 {
     (void)state;
     assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 40, FAULT_SCRIPT_FLUSH), 1);
-    /* It only polled; it may not have queued; the other was ahead; the queue was deleted. */
+    /* It only polled; it may have waited for another key; it may not have queued; the other was
+     * ahead; the queue was deleted. */
     assert_int_equal(dead_waiters(MANNER_POLL, 1, 40, FAULT_SCRIPT_FLUSH), 0);
+    assert_int_equal(dead_waiters(MANNER_BATCH, 1, 40, FAULT_SCRIPT_FLUSH), 0);
     assert_int_equal(dead_waiters(MANNER_QUEUE, 0, 40, FAULT_SCRIPT_FLUSH), 0);
     assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 22, FAULT_SCRIPT_FLUSH), 0);
     assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 40, FAULT_FLUSHALL), 0);
@@ -233,6 +235,99 @@ static void only_a_lock_that_is_lost_already_may_lack_its_fence(void **state)
     assert_bad(FINDING_FENCE, 1);
 }
 
+static struct note *hold_with_no_fence(int process, int64_t entered, int64_t leaving)
+{
+    write_note(process, NOTE_ASKED, 0, entered - 1)->code = MANNER_ONCE;
+
+    struct note *note = write_note(process, NOTE_ENTERED, 0, entered);
+    note->until = entered - 1 + EXPIRY;
+    note->code = 1;
+    leave(process, 0, leaving, leaving + 5, DLOCK_OK);
+    return note;
+}
+
+static void a_hold_with_no_fence_needs_no_fence_but_hides_no_violation(void **state)
+{
+    (void)state;
+    clear(3, 1);
+    hold(0, 10, 20, 30, 7);
+    hold_with_no_fence(1, 100, 200);
+    assert_good();
+
+    hold(2, 300, 310, 320, 7);
+    assert_bad(FINDING_FENCE, 1);
+
+    clear(2, 1);
+    hold(0, 10, 20, 150, 7);
+    hold_with_no_fence(1, 100, 200);
+    assert_bad(FINDING_OVERLAP, 1);
+}
+
+static void a_sharer_with_no_fence_need_not_have_the_common_fence(void **state)
+{
+    (void)state;
+    clear(2, 1);
+    take_seat(0, 3, 10, 20);
+    struct note *second = hold_with_no_fence(1, 50, 60);
+    second->holders = 3;
+    second->seat = 1;
+    assert_good();
+
+    second->code = 0;
+    second->fence = 2;
+    assert_bad(FINDING_SPLIT_FENCE, 1);
+}
+
+enum { DEGRADED_AT = 5000000 };
+
+/* Process 1 gets a degraded hold on a private server. */
+static void degrade(void)
+{
+    clear(2, 1);
+    paper.history.traits = TRAIT_PRIVATE;
+    paper.history.ended = INT64_C(2) * DEGRADED_AT;
+    hold(0, 10, 20, 30, 1);
+
+    write_note(1, NOTE_ASKED, 0, DEGRADED_AT - 10)->code = MANNER_ONCE;
+    write_note(1, NOTE_DEGRADED, 0, DEGRADED_AT);
+    write_note(1, NOTE_REFUSED, 0, DEGRADED_AT + 10)->code = DLOCK_UNREACHABLE;
+}
+
+static void a_degraded_hold_is_a_violation_only_on_private_servers(void **state)
+{
+    (void)state;
+    degrade();
+    assert_bad(FINDING_DEGRADED, 1);
+    assert_int_equal(paper.verdict.examples[FINDING_DEGRADED][0].process, 1);
+    assert_int_equal(paper.verdict.acquisitions, 1);
+
+    paper.history.traits = TRAIT_NONE;
+    assert_good();
+}
+
+static uint64_t degraded_with_fault(int fault, int process, int64_t ended_at)
+{
+    degrade();
+    write_fault(fault, process, ended_at - 100, ended_at);
+    return judged()->found[FINDING_DEGRADED];
+}
+
+static void only_a_recent_fault_that_hit_the_process_explains_a_degraded_hold(void **state)
+{
+    (void)state;
+    degrade();
+    const int64_t settled = DEGRADED_AT - judge_settle_us(&paper.history);
+
+    assert_int_equal(degraded_with_fault(FAULT_STOP_SERVER, -1, DEGRADED_AT), 0);
+    assert_int_equal(degraded_with_fault(FAULT_STOP_SERVER, -1, settled + 100), 0);
+    assert_int_equal(degraded_with_fault(FAULT_STOP_WAITER, 1, DEGRADED_AT), 0);
+
+    /* The fault is long over; it comes later; it hits another process. */
+    assert_int_equal(degraded_with_fault(FAULT_STOP_SERVER, -1, settled - 100), 1);
+    assert_int_equal(degraded_with_fault(FAULT_STOP_SERVER, -1, DEGRADED_AT + 200), 1);
+    assert_int_equal(degraded_with_fault(FAULT_STOP_HOLDER, 0, DEGRADED_AT), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -245,6 +340,10 @@ int main(void)
         cmocka_unit_test(two_limits_count_only_if_they_were_queued_together),
         cmocka_unit_test(an_invalid_reply_is_a_violation_only_on_private_servers),
         cmocka_unit_test(only_a_lock_that_is_lost_already_may_lack_its_fence),
+        cmocka_unit_test(a_hold_with_no_fence_needs_no_fence_but_hides_no_violation),
+        cmocka_unit_test(a_sharer_with_no_fence_need_not_have_the_common_fence),
+        cmocka_unit_test(a_degraded_hold_is_a_violation_only_on_private_servers),
+        cmocka_unit_test(only_a_recent_fault_that_hit_the_process_explains_a_degraded_hold),
         cmocka_unit_test(only_acquisitions_within_a_fault_count_as_during_faults),
         cmocka_unit_test(the_report_says_what_was_not_exercised_and_has_no_zero_rows),
     };

@@ -30,6 +30,7 @@ struct hold {
     int16_t seat;
     bool unsure;        /* the validity had ended before it could be read */
     bool stale;         /* the holder found that it no longer had the lock */
+    bool unfenced;      /* acquired with no_fence */
     bool killed;
     bool died_waiting;
 };
@@ -172,6 +173,7 @@ bool read_fault(struct court *court, const struct fault_note *note);
 
 void settle_holds(struct court *court);
 void hear_charge(struct court *court, const struct charge *charge);
+void hear_degraded(struct court *court, const struct charge *charge);
 
 /* --- exclusion.c */
 

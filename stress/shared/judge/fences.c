@@ -52,7 +52,7 @@ static size_t collect_grants(struct court *court, const struct hold *holds, size
     for (size_t i = 0; i < count; i++) {
         const struct grant grant = grant_of(court, &holds[i], solid);
         bool was_lost_first = holds[i].unsure && holds[i].fence == 0;
-        if (!was_lost_first) {
+        if (!was_lost_first && !holds[i].unfenced) {
             court->by_low[kept] = court->by_high[kept] = grant;
             kept++;
         }

@@ -15,7 +15,8 @@ enum note_kind {
     NOTE_ASKED,     /* dlock_acquire is about to be called; code: enum manner                  */
     NOTE_WAITING,   /* the library says that it waits; code 1: in line, its inbox stands; code 0:
                        perhaps not in line, or, after a 1, not any more for certain            */
-    NOTE_ENTERED,   /* it answered true; fence, and `until`: the end of its validity           */
+    NOTE_ENTERED,   /* it answered true; fence, and `until`: the end of its validity; code 1:
+                       with no_fence                                                           */
     NOTE_REFUSED,   /* it answered false; code                                                 */
     NOTE_RENEWED,   /* still inside, and the validity has grown: `until`                       */
     NOTE_WROTE,     /* an unprotected read-modify-write of the ledger: `before` -> `after`     */
@@ -30,6 +31,7 @@ enum note_kind {
     NOTE_OVERLONG,  /* it relies on the lock until `after`; the server may expire it at `until` */
     NOTE_WRONG_OWNER,   /* a server has accepted an extend from an owner that holds nothing    */
     NOTE_UNCONFIRMED,   /* its lease began while too few servers could confirm it              */
+    NOTE_DEGRADED,      /* fail_open applied, although the process saw no sign of an outage    */
     NOTE_STALE_EXTEND,  /* a server has run an extend for less than the holder relies on       */
     NOTE_DIED       /* the process ended, or was killed, then; noted by the parent; code: the
                        signal, 0 = none                                                        */
@@ -47,6 +49,8 @@ enum manner {
     MANNER_SHORT,   /* stands in line, but for a short time    */
     MANNER_POLL,    /* no_queue                                */
     MANNER_RENEW,   /* stands in line, and auto_renew          */
+    MANNER_ONCE,    /* makes one attempt                       */
+    MANNER_BATCH,   /* dlock_acquire_all, with a partner key   */
     MANNER_COUNT
 };
 
@@ -56,7 +60,7 @@ struct note {
     uint64_t fence;   /* ENTERED, WROTE, FENCED, OLD_FENCE */
     uint64_t before;  /* WROTE, FENCED, GUARDED, OLD_FENCE */
     uint64_t after;   /* WROTE, FENCED, GUARDED, OVERLONG */
-    int32_t code;     /* enum dlock_code: REFUSED, LEFT; see ASKED, FENCED, GUARDED, DIED */
+    int32_t code;     /* enum dlock_code: REFUSED, LEFT; see enum note_kind for others */
     int32_t other;    /* CLASH */
     int16_t kind;
     int16_t key;      /* DIED: -1 */

@@ -138,3 +138,19 @@ void hear_charge(struct court *court, const struct charge *charge)
         find(court, &finding);
     }
 }
+
+/* Only a private server is known to work while no fault is on. The user's server may be loading
+ * its data, or be busy with a script. */
+void hear_degraded(struct court *court, const struct charge *charge)
+{
+    const struct hold *hold = &court->holds[charge->hold];
+    bool is_private = (court->history->traits & TRAIT_PRIVATE) != 0;
+    if (is_private && !was_disturbed(court, hold->process, hold->asked, charge->note->at)) {
+        find(court, &(struct finding){.kind = FINDING_DEGRADED,
+                                      .key = hold->key,
+                                      .process = hold->process,
+                                      .other = -1,
+                                      .from = hold->asked,
+                                      .to = charge->note->at});
+    }
+}

@@ -18,7 +18,7 @@ static bool court_open(struct court *court)
             int kind = tape->notes[i].kind;
             asked += kind == NOTE_ASKED;
             wrote += kind == NOTE_WROTE || kind == NOTE_FENCED;
-            charged += (kind >= NOTE_CLASH && kind <= NOTE_UNCONFIRMED) || kind == NOTE_FENCED ||
+            charged += (kind >= NOTE_CLASH && kind <= NOTE_DEGRADED) || kind == NOTE_FENCED ||
                        kind == NOTE_GUARDED;
         }
     }
@@ -118,14 +118,24 @@ static void judge_keys(struct court *court)
     spread_out(&court->verdict->waits, court->waits);
 }
 
+static void hear(struct court *court, const struct charge *charge)
+{
+    if (charge->note->kind == NOTE_GUARDED) {
+        hear_guarded(court, charge);
+    } else if (charge->note->kind == NOTE_DEGRADED) {
+        hear_degraded(court, charge);
+    } else {
+        hear_charge(court, charge);
+    }
+}
+
 bool judge(const struct history *history, struct verdict *verdict)
 {
     struct court court = {.history = history, .verdict = verdict};
     bool good = court_hear(&court, judge_settle_us(history));
     if (good) {
         for (size_t i = 0; i < court.charge_count; i++) {
-            bool guarded = court.charges[i].note->kind == NOTE_GUARDED;
-            (guarded ? hear_guarded : hear_charge)(&court, &court.charges[i]);
+            hear(&court, &court.charges[i]);
         }
         measure_stall(&court);
         judge_keys(&court);

@@ -16,7 +16,8 @@ int64_t judge_settle_us(const struct history *history)
 
 bool in_line(const struct hold *hold)
 {
-    return hold->manner != MANNER_POLL;
+    return hold->manner != MANNER_POLL && hold->manner != MANNER_ONCE &&
+           hold->manner != MANNER_BATCH;
 }
 
 /* Who had its place before another asked is served before it. Not judged: who was struck by a fault

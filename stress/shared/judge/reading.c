@@ -54,6 +54,7 @@ static void reader_enter(struct reader *reader, const struct note *note)
     hold->entered = note->at;
     hold->until = hold->unsure ? note->at : note->until;
     hold->fence = note->fence;
+    hold->unfenced = note->code != 0;
     hold->holders = note->holders;
     hold->seat = note->seat;
     hold->earliest = hold->asked;
@@ -150,10 +151,10 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_FENCED:
         reader_write(reader, note);
         return inside;
-    default:   /* CLASH, OLD_FENCE, OVERLONG, WRONG_OWNER, UNCONFIRMED, GUARDED */
+    default:   /* CLASH, OLD_FENCE, OVERLONG, WRONG_OWNER, UNCONFIRMED, DEGRADED, GUARDED */
         court->charges[court->charge_count++] =
             (struct charge){note, (size_t)(hold - court->holds)};
-        return inside;
+        return note->kind == NOTE_DEGRADED ? asking : inside;
     }
 }
 

@@ -50,7 +50,8 @@ static void judge_sharer(struct court *court, const struct hold *hold)
         if (other != NULL && hold->seat >= 0 && other->seat == hold->seat) {
             find_overlap(court, FINDING_SEAT_TWICE, other, hold);
         }
-        if (other != NULL && other->fence != hold->fence) {
+        bool have_fences = other != NULL && !other->unfenced && !hold->unfenced;
+        if (have_fences && other->fence != hold->fence) {
             find_overlap(court, FINDING_SPLIT_FENCE, other, hold);
         }
         if (overlap(other, hold)) {

@@ -16,6 +16,7 @@
     X(CROWDED, "crowded", "more holders than the limit", true) \
     X(SEAT_TWICE, "seats_twice", "two holders on one seat", true) \
     X(WRONG_SEAT, "wrong_seats", "a seat outside the limit", true) \
+    X(DEGRADED, "degraded", "fail_open applied although the server worked", true) \
     X(SPLIT_FENCE, "split_fences", "two sharers had different fences", true) \
     X(FENCE, "fences", "a fence did not grow", true) \
     X(OLD_FENCE, "old_fences", "a holder found that its fence had not grown", true) \

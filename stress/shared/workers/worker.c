@@ -4,6 +4,7 @@
 #include "stress/shared/program/program.h"
 #include "stress/shared/workers/audit.h"
 #include "stress/shared/workers/counter.h"
+#include "stress/shared/workers/extras.h"
 #include "stress/shared/workers/targets.h"
 
 #include <pthread.h>
@@ -44,8 +45,10 @@ enum {
     RENEWAL_MS = 2           /* a validity that seems to grow by so little was rounded  */
 };
 
-static const int manners_in_20[MANNER_COUNT] = {
-    [MANNER_QUEUE] = 12, [MANNER_SHORT] = 3, [MANNER_POLL] = 3, [MANNER_RENEW] = 2};
+enum { MANNER_SHARES = 23 };
+static const int manner_shares[MANNER_COUNT] = {
+    [MANNER_QUEUE] = 12, [MANNER_SHORT] = 3, [MANNER_POLL] = 3,
+    [MANNER_RENEW] = 2,  [MANNER_ONCE] = 2,  [MANNER_BATCH] = 1};
 
 /* This process. */
 static struct worker {
@@ -58,6 +61,8 @@ static struct worker {
     int key;                    /* of this round                         */
     char name[WORKER_KEY_MAX];
     int64_t lease_ms;
+    int64_t margin_ms;
+    bool is_fenced;
     uint64_t fence;
     int seat;                   /* as in struct presence                 */
     bool guards;                /* it writes its counter on the server   */
@@ -76,16 +81,18 @@ static struct worker {
     int64_t asked_at;
     int64_t inbox_since;        /* 0 = there is none now                 */
     bool in_line;               /* WAITING has been noted, as firm       */
-    uint64_t asked;             /* acquires that have ended              */
+    uint64_t asked;             /* acquires of a key that have ended     */
     uint64_t told;              /* of these, on_event knows so many      */
 } me = {.asking_mutex = PTHREAD_MUTEX_INITIALIZER};
 
-static dlock_lock lock = DLOCK_INIT;   /* here, so that the handler sees it */
+/* Here, so that the handler sees it. The second handle is for the partner key of a batch. */
+static dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
+static dlock_lock *const lock = &locks[0];
 
 static void on_signal(int signal_number)
 {
     (void)signal_number;
-    dlock_cancel(&lock);
+    dlock_cancel(lock);
 }
 
 /* 0 up to, not including, `below`. */
@@ -154,7 +161,8 @@ static void on_event(const dlock_event *event, void *user)
     pthread_mutex_unlock(&me.asking_mutex);
 }
 
-static void set_asking(bool asking)
+/* `ended`: the number of keys whose acquires the call has ended. */
+static void set_asking(bool asking, uint64_t ended)
 {
     pthread_mutex_lock(&me.asking_mutex);
     me.asking = asking;
@@ -165,7 +173,7 @@ static void set_asking(bool asking)
     me.asked_at = now_us();
     me.in_line = false;
     atomic_store(&me.place->exposed, 0);
-    me.asked += asking ? 0 : 1;
+    me.asked += ended;
     pthread_mutex_unlock(&me.asking_mutex);
 }
 
@@ -185,7 +193,7 @@ static int64_t validity_end(void)
     int64_t end = 0;
     for (int tries = 0; tries < 4; tries++) {
         int64_t before = now_us() / 1000;
-        int64_t left = dlock_remaining_ms(&lock);
+        int64_t left = dlock_remaining_ms(lock);
         end = left > 0 ? (before + left) * 1000 : 0;
         if (now_us() / 1000 == before) {
             break;
@@ -205,9 +213,9 @@ static enum manner choose_manner(void)
 {
     int chosen = me.work->renews ? MANNER_RENEW : MANNER_QUEUE;
     if (!me.work->plain && !straggles()) {
-        int left = (int)random_below(20);
-        while (left >= manners_in_20[chosen]) {
-            left -= manners_in_20[chosen++];
+        int left = (int)random_below(MANNER_SHARES);
+        while (left >= manner_shares[chosen]) {
+            left -= manner_shares[chosen++];
         }
     }
     return (enum manner)chosen;
@@ -263,39 +271,89 @@ static dlock_options options_of(enum manner manner)
     case MANNER_RENEW:
         options.auto_renew = true;
         break;
+    case MANNER_ONCE:
+        options.wait_ms = 0;
+        break;
+    case MANNER_BATCH:
+        options.wait_ms = POLL_WAIT_MS;
+        break;
     default:
         break;
     }
+
+    /* Stragglers and long waits are rare, and a label or no_fence would bypass the code that they
+     * are meant to test. */
+    bool is_rare = straggles() || is_long_key(me.work->traits, me.key);
+    if (me.work->mixed && !is_rare) {
+        extras_draw(&options, manner, short_lease_ms(), random_below);
+    }
     return options;
+}
+
+/* Only this round's key is judged. dlock sorts a batch, so one partner key sorts before it, and the
+ * other usually after it. */
+static bool acquire_with_partner(dlock_factory *factory, const dlock_options *options)
+{
+    char partner[WORKER_KEY_MAX];
+    worker_key(me.work, random_below(2) == 0 ? -1 : me.work->keys, partner);
+
+    const char *keys[] = {me.name, partner};
+    return dlock_acquire_all(factory, locks, keys, 2, options);
+}
+
+/* A degraded hold is no hold, and counts as a refusal. Returns the code of the result. */
+static int acquire(dlock_factory *factory, enum manner manner, const dlock_options *options)
+{
+    struct attempt attempt;
+    attempt_begin(&attempt, factory, options->wait_ms);
+    set_asking(true, 0);
+    bool entered = manner == MANNER_BATCH ? acquire_with_partner(factory, options)
+                                          : dlock_acquire(factory, lock, me.name, options);
+    set_asking(false, attempt_end(&attempt, factory));
+    if (!entered) {
+        return dlock_why(lock)->code;
+    }
+    if (!dlock_is_degraded(lock)) {
+        return DLOCK_OK;
+    }
+
+    /* A short wait can end before the first reply of a server that works. */
+    bool may_lack_reply = manner != MANNER_ONCE && !me.has_waited;
+    if (attempt.was_smooth && !may_lack_reply) {
+        note(NOTE_DEGRADED, 0);
+    }
+    (void)dlock_release(lock);
+    return DLOCK_UNREACHABLE;
 }
 
 static bool ask(dlock_factory *factory, enum manner manner)
 {
     dlock_options options = options_of(manner);
     me.lease_ms = options.expiry_ms;
+    me.margin_ms = options.margin_ms;
+    me.is_fenced = !options.no_fence;
     be_at(WAITING);
     note(NOTE_ASKED, manner);
     me.patient = manner == MANNER_QUEUE || manner == MANNER_RENEW;
-    set_asking(true);
-    bool entered = dlock_acquire(factory, &lock, me.name, &options);
-    set_asking(false);
-    if (!entered) {
-        note(NOTE_REFUSED, dlock_why(&lock)->code);
+    int code = acquire(factory, manner, &options);
+    if (code != DLOCK_OK) {
+        note(NOTE_REFUSED, code);
         be_at(OUTSIDE);
         return false;
     }
-    int seat = dlock_seat(&lock);
+    int seat = dlock_seat(lock);
     int holders = options.holders == 1 ? 0 : options.holders;
     me.seat = holders == 0 ? SEAT_ALONE : seat;
-    me.fence = dlock_fence(&lock);
+    me.fence = dlock_fence(lock);
     me.is_unbacked = false;
     me.promised = 0;
     me.guards =
         me.work->counter_url != NULL && me.seat != SEAT_READER && me.key % GUARDED_ONE_IN == 0;
-    snprintf(me.owner, sizeof me.owner, "%s", dlock_owner(&lock));
+    snprintf(me.owner, sizeof me.owner, "%s", dlock_owner(lock));
     me.until = validity_end();
     be_at(HOLDING);
     struct note what = note_of(NOTE_ENTERED);
+    what.code = me.is_fenced ? 0 : 1;
     what.fence = me.fence;
     what.until = me.until;
     what.holders = (int16_t)holders;
@@ -313,8 +371,8 @@ static void give_back(void)
         be_at(OUTSIDE);
     }
     note(NOTE_LEAVING, DLOCK_OK);
-    bool was_ours = dlock_release(&lock);
-    note(NOTE_LEFT, was_ours ? DLOCK_OK : dlock_why(&lock)->code);
+    bool was_ours = dlock_release(lock);
+    note(NOTE_LEFT, was_ours ? DLOCK_OK : dlock_why(lock)->code);
     be_at(OUTSIDE);
 }
 
@@ -339,7 +397,7 @@ static void witness_enter(void)
     show_until(me.until);
     for (int other = 0; other < me.work->processes; other++) {
         int64_t until = other == me.self ? 0 : witness_conflict(me.witness, me.key, other, me.seat);
-        if (until > now_us() && dlock_is_acquired(&lock)) {
+        if (until > now_us() && dlock_is_acquired(lock)) {
             struct note what = note_of(NOTE_CLASH);
             what.other = other;
             what.until = until;
@@ -353,8 +411,8 @@ static void witness_enter(void)
 static void witness_fence(void)
 {
     uint64_t seen;
-    if (!witness_fence_grows(me.witness, me.key, me.fence, me.seat, &seen) &&
-        dlock_is_acquired(&lock)) {
+    if (me.is_fenced && !witness_fence_grows(me.witness, me.key, me.fence, me.seat, &seen) &&
+        dlock_is_acquired(lock)) {
         struct note what = note_of(NOTE_OLD_FENCE);
         what.fence = me.fence;
         what.before = seen;
@@ -362,8 +420,9 @@ static void witness_fence(void)
     }
 }
 
-static void witness_lease_ends(int64_t ends)
+static void witness_lease_ends(int64_t stored_until)
 {
+    int64_t ends = stored_until - me.margin_ms * 1000;
     bool relies_on_more = me.until > ends || me.promised > ends;
     if (relies_on_more && !me.is_unbacked) {
         struct note what = note_of(NOTE_OVERLONG);
@@ -377,7 +436,7 @@ static void witness_lease_ends(int64_t ends)
 /* A stopped replica confirms nothing, and nor does a quorum's server that must still abstain. */
 static bool is_unconfirmed(void)
 {
-    int64_t began = me.until - me.lease_ms * 1000;
+    int64_t began = me.until - (me.lease_ms - me.margin_ms) * 1000;
     int64_t lag_since = atomic_load(&me.witness->lag_since);
     int64_t erased_at = atomic_load(&me.witness->erased_at);
     int64_t votes_at = erased_at + abstain_ms_for(me.work->expiry_ms) * 1000;
@@ -433,7 +492,7 @@ static bool still_inside(void)
 {
     int64_t until = validity_end();
     if (until == 0) {
-        note(NOTE_STALE, dlock_why(&lock)->code);
+        note(NOTE_STALE, dlock_why(lock)->code);
         return false;
     }
     if (until > me.until + RENEWAL_MS * 1000) {
@@ -513,7 +572,8 @@ static bool read_modify_write(int64_t hold_us)
     uint64_t guarded = read_guarded();
     uint64_t fenced = 0;
     uint64_t plain = atomic_load(&me.witness->ledger[me.key]);
-    bool taken = store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &fenced);
+    bool taken =
+        me.is_fenced && store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &fenced);
     if (!still_inside()) {
         return false;
     }
@@ -524,7 +584,9 @@ static bool read_modify_write(int64_t hold_us)
     sleep_us(hold_us + lure_us);
     atomic_store(&me.place->exposed, 0);
     write_plainly(plain);
-    write_fenced(taken, fenced);
+    if (me.is_fenced) {
+        write_fenced(taken, fenced);
+    }
     write_guarded(guarded);
     return true;
 }
@@ -541,7 +603,8 @@ static bool read_only(int64_t hold_us)
     atomic_store(&me.place->exposed, me.guards ? now_us() : 0);
     sleep_us(hold_us);
     atomic_store(&me.place->exposed, 0);
-    if (!store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &value)) {
+    if (me.is_fenced &&
+        !store_read(&me.witness->fenced_ledger[me.key], me.self, me.fence, &value)) {
         write_fenced(false, value);
     }
     write_guarded(guarded);
@@ -587,8 +650,8 @@ static bool extend(void)
     bool is_short = random_below(SHORT_LEASE_ONE_IN) == 0 && !straggles();
     int64_t lease_ms = is_short ? short_lease_ms() : me.lease_ms;
     int64_t called_at = now_us();
-    if (dlock_extend(&lock, is_short ? lease_ms : 0)) {
-        me.promised = called_at + lease_ms * 900;
+    if (dlock_extend(lock, is_short ? lease_ms : 0)) {
+        me.promised = called_at + lease_ms * 900 - me.margin_ms * 1000;
     }
 
     bool inside = still_inside();
@@ -693,7 +756,7 @@ static int choose_key(enum manner manner)
             return key;
         }
     }
-    if (me.work->mixed && manner == MANNER_SHORT) {
+    if (me.work->mixed && (manner == MANNER_SHORT || manner == MANNER_ONCE)) {
         return key;
     }
     for (int other = 0; other < me.work->processes; other++) {
@@ -738,6 +801,9 @@ static void one_round(dlock_factory *factory)
         work_inside(manner);
         show_until(0);
         give_back();
+        if (manner == MANNER_BATCH) {
+            (void)dlock_release(&locks[1]);
+        }
     }
     sleep_us((int64_t)random_below(4 * (uint64_t)me.work->hold_us + 1));
 }
@@ -805,8 +871,8 @@ static bool probe(dlock_factory *factory, const char *name, int64_t expiry_ms, i
 {
     dlock_options options = {
         .expiry_ms = expiry_ms, .retry_count = PROBE_RETRIES, .holders = holders};
-    return dlock_acquire(factory, &lock, name, &options) &&
-           (dlock_release(&lock) || dlock_why(&lock)->code == DLOCK_LOST);
+    return dlock_acquire(factory, lock, name, &options) &&
+           (dlock_release(lock) || dlock_why(lock)->code == DLOCK_LOST);
 }
 
 bool worker_probe(const struct work *work, char *why, size_t room)
@@ -825,7 +891,7 @@ bool worker_probe(const struct work *work, char *why, size_t room)
         good = probe(factory, name, work->expiry_ms, work->limits[i]);
     }
     if (!good) {
-        snprintf(why, room, "%s", dlock_why(&lock)->text);
+        snprintf(why, room, "%s", dlock_why(lock)->text);
     }
     dlock_close(factory);
     return good;
@@ -837,8 +903,8 @@ static bool sweep_acquire(dlock_factory *factory, const char *name, int64_t expi
 {
     const dlock_options options = {.expiry_ms = expiry_ms, .wait_ms = SWEEP_CALL_MS};
     int64_t ends_us = now_us() + (SWEEP_LEASES * expiry_ms + SWEEP_MS) * 1000;
-    while (!dlock_acquire(factory, &lock, name, &options)) {
-        int code = dlock_why(&lock)->code;
+    while (!dlock_acquire(factory, lock, name, &options)) {
+        int code = dlock_why(lock)->code;
         bool may_change = code == DLOCK_TIMEOUT || code == DLOCK_UNREACHABLE;
         if (!may_change || now_us() >= ends_us || is_interrupted()) {
             return false;
@@ -859,12 +925,12 @@ static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms,
     if (unreachable) {
         return true;
     }
-    if (!sweep_acquire(factory, name, expiry_ms, is_interrupted) || !dlock_release(&lock)) {
-        unreachable = dlock_why(&lock)->code == DLOCK_UNREACHABLE;
+    if (!sweep_acquire(factory, name, expiry_ms, is_interrupted) || !dlock_release(lock)) {
+        unreachable = dlock_why(lock)->code == DLOCK_UNREACHABLE;
         if (is_interrupted()) {
             return true;
         }
-        complain("at the end, %s: %s", name, dlock_why(&lock)->text);
+        complain("at the end, %s: %s", name, dlock_why(lock)->text);
         return unreachable;
     }
     bool held = dlock_inspect(factory, name, 0, &info, &error);
