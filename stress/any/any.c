@@ -97,6 +97,8 @@ static const struct setting options[] = {
     {"lease-ms", .number = &settings.lease_ms, .least = 200, .most = 600000},
     {"patience-ms", .number = &settings.patience_ms, .least = 100, .most = 600000},
     {"attempts", .number = &settings.attempts, .least = 1, .most = 10},
+    /* A released abbreviation, which --accept would make ambiguous. */
+    {"a", .number = &settings.attempts, .least = 1, .most = 10},
     {"rounds", .number = &settings.rounds, .least = 1, .most = 1000},
     {"timelines", .given = &settings.report.all_timelines},
     {"json", .text = &settings.report.json},
