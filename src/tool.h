@@ -307,5 +307,13 @@ DLOCK_DEF bool dlocki_tool_release_after_start(dlock_lock *lock, int64_t delay_m
 DLOCK_DEF void dlocki_tool_close_descriptors(dlock_factory *factory);
 DLOCK_DEF int dlocki_tool_reopen_descriptors(dlock_factory *factory);
 
+/* Returns an empty set of the kind that dlock_fd returns, or -errno. A forked child closes the
+ * descriptor only if it has not reused the number. */
+DLOCK_DEF int dlocki_tool_open_set(dlock_factory *factory);
+DLOCK_DEF void dlocki_tool_close_set(dlock_factory *factory, int set, bool is_forked);
+
+/* Makes the descriptor of dlock_fd readable. */
+DLOCK_DEF void dlocki_tool_wake_loop(dlock_factory *factory);
+
 /* Returns a variable that the kernel sets to 0 in each forked child. NULL: it cannot. */
 DLOCK_DEF int *dlocki_tool_open_fork_mark(void);

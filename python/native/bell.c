@@ -2,8 +2,7 @@
  * system call than a futex. */
 #include "native.h"
 
-/* Python runs signal handlers only between calls, so a thread waits in steps of this length. */
-enum { STEP_NS = 50000000, SECOND_NS = 1000000000 };
+enum { STEP_NS = STEP_MS * 1000000, SECOND_NS = 1000000000 };
 
 #ifdef SYS_futex
 
@@ -13,6 +12,7 @@ enum { WAIT_PRIVATE = 128, WAKE_PRIVATE = 129 };
 void bell_open(struct bell *self)
 {
     self->rings = 0;
+    self->sleepers = 0;
 }
 
 void bell_close(struct bell *Py_UNUSED(self))
@@ -22,17 +22,21 @@ void bell_close(struct bell *Py_UNUSED(self))
 void bell_ring(struct bell *self)
 {
     self->rings++;
-    (void)syscall(SYS_futex, &self->rings, WAKE_PRIVATE, INT_MAX, NULL, NULL, 0);
+    if (self->sleepers != 0) {
+        (void)syscall(SYS_futex, &self->rings, WAKE_PRIVATE, INT_MAX, NULL, NULL, 0);
+    }
 }
 
 void bell_wait(struct bell *self, const _Atomic bool *flag, bool is_brief)
 {
     const long step[] = {0, STEP_NS};   /* the kernel's timespec, whatever the size of time_t is */
+    self->sleepers++;
     uint32_t rings = self->rings;
     if (!*flag) {
         (void)syscall(SYS_futex, &self->rings, WAIT_PRIVATE, rings, is_brief ? step : NULL, NULL,
                       0);
     }
+    self->sleepers--;
 }
 
 #else

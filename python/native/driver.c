@@ -4,17 +4,31 @@
 #include <poll.h>
 #include <signal.h>
 
+/* Afterwards no stand-in uses the library either. */
+static void drive_until_closing(struct factory *self)
+{
+    struct pollfd work = {.fd = self->driver_fd, .events = POLLIN};
+    int pause_ms = -1;
+    bool is_closing = false;
+
+    while (!is_closing) {
+        (void)poll(&work, 1, pause_ms);
+
+        pthread_mutex_lock(&self->driving);
+        keepers_retry(self);
+        dlock_process(self->locks);
+        pause_ms = keepers_pause_ms(self);
+        is_closing = self->is_closing;
+        pthread_mutex_unlock(&self->driving);
+
+        calls_notify(self);
+    }
+}
+
 static void *drive(void *user)
 {
     struct factory *self = user;
-    struct pollfd work = {.fd = self->fd, .events = POLLIN};
-
-    while (!self->is_closing) {
-        (void)poll(&work, 1, keepers_pause_ms(self));
-        keepers_retry(self);
-        dlock_process(self->locks);
-        calls_notify(self);
-    }
+    drive_until_closing(self);
 
     /* driver_stop() uses the library until it unlocks the mutex. */
     pthread_mutex_lock(&self->mutex);
@@ -33,10 +47,12 @@ int driver_start(struct factory *self)
     if (error != 0) {
         return error;
     }
-    self->fd = dlock_fd(self->locks);
-    if (self->fd < 0) {
+    int fd = dlock_fd(self->locks);
+    if (fd < 0) {
         return errno;
     }
+    self->fd = fd;
+    stand_ins_open(self);
 
     sigset_t all;
     sigset_t before;
@@ -44,6 +60,10 @@ int driver_start(struct factory *self)
     pthread_sigmask(SIG_SETMASK, &all, &before);
     error = pthread_create(&self->driver, NULL, drive, self);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
+
+    if (error != 0) {
+        stand_ins_close(self);
+    }
     return error;
 }
 

@@ -60,6 +60,7 @@ bool factory_prepare(struct factory *self)
 
 void factory_close_locks(struct factory *self)
 {
+    stand_ins_close(self);
     dlock_close(self->locks);
     password_close(self->password);
 }
@@ -121,6 +122,7 @@ static PyObject *factory_new(PyTypeObject *type, PyObject *arguments, PyObject *
     }
     self->process = process_number();
     pthread_mutex_init(&self->mutex, NULL);
+    pthread_mutex_init(&self->driving, NULL);
     pthread_mutex_init(&self->joining, NULL);
     for (int i = 0; i < BELLS; i++) {
         bell_open(&self->bells[i]);
@@ -145,6 +147,7 @@ static void factory_free(PyObject *object)
             bell_close(&self->bells[i]);
         }
         pthread_mutex_destroy(&self->joining);
+        pthread_mutex_destroy(&self->driving);
         pthread_mutex_destroy(&self->mutex);
     }
     Py_XDECREF(self->exception_for);

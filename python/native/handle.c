@@ -172,7 +172,9 @@ static PyObject *handle_wait(PyObject *object, PyObject *is_brief)
     struct handle *self = (struct handle *)object;
     if (!call_is_over(self)) {
         PyThreadState *state = PyEval_SaveThread();
-        bell_wait(&self->factory->bells[self->bell], &self->is_done, is_brief == Py_True);
+        if (is_brief != Py_True || !stand_in(self->factory, &self->is_done)) {
+            bell_wait(&self->factory->bells[self->bell], &self->is_done, is_brief == Py_True);
+        }
         PyEval_RestoreThread(state);
     }
     return PyBool_FromLong(call_is_over(self));

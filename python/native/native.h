@@ -2,10 +2,11 @@
  *
  * Python starts each call with a non-blocking function of dlock.h, and keeps the GIL meanwhile. One
  * thread of each factory, the driver, does the rest. It never takes the GIL, so Python cannot delay
- * a renewal. No thread waits for the GIL while it has a factory's mutex.
+ * a renewal. A thread that has released the GIL to wait may stand in for the driver. No thread
+ * waits for the GIL while it has one of a factory's mutexes.
  *
- * A forked child has no driver, and may have a locked copy of that mutex. So it never uses the
- * mutex, the bells or the pipes that it has inherited. */
+ * A forked child has no driver, and may have locked copies of those mutexes. So it never uses the
+ * mutexes, the bells or the pipes that it has inherited. */
 #ifndef NATIVE_H
 #define NATIVE_H
 
@@ -58,9 +59,13 @@ void pipe_notify(struct pipe *self, const void *handle);
 
 /* --- bell.c */
 
+/* Python runs signal handlers only between calls, so a thread waits in steps of this length. */
+enum { STEP_MS = 50 };
+
 struct bell {
 #ifdef SYS_futex
     _Atomic uint32_t rings;
+    _Atomic int sleepers;
 #else
     pthread_mutex_t mutex;
     pthread_cond_t condition;
@@ -91,13 +96,15 @@ struct factory {
     struct bell bells[BELLS];
     struct factory *next;        /* among the factories that have a driver      */
 
-    int fd;
+    int fd;                      /* of dlock_fd()                               */
+    int driver_fd;               /* what the driver polls: `fd`, or a set of it */
     bool has_driver;
     pthread_t driver;
     pthread_mutex_t joining;     /* for is_joined                               */
     bool is_joined;
 
-    /* Only the driver uses these. */
+    /* The driver or a stand-in has `driving` while it runs the library or uses these members. */
+    pthread_mutex_t driving;
     struct keeper *retrying;
     int64_t retry_at;
 
@@ -129,6 +136,15 @@ int driver_start(struct factory *self);
  * repeated, in any thread. */
 void driver_stop(struct factory *self);
 void driver_join(struct factory *self);
+
+/* --- stand_in.c */
+
+/* The first sets `driver_fd`. The second may be repeated, and may come without the first. */
+void stand_ins_open(struct factory *self);
+void stand_ins_close(struct factory *self);
+
+/* Does the driver's work until the flag is set, for at most one step. False: it cannot now. */
+bool stand_in(struct factory *self, const _Atomic bool *is_done);
 
 /* --- process.c */
 

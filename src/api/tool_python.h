@@ -29,6 +29,24 @@ DLOCK_DEF int dlocki_tool_reopen_descriptors(dlock_factory *factory)
     return error;
 }
 
+DLOCK_DEF int dlocki_tool_open_set(dlock_factory *factory)
+{
+    return factory->kernel->set_open(factory->context);
+}
+
+DLOCK_DEF void dlocki_tool_close_set(dlock_factory *factory, int set, bool is_forked)
+{
+    if (is_forked) {
+        factory->forked = true;
+    }
+    dlocki_fd_close(factory, set);
+}
+
+DLOCK_DEF void dlocki_tool_wake_loop(dlock_factory *factory)
+{
+    dlocki_wake(dlocki_load(&factory->cancel_fd));
+}
+
 DLOCK_DEF int *dlocki_tool_open_fork_mark(void)
 {
     const int *mark = dlocki_system.mark_open != NULL ? dlocki_system.mark_open() : NULL;

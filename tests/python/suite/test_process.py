@@ -72,6 +72,32 @@ def test_an_unused_locks_has_no_descriptor(server):
     """)
 
 
+def test_a_close_and_a_fork_leave_no_descriptor(server):
+    server.run(first="import os; before = os.listdir('/dev/fd')", code="""
+        locks.acquire("key").release()
+        if os.fork() == 0:
+            os._exit(os.listdir("/dev/fd") != before)
+        assert os.wait()[1] == 0
+
+        locks.close()
+        assert os.listdir("/dev/fd") == before
+    """)
+
+
+def test_a_child_keeps_the_descriptors_that_it_has_reused(server):
+    server.run("""
+        import ctypes
+        locks.acquire("key").release()
+        if ctypes.PyDLL(None).fork() == 0:
+            os.closerange(3, 100)
+            reused = [os.open(os.devnull, os.O_RDONLY) for _ in range(20)]
+            locks.acquire("key").release()
+            assert all(os.readlink(f"/dev/fd/{fd}") == os.devnull for fd in reused)
+            sys.exit(0)
+        assert os.wait()[1] == 0
+    """)
+
+
 @pytest.mark.parametrize("fork", ["os.fork", "ctypes.PyDLL(None).fork"])
 def test_a_child_has_its_own_locks(server, fork):
     server.run(f"""
