@@ -34,12 +34,12 @@ DLOCK_DEF int dlocki_tool_open_set(dlock_factory *factory)
     return factory->kernel->set_open(factory->context);
 }
 
-DLOCK_DEF void dlocki_tool_close_set(dlock_factory *factory, int set, bool is_forked)
+DLOCK_DEF void dlocki_tool_close_set(dlock_factory *factory, int opened, bool is_forked)
 {
     if (is_forked) {
         factory->forked = true;
     }
-    dlocki_fd_close(factory, set);
+    dlocki_fd_close(factory, opened);
 }
 
 DLOCK_DEF void dlocki_tool_wake_loop(dlock_factory *factory)
