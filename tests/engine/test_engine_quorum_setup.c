@@ -387,6 +387,20 @@ static void a_key_without_an_expiry_is_shown_as_such_and_is_not_broken(void **st
     quorum_end();
 }
 
+/* A server without the key has no owner either, and is no vote for a value that is empty. */
+static void an_empty_value_does_not_outvote_the_holder(void **state)
+{
+    (void)state;
+    dlock_factory *factory = quorum_begin("..khh", 1);
+    struct world *first = on(0);
+    model_set(first, first->database, "k", 1, "", AGES);
+
+    dlock_info info;
+    assert_true(dlock_inspect(factory, "k", 0, &info, NULL));
+    assert_false(info.foreign);
+    quorum_end();
+}
+
 static void inspect_and_break_need_replies_from_a_majority(void **state)
 {
     (void)state;
@@ -601,6 +615,7 @@ int main(void)
         cmocka_unit_test(a_server_that_hides_its_uptime_does_not_count),
         cmocka_unit_test(inspect_shows_the_holder_and_its_label),
         cmocka_unit_test(a_key_without_an_expiry_is_shown_as_such_and_is_not_broken),
+        cmocka_unit_test(an_empty_value_does_not_outvote_the_holder),
         cmocka_unit_test(inspect_and_break_need_replies_from_a_majority),
         cmocka_unit_test(break_notifies_the_holder_and_hands_the_lock_over),
         cmocka_unit_test(a_server_command_goes_to_the_first_server),
