@@ -217,7 +217,9 @@ static inline void fuzz_link_check(dlocki_link *link)
     FUZZ_CHECK(link->connection.flight_count >= 0 &&
                link->connection.flight_count <= DLOCKI_FLIGHT_MAX);
     FUZZ_CHECK(link->out.from <= link->out.to && link->out.to <= DLOCKI_OUT_MAX);
-    FUZZ_CHECK((link->state == DLOCKI_LINK_DOWN) == (link->fd < 0));
+    const bool awaits_lookup =
+        link->state == DLOCKI_LINK_CONNECTING && link->naming != DLOCKI_NAMING_NONE;
+    FUZZ_CHECK((link->state == DLOCKI_LINK_DOWN) == (link->fd < 0) || awaits_lookup);
     FUZZ_CHECK(link->address_count <= DLOCKI_ADDRESS_MAX);
     for (int n = 0; n < link->connection.flight_count; n++) {
         const dlocki_text *share = dlocki_flight_at(link, n)->copy;

@@ -26,6 +26,9 @@ static struct {
     const char *input;           /* with the environment, or with the servers' replies */
     const char *strange_error;   /* for words.c; NULL = none                           */
     const char *value;           /* for look.c: the reply to each request              */
+    int quorum;                  /* the number of its servers                          */
+    int code;                    /* the result of each handle                          */
+    bool settles;                /* a job whose lock is lost can still be recorded     */
     struct fuzz_input password;
     struct fuzz_input file;      /* what every path has; none: the section "@file"     */
     char variable[256];
@@ -181,7 +184,7 @@ dlocki_tool_ignored dlocki_tool_ignored_options(const dlock_factory *factory)
 dlocki_tool_setup dlocki_tool_setup_of(const dlock_factory *factory)
 {
     (void)factory;
-    return (dlocki_tool_setup){.quorum = 0};
+    return (dlocki_tool_setup){.quorum = world.quorum};
 }
 
 /* The reply is the input after its first line. Without such a line, the server is away. */
@@ -199,13 +202,12 @@ bool dlocki_tool_read_job(dlock_factory *factory, const char *key, const char *i
     return text != NULL;
 }
 
-/* No input makes the command write a record. */
 bool dlock_once_finish(dlock_lock *lock, const char *id, int64_t remember_ms)
 {
     (void)lock;
     (void)id;
     (void)remember_ms;
-    return false;
+    return world.code == DLOCK_OK;
 }
 
 bool dlocki_tool_settle_job(dlock_factory *factory, const char *key,
@@ -218,7 +220,7 @@ bool dlocki_tool_settle_job(dlock_factory *factory, const char *key,
     (void)id;
     (void)remember_ms;
     (void)error;
-    return false;
+    return world.settles;
 }
 
 bool dlocki_tool_take_strange_error(dlock_factory *factory, char text[STRANGE_ERROR_MAX])
@@ -272,9 +274,10 @@ bool dlock_is_pending(const dlock_lock *lock)
 
 const dlock_error *dlock_why(const dlock_lock *lock)
 {
-    static const dlock_error fine = {.code = DLOCK_OK};
+    static dlock_error why;
     (void)lock;
-    return &fine;
+    why.code = world.code;
+    return &why;
 }
 
 bool dlocki_tool_next_sharer(const char **reply, dlock_client *sharer)

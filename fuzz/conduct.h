@@ -22,7 +22,9 @@ static inline void conduct_acquire_check(const struct conduct *link, const dlock
     FUZZ_CHECK(factory->cluster == NULL || quiet_ms < DLOCKI_MEMBER_MS);
 }
 
-static inline void conduct_write_check(const struct conduct *link, const dlock_factory *factory)
+/* A scout's extend is part of its check of the server. Its owner is one that no client has. */
+static inline void conduct_write_check(const struct conduct *link, const dlock_factory *factory,
+                                       const struct fuzz_reply *words)
 {
     const bool has_login = factory->login != NULL || factory->url.username_length > 0;
     FUZZ_CHECK(link->has_logged_in || !has_login);
@@ -30,7 +32,8 @@ static inline void conduct_write_check(const struct conduct *link, const dlock_f
 
     const bool checks_server =
         factory->quorums != NULL || factory->cluster != NULL || factory->url.is_sentinel;
-    FUZZ_CHECK(link->heard_at != 0 || !checks_server);
+    const bool is_harmless = fuzz_word_is(words, 4, DLOCKI_NO_OWNER);
+    FUZZ_CHECK(link->heard_at != 0 || !checks_server || is_harmless);
 }
 
 /* `letter` is that of fuzz/exchanges.h. */
@@ -44,7 +47,7 @@ static inline void conduct_command_check(struct conduct *link, const dlock_facto
     }
 
     if (strchr("aerbo", letter) != NULL) {
-        conduct_write_check(link, factory);
+        conduct_write_check(link, factory, words);
     }
     if (letter == 'a') {
         conduct_acquire_check(link, factory, now);

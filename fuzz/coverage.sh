@@ -3,9 +3,9 @@
 #
 #     coverage.sh DIRECTORY TARGET...
 #
-# DIRECTORY/replay_TARGET was built with the flags of `make coverage`. fuzz/parsers.txt lists the
-# files. DIRECTORY/seeds/missed gets the lines that no seed reaches. The exit status is 0 if every
-# seed passes, and every file reaches 90 % of its lines.
+# DIRECTORY/replay_TARGET was built with the flags of `make coverage`. DIRECTORY/seeds/missed gets
+# the lines that no seed reaches. The exit status is 0 if every seed passes, and the seeds reach 90 %
+# of each file of fuzz/parsers.txt, and every line of each file of fuzz/several_replies.txt.
 
 here=$(dirname "$0")
 directory=$1
@@ -34,7 +34,19 @@ for target; do
         "$cov" export -format=lcov -instr-profile="$work/counts" "$program" || exit 1
 done >"$work/lines"
 
-awk -v list="$here/parsers.txt" -v missed="$work/missed" '
+awk -v here="$here" -v missed="$work/missed" '
+# Adds the files of a list. The seeds must reach `share` percent of each.
+function read_list(list, share,    text, file) {
+    while ((getline text < list) > 0) {
+        if (text ~ /^(#|$)/) continue
+        file = text
+        sub(/ .*/, "", file)
+        sub(/^[^ ]* */, "", text)
+        files[++last] = file
+        is_listed[file] = text
+        least[file] = share
+    }
+}
 # Counts the lines of a source. In dlock.h a comment says from which file of src/ they come.
 function count(source,    file, line, text, part) {
     file = source
@@ -45,6 +57,7 @@ function count(source,    file, line, text, part) {
             file = part[3]
         }
         if (!(file in is_listed) || !((source, line) in runs)) continue
+        if (text == "") continue   # llvm-cov reports some blank lines as code that never ran
         lines[file]++
         if (runs[source, line]) reached[file]++
         else print source ":" line ": " text > missed
@@ -62,21 +75,16 @@ function count(source,    file, line, text, part) {
 }
 END {
     printf "" > missed
-    while ((getline text < list) > 0) {
-        if (text ~ /^(#|$)/) continue
-        files[++last] = text
-        sub(/ .*/, "", files[last])
-        sub(/^[^ ]* */, "", text)
-        is_listed[files[last]] = text
-    }
+    read_list(here "/parsers.txt", 90)
+    read_list(here "/several_replies.txt", 100)
     for (source in sources) count(source)
-    printf "%-28s %5s %7s %5s  %s\n", "file", "lines", "reached", "share", "parses"
+    printf "%-28s %5s %7s %5s  %s\n", "file", "lines", "reached", "share", "reads"
     for (i = 1; i <= last; i++) {
         file = files[i]
         share = lines[file] ? int(100 * reached[file] / lines[file]) : 0
-        failed += share < 90
+        failed += share < least[file]
         printf "%-28s %5d %7d %3d %%  %s%s\n", file, lines[file], reached[file], share,
-            share < 90 ? "BELOW 90 %: " : "", is_listed[file]
+            share < least[file] ? "BELOW " least[file] " %: " : "", is_listed[file]
     }
     print "The lines that no seed reaches are in " missed
     print last - failed " passed, " failed + 0 " failed"

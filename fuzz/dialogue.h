@@ -21,10 +21,12 @@
  *     1!       the server closes that connection
  *     !silent  !refused  !full  !unknown  !broken         the network fails: see dialogue_outage
  *     !        it works again
+ *     &        each name gets another address, and from now on lookups run in the background
  *     *3       the third allocation from now fails
  *     *        an unchanged seed runs again for each of its allocations, which then fails
  *     .        time passes, up to the library's next timer or for a second
  *     .99      between calls, 99 ms pass
+ *     ,99      the process is paused for 99 ms, also during a call
  *
  * A VALUE is +status, -error, :integer, _ for nil, [VALUE|VALUE], or else a string, in which ~ is
  * CR LF, ^ is LF and & is +. Lengths are added here, so that a mutation leaves the reply
@@ -37,6 +39,7 @@
 #include "fuzz/fuzz.h"
 #include "fuzz/conduct.h"
 #include "fuzz/exchanges.h"
+#include "fuzz/expected.h"
 #include "fuzz/reports.h"
 #include "fuzz/transcript.h"
 
@@ -67,6 +70,7 @@ struct dialogue {
     struct fuzz_memory memory;
     bool repeats;   /* for each allocation */
     int outage;
+    int moves;      /* the number of lines with & */
     const char *url;
     const dlock_factory *factory;
     int64_t now;
@@ -231,6 +235,10 @@ static bool dialogue_step(struct dialogue *world)
         world->standing[letter] = line;
     } else if (first == '!') {
         world->outage = (int)fuzz_byte(&line);
+    } else if (first == ',') {
+        world->now += dlocki_most(0, expected_number(line, 99999));
+    } else if (first == '&') {
+        world->moves++;
     } else if (first == '*' && line.left == 0) {
         world->repeats = world->transcript.is_checked;
     } else if (first == '*') {
@@ -339,11 +347,38 @@ static int dialogue_resolve(void *context, const char *host, int port, dlocki_ad
     int count = strcmp(host, "many") == 0 ? room : 1;
     memset(found, 0, (size_t)room * sizeof *found);
     for (int i = 0; i < count; i++) {
-        int number = count > 1 ? (int)(world->now % 10000) + i : port;
+        int number = count > 1 ? (int)(world->now % 10000) + i : port + world->moves;
         found[i].length = sizeof(struct sockaddr_in);
         snprintf((char *)&found[i].at + 2, found[i].length - 2, "%d %.7s", number, host);
     }
     return count;
+}
+
+/* The answer is ready at once. Without a line with &, lookups block. */
+static void *dialogue_lookup_begin(void *context, const char *host, int port)
+{
+    const struct dialogue *world = (const struct dialogue *)context;
+    if (world->moves == 0) {
+        return NULL;
+    }
+
+    dlocki_found found = {.at = world->now};
+    found.count = dialogue_resolve(context, host, port, found.addresses, DLOCKI_ADDRESS_MAX);
+    return fuzz_copy(&found, sizeof found, 0);
+}
+
+static bool dialogue_lookup_collect(void *context, void *lookup, dlocki_found *found)
+{
+    (void)context;
+    *found = *(const dlocki_found *)lookup;
+    return true;
+}
+
+static void dialogue_lookup_drop(void *context, void *lookup, bool forked)
+{
+    (void)context;
+    (void)forked;
+    free(lookup);
 }
 
 static int dialogue_connect(void *context, const dlocki_address *address)
@@ -471,6 +506,9 @@ static const dlocki_kernel dialogue_kernel = {
     .receive = dialogue_receive,
     .close = dialogue_close,
     .wait = dialogue_wait,
+    .lookup_begin = dialogue_lookup_begin,
+    .lookup_collect = dialogue_lookup_collect,
+    .lookup_drop = dialogue_lookup_drop,
 };
 
 #endif /* FUZZ_DIALOGUE_H */

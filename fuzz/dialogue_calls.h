@@ -423,7 +423,7 @@ static void dialogue_perform(struct dialogue *world, dlock_factory *factory)
         if (dialogue_is_call(world)) {
             dialogue_call(world, factory, &lock);
             calls++;
-        } else if (*world->input.at != 0 && strchr("=?#!*", *world->input.at) != NULL) {
+        } else if (*world->input.at != 0 && strchr("=?#!*&,", *world->input.at) != NULL) {
             (void)dialogue_step(world);
             continue;   /* the library has not run */
         } else if (dialogue_stand_in(world)) {

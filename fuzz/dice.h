@@ -41,9 +41,10 @@ static FUZZ_PLAIN size_t dice_string(char *to, size_t most, const char *letters)
     return length;
 }
 
-/* The same input gives the same cases. They are few, unless the input is "many": so a seed is
+/* The same input gives the same cases. They are `few`, unless the input is "many": so a seed is
  * thorough, and its mutations are fast. */
-static FUZZ_PLAIN void dice_run(struct fuzz_input input, void (*one_case)(void))
+static FUZZ_PLAIN void dice_repeat(struct fuzz_input input, void (*one_case)(void), int few,
+                                   int many)
 {
     dice_state = 0;
     for (size_t i = 0; i < input.left; i++) {
@@ -52,9 +53,14 @@ static FUZZ_PLAIN void dice_run(struct fuzz_input input, void (*one_case)(void))
 
     /* memcmp would teach the fuzzer that word. */
     const bool are_many = dice_state == (('m' * 257 + 'a') * 257 + 'n') * 257 + 'y';
-    for (int left = are_many ? DICE_MANY : DICE_FEW; left > 0; left--) {
+    for (int left = are_many ? many : few; left > 0; left--) {
         one_case();
     }
+}
+
+static FUZZ_PLAIN void dice_run(struct fuzz_input input, void (*one_case)(void))
+{
+    dice_repeat(input, one_case, DICE_FEW, DICE_MANY);
 }
 
 /* The text of a case. */

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Measures the fuzzers on faults that no list names. Changes a comparison, a "+ 1" or a check for
-# NULL at random places in the files of fuzz/parsers.txt, and prints which faults are found.
+# NULL at random places, and prints which faults are found. FUZZ_LISTS names the lists of files to
+# change: by default, fuzz/parsers.txt and fuzz/several_replies.txt.
 #
 #     draw.sh [NUMBER...]   only these of the places
 #
@@ -18,6 +19,7 @@ if [ "$1" = --help ]; then
     exit 0
 fi
 places=${FUZZ_PLACES:-1-40}
+lists=${FUZZ_LISTS:-fuzz/parsers.txt fuzz/several_replies.txt}
 seconds=${FUZZ_SECONDS:-60}
 targets=${FUZZ_TARGETS:-$(ls "$here/fuzz/corpus")}
 build=build/check-fuzz
@@ -33,9 +35,9 @@ die() {
 }
 
 plant() {
-    # shellcheck disable=SC2046 # the names have no blanks
+    # shellcheck disable=SC2046,SC2086 # the names have no blanks
     LC_ALL=C awk -v first="${places%-*}" -v last="${places#*-}" -f fuzz/draw/plant.awk \
-        $(sed '/^#/d; s/ .*//' fuzz/parsers.txt) >out/places && sh tools/header.sh
+        $(sed '/^#/d; s/ .*//' $lists) >out/places && sh tools/header.sh
 }
 
 # fuzz FAULT OPTION: runs the target from its seeds.

@@ -1,8 +1,8 @@
 /* Bytes into verdicts, and commands into bytes. The first byte says which: a kind of command whose
  * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
  * dialogue with a whole factory, as fuzz/dialogue.h describes it. After "#=" or "#-" come the lines
- * of fuzz/pieces.h, and after "#%" the dice of fuzz/scenes.h. The input may have repetitions: see
- * fuzz_expand.
+ * of fuzz/pieces.h. After "#%", "#*" and "#@" come the dice of fuzz/scenes.h, fuzz/listing_model.h
+ * and fuzz/trust_model.h. The input may have repetitions: see fuzz_expand.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
@@ -10,9 +10,11 @@
 #define DLOCK_DEBT_MAX 4   /* so that a few calls fill the table */
 #include "fuzz/dialogue_calls.h"
 #include "fuzz/fuzz.h"
+#include "fuzz/listing_model.h"
 #include "fuzz/pieces.h"
 #include "fuzz/quarantine.h"
 #include "fuzz/scenes.h"
+#include "fuzz/trust_model.h"
 
 enum { REPLIES = 64 };   /* of one stream, which are compared */
 
@@ -528,6 +530,24 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned
     return size;
 }
 
+/* The modes that run a whole factory. */
+static void factory_try(struct fuzz_input input)
+{
+    enum { MODEL_CASES = 100 };   /* each takes as long as several dialogues */
+    struct fuzz_input rest = input;
+    const unsigned sign = fuzz_byte(&rest);
+
+    if (sign == '%') {
+        dice_run(rest, scene_case);
+    } else if (sign == '*') {
+        dice_repeat(rest, listing_case, 1, MODEL_CASES);
+    } else if (sign == '@') {
+        dice_repeat(rest, trust_case, 1, MODEL_CASES);
+    } else {
+        dialogue_try(input);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct fuzz_input all = fuzz_expand((struct fuzz_input){data, size}, DIALOGUE_INPUT);
@@ -537,11 +557,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         write_try(&input);
     } else if (is_pieces(all.at, all.left)) {
         pieces_try(input);
-    } else if (mode.kind == FUZZ_WIRE_DIALOGUE && input.left > 0 && *input.at == '%') {
-        (void)fuzz_byte(&input);
-        dice_run(input, scene_case);
     } else if (mode.kind == FUZZ_WIRE_DIALOGUE) {
-        dialogue_try(input);
+        factory_try(input);
     } else {
         unsigned flags = fuzz_byte(&input);
         mode.fenced = (flags & 1) != 0;

@@ -77,6 +77,29 @@ static inline void process_case(void)
     FUZZ_CHECK(!proc_parse_stat(NULL, &got) && proc_parse_pids(NULL, pids) == 0);
 }
 
+/* Only a lost lock is a reason to write the record without the lock. */
+static inline void job_success_check(const struct settings *settings)
+{
+    const int code = (int)DICE_NUMBER(DLOCK_OK, DLOCK_LOST, DLOCK_UNREACHABLE);
+    world.code = code;
+    world.settles = dice_one_in(2);
+
+    dlock_error error;
+    const bool is_recorded = once_record_success(settings, &world_master, NULL, NULL, &error);
+    world.code = DLOCK_OK;
+    FUZZ_CHECK(is_recorded == (code == DLOCK_OK || (code == DLOCK_LOST && world.settles)));
+}
+
+static inline void job_quorum_check(const struct settings *settings)
+{
+    struct job_record job;
+    dlock_error error;
+    world.quorum = 3;
+    const bool is_read = once_read(settings, &world_master, &job, &error);
+    world.quorum = 0;
+    FUZZ_CHECK(!is_read && error.code == DLOCK_REFUSED);
+}
+
 static inline void job_case(void)
 {
     char id[DLOCK_ONCE_ID_MAX + 1];
@@ -98,6 +121,9 @@ static inline void job_case(void)
     struct settings settings = {.key = "k", .once = DICE_WORD(NULL, "v1")};
     settings.remember_ms = dice(2);
     FUZZ_CHECK(once_is_done(&settings, &world_master) == (settings.once && settings.remember_ms));
+
+    job_success_check(&settings);
+    job_quorum_check(&settings);
 }
 
 #endif /* FUZZ_CLI_RECORDS_H */

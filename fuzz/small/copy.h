@@ -44,6 +44,8 @@ static inline void copy_names_write(struct draft *reply, struct draft *want)
 
 static inline void copy_case(void)
 {
+    FUZZ_CHECK(dlocki_hiredis_check(NULL));   /* as dlock_open does, ahead of the first reply */
+
     struct draft draft = {0};
     struct draft want = {0};
     dlocki_text copy = {.only_names = dice_one_in(3)};
