@@ -20,7 +20,7 @@ MAKEFLAGS += --no-builtin-rules
 # A file may use the variables of the files before it.
 MAKEFILE_PARTS := tools/make/programs.mk tools/make/library.mk tools/make/python.mk \
     cli/cli.mk examples/examples.mk stress/stress.mk \
-    fuzz/fuzz.mk bench/bench.mk tests/servers/servers.mk tests/cxx/cxx.mk tests/tests.mk \
+    fuzz/fuzz.mk bench/bench.mk tests/harness/servers/servers.mk tests/cxx/cxx.mk tests/tests.mk \
     tests/programs/programs.mk tests/ports/ports.mk tests/windows/windows.mk tools/make/lint.mk \
     tools/make/check.mk tools/make/install.mk tools/make/build.mk
 

@@ -6,9 +6,9 @@
 #include "dlock.h"
 
 #include "pairs.h"
-#include "tests/servers/nodes.h"
+#include "tests/harness/servers/nodes.h"
 extern "C" {
-#include "tests/servers/relay.h"
+#include "tests/harness/proxy/relay.h"
 }
 
 #include <atomic>

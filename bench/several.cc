@@ -8,7 +8,7 @@
 
 #include "pairs.h"
 #include "peers/proxy.h"
-#include "tests/servers/nodes.h"
+#include "tests/harness/servers/nodes.h"
 
 #include <atomic>
 #include <thread>

@@ -24,7 +24,7 @@
 
 #include "floors.h"
 #include "support.h"
-#include "tests/support/certificates.h"
+#include "tests/harness/certificates.h"
 
 #include <algorithm>
 #include <functional>

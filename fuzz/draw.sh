@@ -13,7 +13,7 @@
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
 . "$here/tools/mutants/suites.sh"
 . "$here/fuzz/found.sh"
-. "$here/tests/support/load.sh"
+. "$here/tests/harness/shell/load.sh"
 if [ "$1" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
     exit 0

@@ -38,7 +38,7 @@ for target; do
     if [ "$target" = pem ]; then
         libraries="$libraries $(static ssl) $(static crypto) -ldl"
     elif [ "$target" = ops ]; then
-        compile tests/model/model.c
+        compile tests/harness/model/model.c
         objects="$objects $work/model.o"
         libraries="$libraries $(static lua5.1) $(static ssl) $(static crypto) -lcmocka -lm -ldl"
         libraries="$libraries -Wl,-rpath,\$ORIGIN/lib"

@@ -8,7 +8,7 @@
  * fuzz/record.sh does the rest. */
 #include "examples/own_server.h"
 #include "fuzz/session.c"
-#include "tests/servers/closed.h"
+#include "tests/harness/servers/closed.h"
 
 #include <sys/stat.h>
 

@@ -6,7 +6,7 @@
  *
  * The last line is "N passed, N failed", of files. With --keep the input that failed is written to
  * the directory, to be run again or to be looked at. */
-#include "tests/support/random.h"
+#include "tests/harness/random.h"
 
 #include <dirent.h>
 #include <errno.h>

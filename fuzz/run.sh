@@ -10,7 +10,7 @@
 
 seconds=${FUZZ_SECONDS:-60}
 here=$(dirname "$0")
-. "$here/../tests/support/load.sh"
+. "$here/../tests/harness/shell/load.sh"
 directory=$1
 if [ $# -lt 2 ] || [ "$directory" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0" >&2

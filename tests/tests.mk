@@ -3,13 +3,14 @@
 # --- programs ----------------------------------------------------------------------------------
 
 $(call LIBRARY,cmocka,cmocka.h=libcmocka-dev,,-lcmocka)
-$(call PART,support,$(call C_IN,tests/support),relay cmocka)
+$(call PART,support,$(call C_IN,tests/harness tests/harness/live) tests/harness/proxy/proxy.c, \
+    relay cmocka)
 
 # The model of a server runs the scripts with Lua.
 LUA_CFLAGS := $(call PKG_CONFIG_OR,--cflags lua5.1,-I/usr/include/lua5.1)
 LUA_LIBS := $(call PKG_CONFIG_OR,--libs lua5.1,-llua5.1)
 $(call LIBRARY,lua,lua5.1/lua.h=liblua5.1-0-dev,$$(LUA_CFLAGS),$$(LUA_LIBS) -lm)
-$(call PART,model,tests/model/model.c,lua)
+$(call PART,model,tests/harness/model/model.c,lua)
 
 # $(call TESTS_IN,folders): the programs with tests that stand there. Each is built as build/*/NAME.
 TESTS_IN = $(call NAME,$(wildcard $(1:%=tests/%/test_*.c)))
@@ -44,10 +45,10 @@ SEEDED := $(addprefix test_engine_,handles random told)
 
 # Compiling the implementation takes longer than most suites run, so the others share one copy.
 LINKED := $(filter-out $(OWN_COPY),$(call TESTS_IN,unit engine live))
-LINKED_LIBRARY := tests/support/linked/library.o
+LINKED_LIBRARY := tests/harness/linked/library.o
 # Those whose only macro is DLOCK_TLS share a second one.
 LINKED_TLS := test_engine_tls $(addprefix test_live_,cluster quorum sentinel tls tls_exit tls_files)
-TLS_LIBRARY := tests/support/linked/with_tls.o
+TLS_LIBRARY := tests/harness/linked/with_tls.o
 LINKED_OBJECTS := $(foreach name,$(LINKED) $(LINKED_TLS),$(SOURCES_$(name):.c=.o))
 define LINKED_IN
 $(LINKED:%=build/$(1)/%): build/$(1)/$(LINKED_LIBRARY)

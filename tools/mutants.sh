@@ -30,8 +30,8 @@
 # The last line is "N passed, N failed", where a caught mutant has passed.
 
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
-. "$here/tests/support/load.sh"
-. "$here/tests/support/choice.sh"
+. "$here/tests/harness/shell/load.sh"
+. "$here/tests/harness/shell/choice.sh"
 . "$here/tools/mutants/suites.sh"
 . "$here/tools/mutants/command.sh"
 . "$here/tools/mutants/workers.sh"

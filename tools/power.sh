@@ -16,7 +16,7 @@
 # It fails if a bug is caught in less than 90 % of its runs, or if the unchanged library fails.
 
 cd "$(dirname "$0")/.." || exit 2
-. tests/support/load.sh
+. tests/harness/shell/load.sh
 runs=10
 jobs=$((3 * processors))
 only=

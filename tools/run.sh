@@ -24,8 +24,8 @@
 # TEST_JOBS is the number of suites that run at a time. TEST_LIMIT is the time limit of each, in
 # seconds: by default 600, or 1800 at a low priority, and more on a loaded machine.
 
-# shellcheck source=tests/support/load.sh
-. "$(dirname "$0")/../tests/support/load.sh"
+# shellcheck source=tests/harness/shell/load.sh
+. "$(dirname "$0")/../tests/harness/shell/load.sh"
 
 title=
 if [ "$1" = -s ]; then

@@ -2,7 +2,7 @@
 # How much of dlock.h does one call run through? Prints a row for each flow of flows.c.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 start_server >/dev/null
 ${CC:-cc} -I. -g -no-pie -finstrument-functions -o "$work/flows" bench/flows/flows.c \

@@ -12,7 +12,7 @@
 
 #include "../support.h"
 extern "C" {
-#include "tests/servers/relay.h"
+#include "tests/harness/proxy/relay.h"
 }
 
 #include <deque>

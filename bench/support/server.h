@@ -14,7 +14,7 @@
 
 #include "machine.h"
 #include "signals.h"
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 namespace bench {
 

@@ -7,7 +7,7 @@
 #include "stress/any/scenarios.h"
 #include "stress/any/story.h"
 #include "stress/shared/program/program.h"
-#include "tests/servers/relay.h"
+#include "tests/harness/proxy/relay.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

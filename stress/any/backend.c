@@ -1,6 +1,6 @@
 #include "stress/any/backend.h"
 
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 #include <hiredis/hiredis.h>
 #include <limits.h>

@@ -1,7 +1,7 @@
 #define _GNU_SOURCE
 #include "stress/any/gate.h"
 
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 #include <netinet/tcp.h>
 

@@ -4,7 +4,7 @@
 #define ANY_GATE_H
 
 #include "stress/any/timeline.h"
-#include "tests/servers/relay.h"
+#include "tests/harness/proxy/relay.h"
 
 /* Each applies once: to the next request that names the key, or to its reply. */
 enum trap { TRAP_NONE, TRAP_LOSE_REQUEST, TRAP_LOSE_REPLY, TRAP_CUT_REPLY, TRAP_DELAY_REPLY };

@@ -1,7 +1,7 @@
 #define _GNU_SOURCE
 #include "stress/any/process.h"
 
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 #include <dirent.h>
 

@@ -1,6 +1,6 @@
 #include "stress/any/stage.h"
 
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 #include <poll.h>
 #include <sys/param.h>

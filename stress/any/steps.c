@@ -1,7 +1,7 @@
 #include "stress/any/steps.h"
 
 #include "stress/any/judge.h"
-#include "tests/support/random.h"
+#include "tests/harness/random.h"
 
 #include <sys/param.h>
 

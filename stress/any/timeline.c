@@ -1,6 +1,6 @@
 #include "stress/any/timeline.h"
 
-#include "tests/servers/relay.h"
+#include "tests/harness/proxy/relay.h"
 
 #include <ctype.h>
 #include <stdarg.h>

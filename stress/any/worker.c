@@ -1,6 +1,6 @@
 #include "stress/any/worker.h"
 
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 #include <inttypes.h>
 

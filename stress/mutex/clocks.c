@@ -1,6 +1,6 @@
 #include "stress/mutex/clocks.h"
 
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 bool clocks_open(struct clocks *clocks, int count)
 {

@@ -2,7 +2,7 @@
 
 #include "stress/mutex/plan.h"
 #include "stress/shared/workers/targets.h"
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 enum {
     STEP_MS = 100,

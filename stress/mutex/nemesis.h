@@ -15,7 +15,7 @@
 #include "stress/mutex/clocks.h"
 #include "stress/mutex/strike.h"
 #include "stress/shared/servers/server.h"
-#include "tests/servers/fleet.h"
+#include "tests/harness/servers/fleet.h"
 
 #include <stdio.h>
 

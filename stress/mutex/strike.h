@@ -5,7 +5,7 @@
 
 #include "stress/mutex/clocks.h"
 #include "stress/shared/workers/worker.h"
-#include "tests/servers/nodes.h"
+#include "tests/harness/servers/nodes.h"
 
 enum { CLUSTER_MASTERS = 3, CLUSTER_REPLICAS = 1 };
 

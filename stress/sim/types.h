@@ -7,9 +7,9 @@
 #include "stress/sim/maintenance.h"
 #include "stress/sim/names.h"
 #include "stress/sim/resolver.h"
-#include "tests/model/model.h"
-#include "tests/model/request.h"
-#include "tests/model/stream.h"
+#include "tests/harness/model/model.h"
+#include "tests/harness/model/request.h"
+#include "tests/harness/model/stream.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -9,7 +9,7 @@
 #include "stress/sim/quorum.h"
 #include "stress/sim/server.h"
 #include "stress/sim/world.h"
-#include "tests/support/random.h"
+#include "tests/harness/random.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 # Runs the guide's samples for PostgreSQL and etcd. `make matrix` runs it, because both come from
 # conda-forge: Debian's packages would start servers for the whole machine.
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 postgresql=$(sh tools/conda.sh postgresql 18.6) && etcd=$(sh tools/conda.sh etcd 3.4.16) || exit 1
 PATH=${postgresql%/*}:${etcd%/*}:$PATH

@@ -3,7 +3,7 @@
 # programs that only `make check` builds, so only that target runs it.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 . tests/building/pages.sh
 check_out
 

@@ -4,7 +4,7 @@
 here=tests/building/compile
 libraries=${HIREDIS_LIBS:--lhiredis}
 TLS_LIBS=${TLS_LIBS:--lssl -lcrypto}
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # compile FILE [FLAG]: makes FILE.o with $c or $cxx, their standards $c_std and $cxx_std and $flags,
 # unless the same command has made it. Strict standards hide POSIX's names, so POSIX is asked for.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Sets `pages` to all pages of the manual, and helps to run their commands. Read with "." after
-# tests/support/checks.sh.
+# tests/harness/shell/checks.sh.
 
 # shellcheck disable=SC2034 # the scripts that read this file use it
 pages="README.md CHANGELOG.md CONTRIBUTING.md $(find docs -name '*.md' | sort | xargs)"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Extracts the samples of the pages, and compiles them. Read with ".".
 
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # same WHAT ONE OTHER: two texts are the same, and not empty.
 same() {

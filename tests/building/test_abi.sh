@@ -3,7 +3,7 @@
 # that the comparison detects an incompatible change, and that an upgrade keeps programs working.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS
 sources=$PWD
 mkdir "$work/copy"

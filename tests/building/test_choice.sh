@@ -2,11 +2,11 @@
 # DLOCK_TEST runs one test by its name: in cmocka suites of each kind, and in scripts.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # The second of the three groups runs side by side.
 cat >"$work/suite.c" <<'END'
-#include "tests/support/side_by_side.h"
+#include "tests/harness/side_by_side.h"
 static void one(void **state) { (void)state; }
 static void one_more(void **state) { (void)state; }
 static void nested(void **state) { (void)state; assert_null(getenv("DLOCK_TEST")); }
@@ -24,8 +24,8 @@ int main(void)
 END
 # shellcheck disable=SC2086 # flags are words
 run 120 ${CC:-cc} -std=gnu11 -I. $HIREDIS_CFLAGS -o "$work/suite" "$work/suite.c" \
-    tests/support/choice.c tests/support/side_by_side.c tests/support/cleanup.c \
-    tests/support/timing.c -lcmocka
+    tests/harness/choice.c tests/harness/side_by_side.c tests/harness/cleanup.c \
+    tests/harness/timing.c -lcmocka
 check 'the sample suite compiles' is "$status" 0
 
 # runs NAME STATUS TESTS
@@ -43,7 +43,7 @@ runs 'one*' 2 ''
 check 'cmocka: a wrong name is reported' says "no test named 'one*'"
 
 cat >"$work/script.sh" <<'END'
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 sh -c 'sleep 600; true' &
 check 'fails early' false
 check 'passes' true
@@ -72,7 +72,7 @@ check 'script: a wrong name is reported' says "no check named 'pass'"
 
 # A suite that includes cmocka.h itself would run all its tests, whatever the name.
 check 'all suites get cmocka through choice.h' \
-    is "$(grep -rl '^#include <cmocka' tests)" tests/support/choice.h
+    is "$(grep -rl '^#include <cmocka' tests)" tests/harness/choice.h
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

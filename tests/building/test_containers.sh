@@ -3,7 +3,7 @@
 # command, and each container's command line runs as process 1 of a PID namespace.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 start_server
 image=$work/image
 export work DLOCK_URL="unix://$socket"

@@ -2,7 +2,7 @@
 # A program may contain dlock twice, and pass handles from one copy to the other.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 here=tests/building/copies
 
 # build OUTPUT ARGUMENT...

@@ -357,7 +357,7 @@ for word in $(grep -ohE -- '--[a-z][a-z-]+' $pages | sort -u); do
     --preserve-env | --from) continue ;;
     esac
     check "some program knows $word" grep -rqF -- "$word" cli examples stress bench tools \
-        tests/programs tests/servers tests/support src/url/cli.h
+        tests/programs tests/harness src/url/cli.h
 done
 
 # The command dlock: the lines for a shell end well, and say what they say.

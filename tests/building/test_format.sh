@@ -2,7 +2,7 @@
 # tools/format.sh formats C and C++, and refuses other files.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 mkdir "$work/files" && cp .clang-format tools/format.sh "$work/files" && cd "$work/files" || exit 1
 
 for file in a.c a.cc a.h a.sh a.c.txt Makefile; do

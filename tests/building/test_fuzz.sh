@@ -3,7 +3,7 @@
 # each kind of overflow into the next member of a struct.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 mkdir "$work/fuzz" && cp fuzz/ossfuzz.sh fuzz/bounds.h fuzz/input.h "$work/fuzz" || exit 1
 cat >"$work/fuzz/bare.c" <<'END'
 #include "fuzz/bounds.h"

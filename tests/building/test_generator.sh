@@ -3,7 +3,7 @@
 # It works in a copy.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 copy=$work/copy
 
 fresh_copy() {

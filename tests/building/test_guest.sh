@@ -2,7 +2,7 @@
 # The header compiles where it is dropped: after the program's macros, and under its warning flags.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 here=tests/building/compile
 
 # parse COMMAND: gives guest.c to that compiler.

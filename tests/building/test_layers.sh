@@ -4,8 +4,8 @@
 # cli/. tests/cli/test_command_layers.sh checks the calls in cli/.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
-. tests/support/layers.sh
+. tests/harness/shell/checks.sh
+. tests/harness/shell/layers.sh
 
 # none WHAT LINES: there are no such lines.
 none() {

@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the inner shell expands these
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 . tests/building/pages.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS
 export CFLAGS='-O0 -g0'

@@ -2,7 +2,7 @@
 # What `make lint` rejects, and `make test` with a stale dlock.h. It works in a copy without git.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS
 mkdir "$work/the copy"
 tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/the copy"

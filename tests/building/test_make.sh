@@ -4,7 +4,7 @@
 # the compiler and apt.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS NO_INSTALL
 mkdir "$work/copy" "$work/bin"
 tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/copy"
@@ -30,7 +30,7 @@ check 'make help: explains every target, once' is "$(echo "$listed" | sort)" \
 # suites_with PATTERN: the library's suites that match it, also in a part that they include.
 suites_with() {
     for file in tests/unit/*.c tests/engine/*.c tests/live/*.c; do
-        sed -n 's#^.include "\(tests/[a-z]*/[a-z_]*/.*\)"#\1#p' "$file" |
+        sed -n 's#^.include "\(tests/[a-z]*/[a-z_]*/.*\)"#\1#p' "$file" | grep -v /harness/ |
             xargs grep -q "$1" "$file" && basename "$file" .c
     done | LC_ALL=C sort | xargs
 }

@@ -2,7 +2,7 @@
 # dlock called from a C++20 module, with g++ and clang++; the implementation is C or C++.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 cp dlock.h tests/building/compile/module.cc tests/building/compile/importer.cc \
     tests/building/compile/unit_with.* "$work"
 cd "$work" || exit 1

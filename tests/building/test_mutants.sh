@@ -3,19 +3,20 @@
 # how its options select among the real mutants.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 project=$work/project
 mkdir -p "$project/src/base" "$project/cli" && cp -R tools "$project"
-for folder in cli engine live model mutants/cli servers/programs support/linked unit; do
+for folder in cli engine/any live/any mutants/cli unit \
+    harness/linked harness/live harness/model harness/proxy harness/servers/programs; do
     mkdir -p "$project/tests/$folder"
 done
-cp tests/support/choice.* tests/support/load.sh tests/support/checks.sh "$project/tests/support"
+cp -R tests/harness/choice.* tests/harness/shell "$project/tests/harness"
 cd "$project" || exit 1
-touch tests/model/model.c tests/servers/none.c tests/live/test_live_any.c tests/engine/test_any.c
-touch tests/cli/test_command.sh
+(cd tests/harness && touch model/model.c live/live.c proxy/relay.c servers/none.c)
+touch tests/live/any/test_live_any.c tests/engine/any/test_any.c tests/cli/test_command.sh
 # shellcheck disable=SC2016 # the script expands it
 echo 'cd "$(dirname "$0")/.." && awk -f tools/amalgamate.awk >dlock.h' >tools/header.sh
-echo '#include "dlock.h"' >tests/support/linked/library.c
+echo '#include "dlock.h"' >tests/harness/linked/library.c
 echo '#include "base/sums.h"' >src/dlock.h
 cat >src/base/sums.h <<'END'
 #define LIMIT 10
@@ -37,7 +38,7 @@ done:
 END
 cat >tests/unit/test_sums.c <<'END'
 #include "dlock.h"
-#include "tests/support/choice.h"
+#include "tests/harness/choice.h"
 static int was_run;
 static void it_doubles(void **state) { assert_int_equal(twice(3), 6); was_run = 1; }
 static void it_caps(void **state) { assert_int_equal(capped(11), 10); }
@@ -109,12 +110,12 @@ echo '#define START 3' >cli/base/start.h
 echo 'int doubled(int number) { return number * 2; }' >cli/base/doubled.c
 printf '#include "cli/base/start.h"\nint doubled(int);\n%s\n' \
     'int main(void) { return doubled(START); }' >cli/main.c
-touch tests/servers/nodes.c tests/servers/members.c tests/servers/fleet.c
+touch tests/harness/servers/nodes.c tests/harness/servers/members.c tests/harness/servers/fleet.c
 for name in nodes sentinels; do
-    echo 'int main(void) { return 0; }' >tests/servers/programs/$name.c
+    echo 'int main(void) { return 0; }' >tests/harness/servers/programs/$name.c
 done
 cat >tests/cli/test_command.sh <<'END'
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 run 20 env -i "$1"
 check '--double: status 6' is "$status" 6
 [ "$failed" -eq 0 ]

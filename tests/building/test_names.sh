@@ -3,7 +3,7 @@
 # each included file is looked at, and each function of the system that the code calls.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 printf '#include "dlock.h"\n' >"$work/public.c"
 printf '#define DLOCK_IMPLEMENTATION\n#include "dlock.h"\n' >"$work/all.c"
 cp "$work/all.c" "$work/all.cc"

@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # backticks of Markdown
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 . tests/building/pages.sh
 
 # none WHAT FINDINGS

@@ -3,7 +3,7 @@
 # or never ran must not pass for one that passed.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # counted WHAT LAST_LINE STATUS TEXT: run.sh says so of a program that prints the text.
 counted() {

@@ -3,7 +3,7 @@
 # it says so in one line, and with another C library, musl, it works.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # refuses COMPILER FLAGS TEXT: one error, which has the text, and no other word of the compiler's.
 refuses() {

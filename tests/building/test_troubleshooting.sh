@@ -3,7 +3,7 @@
 # shellcheck disable=SC2016 # backticks of Markdown
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # quoted HEADING: what the tables have in backticks, in a first column with this heading.
 quoted() {

@@ -2,7 +2,7 @@
 # A program may unload dlock, and exit, while the thread of a lookup still runs, or a fork.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 cp dlock.h tests/building/compile/plugin.c tests/building/compile/unloader.c \
     tests/building/compile/forker.c "$work"
 cd "$work" || exit 1

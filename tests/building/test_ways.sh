@@ -3,7 +3,7 @@
 # fetch it from a git repository; it is installed, by a tarball and a package too, and found again.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 unset MAKEFLAGS MAKELEVEL GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE
 export CFLAGS='-O0 -g0' # the command is built twice
 version=$(sed 's/.* - v//; s/ .*//; q' dlock.h)
@@ -19,8 +19,8 @@ users=0
 goes() {
     users=$((users + 1))
     user="$work/user $users"
-    mkdir -p "$user/tests/servers"
-    cp tests/servers/closed.h "$user/tests/servers"
+    mkdir -p "$user/tests/harness/servers"
+    cp tests/harness/servers/closed.h "$user/tests/harness/servers"
     cp tests/building/compile/calls.* tests/building/compile/guard.h "$work/secured.c" "$user"
     does "$1" "cd '$user'; $2"
 }

@@ -2,7 +2,7 @@
 # Checks the project's workflow, and each sample workflow in the docs, with actionlint. `make lint`
 # runs it.
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 . tests/building/pages.sh
 
 actionlint=$(sh tools/conda.sh actionlint 1.7.12) || exit 1

@@ -2,7 +2,7 @@
 # Shared by the tests of the dlock command: a server, and a command that leaves marks while it
 # runs. A test sets $dlock and then reads this file with ".".
 # shellcheck disable=SC2016,SC2034,SC2154
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 export dlock work
 ticks=$work/ticks
 

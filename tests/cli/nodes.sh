@@ -3,7 +3,7 @@
 # shellcheck disable=SC2016,SC2034,SC2154
 . tests/cli/nesting.sh
 
-# start_nodes ARGUMENT...: runs tests/servers/programs/nodes.c, and sets DLOCK_URL.
+# start_nodes ARGUMENT...: runs tests/harness/servers/programs/nodes.c, and sets DLOCK_URL.
 start_nodes() {
     mkfifo "$work/orders" "$work/replies"
     TMPDIR=$work "$(dirname "$dlock")/nodes" --password hunter2 "$@" \

@@ -12,7 +12,7 @@ set -u
 dlock=$(realpath "${1:?usage: sh tests/cli/test_command.sh PROGRAM}")
 cd "$(dirname "$0")/../.." || exit 1
 . tests/cli/command.sh
-. tests/support/closed.sh
+. tests/harness/shell/closed.sh
 
 # --------------------------------------------------------------- what people know from flock(1)
 

@@ -66,7 +66,7 @@ check 'a failover: the waiter is next' eval 'holds second && leaves second'
 # The nodes need only each other's bus ports, so each can announce a closed port to its clients.
 nodes='' announced='' map=''
 for slots in '0 5460' '5461 10922' '10923 16383'; do
-    . tests/support/closed.sh
+    . tests/harness/shell/closed.sh
     serve "cluster-enabled yes
 cluster-announce-ip 127.0.0.1
 cluster-announce-port $closed_port"

@@ -10,7 +10,7 @@ set -u
 dlock=$(realpath "${1:?usage: sh tests/cli/test_command_interrupted.sh PROGRAM}")
 cd "$(dirname "$0")/../.." || exit 1
 . tests/cli/command.sh
-. tests/support/closed.sh
+. tests/harness/shell/closed.sh
 
 # serve NAME [ARGUMENT...]
 serve() {

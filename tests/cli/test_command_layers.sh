@@ -3,8 +3,8 @@
 # callers. The code for systems other than Linux makes other calls, and is checked too.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
-. tests/support/layers.sh
+. tests/harness/shell/checks.sh
+. tests/harness/shell/layers.sh
 
 # compiles FLAG: library.c is left out, because it is slow to compile and calls only dlock.h.
 compiles() {

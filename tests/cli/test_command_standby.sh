@@ -12,7 +12,7 @@ cd "$(dirname "$0")/../.." || exit 1
 . tests/cli/command.sh
 . tests/cli/tokens.sh
 . tests/cli/later.sh
-. tests/support/closed.sh
+. tests/harness/shell/closed.sh
 
 # said NAME COUNT TEXT: this number of lines has the text.
 said() { cat "$work/client.$1.out" >"$out" && is "$(grep -c "$3" "$out")" "$2"; }

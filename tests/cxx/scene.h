@@ -14,11 +14,11 @@
 using atomic_int = std::atomic<int>;
 #define _Noreturn [[noreturn]]
 extern "C" {
-#include "tests/support/children.h"
-#include "tests/support/commands.h"
-#include "tests/support/resources.h"
-#include "tests/support/side_by_side.h"
-#include "tests/support/timing.h"
+#include "tests/harness/children.h"
+#include "tests/harness/live/commands.h"
+#include "tests/harness/resources.h"
+#include "tests/harness/side_by_side.h"
+#include "tests/harness/timing.h"
 }
 #undef fail
 

@@ -2,7 +2,7 @@
 #ifndef CALLS_H
 #define CALLS_H
 
-#include "tests/scripted/several.h"
+#include "tests/harness/scripted/several.h"
 
 #include "tests/engine/scene.h"
 

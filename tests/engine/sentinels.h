@@ -3,7 +3,7 @@
 #define ENGINE_SENTINELS_H
 
 #include "tests/engine/crowd.h"
-#include "tests/scripted/scripted.h"
+#include "tests/harness/scripted/scripted.h"
 
 enum { LATENCY = 3, HOSTS = 2, SENTINELS = 3, PORT = 6379 };
 

@@ -3,7 +3,7 @@
  *
  * malloc is replaced by our own, so that hiredis's allocations are seen, too. The sanitizers have
  * theirs in that place: there only what goes through dlock_config is. */
-#include "tests/scripted/scripted.h"
+#include "tests/harness/scripted/scripted.h"
 
 #include <malloc.h>
 
@@ -93,7 +93,7 @@ static void watch_give(void *block)
 }
 
 #if !SANITIZED
-#include "tests/support/real_malloc.h"
+#include "tests/harness/real_malloc.h"
 
 void *malloc(size_t size)
 {

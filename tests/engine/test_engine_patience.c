@@ -1,6 +1,6 @@
 /* Patience belongs to the connection, not to each who waits for it; a refusal is one in every
  * server's words; and fail_open covers what its name says, and no more: on a scripted server. */
-#include "tests/model/model.h"
+#include "tests/harness/model/model.h"
 
 /* The model speaks as Redis 7.0 does. What other servers make of the same scripts is put between
  * the two. */

@@ -1,5 +1,5 @@
 /* Whole calls on a scripted server: what a server says, hostile bytes, secrets. */
-#include "tests/scripted/scripted.h"
+#include "tests/harness/scripted/scripted.h"
 
 static const dlock_options no_wait = {.expiry_ms = 10000};
 static const dlock_options thrice = {.expiry_ms = 10000, .retry_count = 2};

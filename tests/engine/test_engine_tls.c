@@ -3,7 +3,7 @@
 #define _GNU_SOURCE
 #define DLOCK_TLS
 #include "tests/engine/crowd.h"
-#include "tests/scripted/secured.h"
+#include "tests/harness/scripted/secured.h"
 
 /* Calls of the kernel in a row that may move nothing: for each connection one that looks whether
  * there is more, and one that finds the buffer full. */

@@ -6,7 +6,7 @@
  * the factory's threads do is in test_live_told.c. */
 #define DLOCK_NO_THREADS
 #include "tests/engine/crowd.h"
-#include "tests/scripted/scripted.h"
+#include "tests/harness/scripted/scripted.h"
 
 enum {
     LATENCY = 5,

@@ -2,7 +2,7 @@
  * scripted server. */
 #define DLOCK_NO_THREADS
 #include "tests/engine/crowd.h"
-#include "tests/scripted/scripted.h"
+#include "tests/harness/scripted/scripted.h"
 
 enum { LATENCY = 5, EXPIRY = 3000 };
 

@@ -7,8 +7,8 @@
 set -u
 
 dinner=${1:?usage: sh tests/examples/test_dinner.sh PATH-OF-DINNER}
-. tests/support/checks.sh
-. tests/support/closed.sh
+. tests/harness/shell/checks.sh
+. tests/harness/shell/closed.sh
 
 narrow() { ! LC_ALL=C.UTF-8 grep -q '.\{81\}' "$out"; }
 both() { [ "$1" = "$3" ] && [ "$2" = "$3" ]; }

@@ -11,8 +11,8 @@ set -u
 
 build=${1:?usage: sh tests/examples/test_examples.sh DIRECTORY-OF-THE-PROGRAMS}
 programs='loop_poll loop_libuv loop_libevent'
-. tests/support/checks.sh
-. tests/support/closed.sh
+. tests/harness/shell/checks.sh
+. tests/harness/shell/closed.sh
 
 says_only() { [ "$(cat "$out")" = "$1" ]; }
 between() { [ "$1" -le "$2" ] && [ "$2" -le "$3" ]; }

@@ -1,8 +1,8 @@
-/* A real server with TLS. Define DLOCK_TLS, and include tests/support/library.h first. */
+/* A real server with TLS. Define DLOCK_TLS, and include tests/harness/library.h first. */
 #ifndef PEER_H
 #define PEER_H
 
-#include "tests/support/certificates.h"
+#include "tests/harness/certificates.h"
 
 static const dlock_options lease = {.expiry_ms = 30000};
 

@@ -1,5 +1,5 @@
 /* The lock on one healthy server: what lies on the server, who has it, for how long. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <ctype.h>
 #include <inttypes.h>

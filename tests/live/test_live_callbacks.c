@@ -1,7 +1,7 @@
 /* Callbacks among real threads and signals: where they run, with which signal mask, and which calls
  * wait for them. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <pthread.h>
 #include <signal.h>

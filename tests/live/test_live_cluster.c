@@ -1,7 +1,7 @@
 /* Locks on a real cluster of three masters and three replicas. */
 #define DLOCK_TLS
-#include "tests/support/library.h"
-#include "tests/servers/nodes.h"
+#include "tests/harness/library.h"
+#include "tests/harness/servers/nodes.h"
 
 #include <pthread.h>
 

@@ -1,9 +1,9 @@
 /* Each way in which a script says "not held": a master says it, and a replica must not. The user
  * has the rights of docs/operations.md, and only for the keys of one lock. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
-#include "tests/servers/closed.h"
-#include "tests/support/scripts.h"
+#include "tests/harness/servers/closed.h"
+#include "tests/harness/scripts.h"
 
 #define OWNER "dl1-0123456789abcdef00000000000000aa"
 #define OTHER "dl1-fedcba987654321000000000000000bb"

@@ -1,6 +1,6 @@
 /* What differs between epoll and kqueue must not show in dlock_fd. tests/ports/kqueue.sh runs these
  * tests on the code for macOS, too. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <sys/epoll.h>
 #include <sys/eventfd.h>

@@ -1,7 +1,7 @@
 /* How things end: all waits of a program at once, a factory inside one of its callbacks; and what
  * the common slips are told. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -1,6 +1,6 @@
 /* Lost replies, half replies, silence, rubbish: a proxy between us and a real server, or a server
  * that was stopped, and what is left on the server afterwards. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

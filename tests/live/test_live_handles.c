@@ -1,5 +1,5 @@
 /* Handles in several threads and processes: during a close, a move, reclaiming and fork(). */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <pthread.h>
 #include <sched.h>

@@ -1,6 +1,6 @@
 /* dlock_list and dlock_watch, names, and the break of data, on real servers of each set-up. */
-#include "tests/support/library.h"
-#include "tests/servers/nodes.h"
+#include "tests/harness/library.h"
+#include "tests/harness/servers/nodes.h"
 
 #include <sys/wait.h>
 #include <unistd.h>

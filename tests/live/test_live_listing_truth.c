@@ -1,5 +1,5 @@
 /* A listing names the right process, says what the ACL hides, and spares a cache's hit rate. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <poll.h>
 

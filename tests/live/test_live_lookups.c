@@ -46,9 +46,9 @@ static int fake_pthread_create(pthread_t *thread, const pthread_attr_t *attribut
 #define getaddrinfo fake_getaddrinfo
 #define pthread_create fake_pthread_create
 #define DLOCK_IMPLEMENTATION   /* its own copy, because it replaces functions of the system */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
-#include "tests/servers/fleet.h"
+#include "tests/harness/servers/fleet.h"
 
 static struct fleet fleet;
 static dlock_lock lock;

@@ -1,7 +1,7 @@
 /* The verbs that an event loop drives, and threads that share a factory: who is told what, when,
  * by whom, and what wakes the descriptor. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 #include "tests/live/ways.h"
 
 #include <errno.h>

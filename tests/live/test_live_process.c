@@ -1,7 +1,7 @@
 /* Processes, threads, signals and descriptors around the lock. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
-#include "tests/support/random.h"
+#include "tests/harness/library.h"
+#include "tests/harness/random.h"
 
 #include <errno.h>
 #include <fcntl.h>

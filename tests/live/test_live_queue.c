@@ -2,7 +2,7 @@
  * others do to the line. Processes that die and connections that break are tested in tests/engine,
  * the simulator and `make stress`. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <inttypes.h>
 #include <pthread.h>

@@ -1,8 +1,8 @@
 /* Locks on a quorum of five real servers. */
 #define DLOCK_TLS
-#include "tests/support/library.h"
-#include "tests/servers/nodes.h"
-#include "tests/servers/servers.h"
+#include "tests/harness/library.h"
+#include "tests/harness/servers/nodes.h"
+#include "tests/harness/servers/servers.h"
 
 #include "tests/live/ways.h"
 

@@ -1,7 +1,7 @@
 /* Renewal: leases that are kept alive, by the library's thread or by a loop, through everything
  * that can happen to them, and what a lock that is lost does. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <dirent.h>
 #include <errno.h>

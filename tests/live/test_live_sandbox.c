@@ -1,6 +1,6 @@
 /* Where a sandbox forbids a system call, dlock works without it or says why it cannot. Each test
  * runs in children, which put a seccomp filter on themselves. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <linux/filter.h>
 #include <linux/seccomp.h>

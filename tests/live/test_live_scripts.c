@@ -1,8 +1,8 @@
 /* The contract of the scripts on a real server: what this version's calls do for the queue and the
  * hand-off of later ones, whose programs may share its keys. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
-#include "tests/support/scripts.h"
+#include "tests/harness/scripts.h"
 
 #include <inttypes.h>
 

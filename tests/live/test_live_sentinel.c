@@ -1,10 +1,10 @@
 /* A master that is replaced by another, and programs that ask sentinels where it is. Each test has
- * servers and sentinels of its own: tests/servers/fleet.h. */
+ * servers and sentinels of its own: tests/harness/servers/fleet.h. */
 #define _GNU_SOURCE
 #define DLOCK_TLS
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 #include "tests/live/ways.h"
-#include "tests/servers/fleet.h"
+#include "tests/harness/servers/fleet.h"
 
 #include <signal.h>
 

@@ -1,5 +1,5 @@
 /* What a server says, how one reaches it, and what it forbids. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,10 +1,10 @@
 /* TLS with a real server: locks over it, and what is said where it does not come about. */
 #define _GNU_SOURCE
 #define DLOCK_TLS
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 #include "tests/live/peer.h"
-#include "tests/servers/relay.h"
-#include "tests/servers/servers.h"
+#include "tests/harness/proxy/relay.h"
+#include "tests/harness/servers/servers.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  * because it needs a process that has not used OpenSSL yet. */
 #define _GNU_SOURCE
 #define DLOCK_TLS
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 #include "tests/live/peer.h"
 
 /* ----------------------------------------------------------------------- the program that exits */

@@ -2,7 +2,7 @@
  * while a factory is open. Shell commands make the files, in the server's temporary directory. */
 #define _GNU_SOURCE
 #define DLOCK_TLS
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 #include "tests/live/peer.h"
 
 static struct certificate stranger;

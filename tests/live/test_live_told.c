@@ -3,7 +3,7 @@
  * what came meanwhile is woken for all of it. test_engine_told.c has what one thread does, to the
  * millisecond. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <pthread.h>
 #include <sys/epoll.h>

@@ -1,6 +1,6 @@
 /* Threads on one factory share their writes, and none of them depends on another to run. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <pthread.h>
 #include <semaphore.h>

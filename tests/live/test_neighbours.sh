@@ -10,7 +10,7 @@ usage='usage: sh tests/live/test_neighbours.sh DLOCK NEIGHBOUR'
 dlock=$(realpath "${1:?$usage}")
 neighbour=$(realpath "${2:?$usage}")
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 start_server
 server=$children
 export DLOCK_URL="unix://$socket"

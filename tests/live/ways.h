@@ -1,5 +1,5 @@
 /* The same questions, by a blocking call and by an event loop: a test that goes through both ways
- * asks one engine twice. Include dlock.h and tests/support/support.h first. */
+ * asks one engine twice. Include dlock.h and tests/harness/support.h first. */
 #ifndef WAYS_H
 #define WAYS_H
 

@@ -13,11 +13,11 @@
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
 
-#include "tests/model/model.h"
-#include "tests/support/random.h"
-#include "tests/model/request.h"
-#include "tests/servers/servers.h"
-#include "tests/support/support.h"
+#include "tests/harness/model/model.h"
+#include "tests/harness/random.h"
+#include "tests/harness/model/request.h"
+#include "tests/harness/servers/servers.h"
+#include "tests/harness/support.h"
 
 enum {
     SEQUENCES = 3000,

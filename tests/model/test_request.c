@@ -2,10 +2,10 @@
 #include <setjmp.h>
 #include <stdarg.h>
 
-#include "tests/model/request.h"
-#include "tests/model/stream.h"
+#include "tests/harness/model/request.h"
+#include "tests/harness/model/stream.h"
 
-#include "tests/support/choice.h"
+#include "tests/harness/choice.h"
 
 static void a_request_is_read_when_all_of_it_is_there(void **state)
 {

@@ -7,6 +7,7 @@
 # shellcheck disable=SC2086 # flags are words
 
 cd "$(dirname "$0")/../.." || exit 1
+. tests/harness/shell/sources.sh
 directory=build/kqueue
 mkdir -p $directory || exit 1
 if [ $# -eq 0 ]; then
@@ -25,7 +26,7 @@ build() {
 }
 
 objects=
-for part in tests/support/*.c tests/servers/*.c tests/ports/kqueue/kqueue.c; do
+for part in $harness_sources tests/ports/kqueue/kqueue.c; do
     build -c -o "$directory/${part##*/}.o" "$part"
     objects="$objects $directory/${part##*/}.o"
 done

@@ -1,7 +1,7 @@
 /* Leaves out the tests that DLOCK_LEAVE_OUT names, separated by commas. linux.sh prints their names
  * and the reasons, and links this file with --wrap=_cmocka_run_group_tests. */
 #define _GNU_SOURCE
-#include "tests/support/support.h"
+#include "tests/harness/support.h"
 
 __typeof__(_cmocka_run_group_tests) __real__cmocka_run_group_tests, __wrap__cmocka_run_group_tests;
 

@@ -10,6 +10,7 @@
 # shellcheck disable=SC2086 # flags are words
 
 cd "$(dirname "$0")/../.." || exit 1
+. tests/harness/shell/sources.sh
 sources=build/matrix/sources
 
 fail() {
@@ -59,7 +60,7 @@ build_shared_objects() {
         STRSIGNAL SIGLONGJMP GCC_THREAD_LOCAL_STORAGE)" $sources/cmocka/src/cmocka.c
     library lua "-include stdio.h -DLUA_USE_POSIX -I$sources/lua5.1/src -Dmain=lua_main" \
         $sources/lua5.1/etc/all.c
-    for part in tests/support/*.c tests/servers/*.c tests/model/model.c tests/ports/leave_out.c; do
+    for part in $harness_sources tests/harness/model/model.c tests/ports/leave_out.c; do
         build -c -o "$directory/${part##*/}.o" "$part"
         objects="$objects $directory/${part##*/}.o"
     done
@@ -70,7 +71,7 @@ build_implementation() {
     mkdir -p "$directory/declared" "$directory/defined" &&
         awk -f tools/split.awk >"$directory/declared/dlock.h" &&
         awk -v keep=. -f tools/split.awk >"$directory/defined/dlock.h" || exit 1
-    build -iquote "$directory/defined" -c -o "$directory/library.o" tests/support/linked/library.c
+    build -iquote "$directory/defined" -c -o "$directory/library.o" tests/harness/linked/library.c
 }
 
 # build_suite SOURCE: the program, and a script that runs it.

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Runs the scripts in Lua 5.4, with each form of scores that tests/model/model.h lists for it.
+# Runs the scripts in Lua 5.4, with each form of scores that tests/harness/model/model.h lists for it.
 #
 #     lua54.sh 'SUITE...'     they and the simulator must have been built in build/lua54
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 for scores in exponent integer float; do
     export DLOCK_TEST_SCORES=$scores

@@ -2,7 +2,7 @@
 # Compiles the header against conda-forge's OpenSSL 4, where a deprecated call is an error.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 compiles() {
     openssl=$(sh tools/conda.sh openssl 4.0.1) || return

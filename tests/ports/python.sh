@@ -2,7 +2,7 @@
 # Builds a wheel with conda-forge's newest Python, and uses it there and on the oldest.
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 export CC="${CC:-cc}" CFLAGS='-O0 -g0' PYTHONDONTWRITEBYTECODE=1 PIP_ROOT_USER_ACTION=ignore
 # conda's own command would link its OpenSSL, and not the system's.
 export LDSHARED="$CC -shared"

@@ -9,7 +9,7 @@
 # shellcheck disable=SC2086 # flags are words
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # `prefix` begins each symbol. `unhide` shows the system's own names beside _POSIX_C_SOURCE.
 case ${1:-} in

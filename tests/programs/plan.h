@@ -1,7 +1,7 @@
 /* Makes the plan of a program from a seed, and prints it. The plan depends only on the seed, but
  * the order in which its threads run does not. */
 #pragma once
-#include "tests/support/random.h"
+#include "tests/harness/random.h"
 
 #include <csignal>
 #include <cstdio>

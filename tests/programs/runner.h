@@ -1,7 +1,7 @@
 /* Runs one program in its own process group, watches it, and judges what it leaves behind. */
 #pragma once
 #include "tests/programs/program.h"
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 #include <glob.h>
 #include <hiredis/hiredis.h>

@@ -1,5 +1,5 @@
 #!/bin/sh
-# For the tests of the Python package, which read it with "." after tests/support/checks.sh.
+# For the tests of the Python package, which read it with "." after tests/harness/shell/checks.sh.
 # shellcheck disable=SC2154 # that file sets the variables
 
 python=/usr/bin/python3 # Debian's modules are installed for this interpreter

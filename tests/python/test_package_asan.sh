@@ -2,7 +2,7 @@
 # Runs the tests of the Python package with its extension under ASan and UBSan.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 . tests/python/package.sh
 
 export CC=gcc CFLAGS='-O0 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all'

@@ -4,7 +4,7 @@ set -u
 
 any=$(realpath "${1:?the first argument is the program, such as build/debug/any}")
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 workers=stress/any/workers
 control=$workers/control.sh
 # On a quorum the control waits a fifth of its lease for a reply, which a busy machine must meet.

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "tests/support/choice.h"
+#include "tests/harness/choice.h"
 
 enum { A, B, C, D };
 

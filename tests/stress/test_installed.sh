@@ -6,7 +6,7 @@
 mutex=$(realpath "${1:?the first argument is the program, such as build/debug/mutex}")
 any=$(realpath "${2:?the second argument is the program, such as build/debug/any}")
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS
 
 copy=$work/copy

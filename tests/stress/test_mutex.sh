@@ -9,8 +9,8 @@
 set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex.sh PATH-OF-MUTEX}
-. tests/support/checks.sh
-. tests/support/closed.sh
+. tests/harness/shell/checks.sh
+. tests/harness/shell/closed.sh
 
 # json_parses FILE: strings, then numbers and words become one letter, then what holds only such
 # becomes one, again and again.
@@ -326,7 +326,8 @@ builds() {
 }
 
 mkdir "$work/broken" "$work/objects"
-for source in stress/shared/*/*.c stress/mutex/*.c tests/servers/*.c; do
+for source in stress/shared/*/*.c stress/mutex/*.c tests/harness/servers/*.c \
+    tests/harness/proxy/relay.c; do
     [ "$source" = stress/shared/servers/link.c ] ||
         check "$source: compiles" compile -c -o "$work/objects/$(basename "$source").o" "$source"
 done

@@ -8,7 +8,7 @@
 set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex_nodes.sh PATH-OF-MUTEX}
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 happened() { grep -qE "\"($1)\": [1-9]" "$work/json"; }
 

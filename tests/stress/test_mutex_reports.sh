@@ -7,7 +7,7 @@
 set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex_reports.sh PATH-OF-MUTEX}
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 stress() {
     run 60 "$mutex" --json "$work/json" --junit "$work/xml" --markdown "$work/md" \

@@ -8,8 +8,8 @@
 set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex_sentinel.sh PATH-OF-MUTEX}
-. tests/support/checks.sh
-. tests/support/closed.sh
+. tests/harness/shell/checks.sh
+. tests/harness/shell/closed.sh
 
 # json NAME VALUE, of the last --json
 json() { grep -qE "\"$1\": *$2(,|\$)" "$work/json"; }

@@ -8,7 +8,7 @@
 set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex_situations.sh PATH-OF-MUTEX}
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # provoke NAME ARGUMENT...: on a machine that stalls, a longer run follows.
 provoke() {

@@ -9,7 +9,7 @@
 set -u
 
 network=${1:?usage: sh tests/stress/test_network.sh PATH-OF-NETWORK}
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # ------------------------------------------------------------------------------- what is wrong
 
@@ -107,7 +107,7 @@ builds() {
     # shellcheck disable=SC2086 # words
     ! cmp -s dlock.h "$work/broken/dlock.h" &&
         ${CC:-cc} -std=gnu11 "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} -o "$work/network" \
-            stress/shared/*/*.c stress/network/*.c tests/servers/relay.c \
+            stress/shared/*/*.c stress/network/*.c tests/harness/proxy/relay.c \
             ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -lpthread >"$out" 2>&1
 }
 check 'whoever asks is granted: builds' builds

@@ -17,7 +17,7 @@ may_unshare() { [ "$(id -u)" -eq 0 ] && unshare --net --mount true 2>/dev/null; 
 if ! is_in_namespace && may_unshare; then
     DLOCK_TEST_UNSHARED=$$ exec unshare --net --mount sh "$0" "$dlock"
 fi
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 name=locks.dlock.test
 port=6379

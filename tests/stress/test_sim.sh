@@ -13,7 +13,7 @@ sim=${1:?usage: sh tests/stress/test_sim.sh PATH-OF-SIM}
 ASAN_OPTIONS=detect_stack_use_after_return=0
 export ASAN_OPTIONS
 
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 says() { grep -qE -- "$1" "$out"; } # a pattern
 digest() { sed -n 's/.*digest \([0-9a-f]*\).*/\1/p' "$1"; }
@@ -143,7 +143,7 @@ libs="${CFLAGS:-} ${LDFLAGS:-} $libs" # the objects were built with these
 
 # Only kernel.c contains the library, so the other objects of the simulator are used again.
 world=
-for file in stress/sim/*.c stress/shared/program/*.c tests/model/model.c; do
+for file in stress/sim/*.c stress/shared/program/*.c tests/harness/model/model.c; do
     [ "$file" = stress/sim/kernel.c ] || world="$world ${sim%/*}/${file%.c}.o"
 done
 

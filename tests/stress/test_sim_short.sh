@@ -7,7 +7,7 @@ set -u
 usage='usage: sh tests/stress/test_sim_short.sh PATH-OF-SIM SEEDS'
 sim=${1:?$usage}
 seeds=${2:?$usage}
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 # Each client has its own stack, which AddressSanitizer cannot follow.
 export ASAN_OPTIONS=detect_stack_use_after_return=0

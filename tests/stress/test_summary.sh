@@ -1,7 +1,7 @@
 #!/bin/sh
 # The JUnit and Markdown reports of the stress programs. The cases are in summary.py.
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
+. tests/harness/shell/checks.sh
 
 run 120 "${CC:-cc}" -std=gnu11 -I. -fsanitize=address,undefined -fno-sanitize-recover=all \
     -o "$work/summarize" tests/stress/summarize.c stress/shared/program/*.c

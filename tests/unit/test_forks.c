@@ -65,7 +65,7 @@ static int fake_getaddrinfo(const char *host, const char *service, const struct 
 #define poll fake_poll
 #define getaddrinfo fake_getaddrinfo
 #define DLOCK_IMPLEMENTATION   /* its own copy, because it replaces functions of the system */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 #undef poll
 
 enum { FORK_MS = 100, EXIT_MS = 2, PATIENCE_MS = 1000, QUICK_MS = 20, AGES = 1000000 };

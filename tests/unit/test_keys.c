@@ -2,7 +2,7 @@
  * be had, and never shared by two locks. The model is written from the Redis Cluster specification
  * ("Hash tags", and CRC16 in its appendix), not from the library. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <sys/mman.h>
 

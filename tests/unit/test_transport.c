@@ -1,6 +1,6 @@
 /* The library's sockets, as the kernel has them: what they inherit, how long they block, and what
  * becomes of the ends of connections. All over the loopback, without a server. */
-#include "tests/support/support.h"
+#include "tests/harness/support.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>

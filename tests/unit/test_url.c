@@ -2,7 +2,7 @@
  * of it away. Every URL lies directly before a page without access: reading beyond its end ends
  * the program. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include <sys/mman.h>
 

@@ -1,6 +1,6 @@
 /* The option address_map: its forms, its refusals, and which addresses match an entry. Nothing here
  * connects: all hosts are invented. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 static dlocki_url parsed;
 

@@ -1,6 +1,6 @@
 /* Connection strings as providers and other clients write them, and dlock's own settings in a URL.
  * Nothing here connects: all hosts are invented. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 static dlocki_url parsed;
 

@@ -1,7 +1,7 @@
 /* Input that is well-formed, but probably mistyped: what is refused, and what messages quote. No
  * test here connects or looks up a name. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 static dlocki_url url;
 static dlock_error error;

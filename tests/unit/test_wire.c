@@ -1,9 +1,9 @@
 /* What travels: commands byte for byte, and what is made of whatever comes back. No socket, no
  * server: bytes in, verdicts out. */
 #define _GNU_SOURCE
-#include "tests/support/library.h"
-#include "tests/model/model.h"
-#include "tests/model/request.h"
+#include "tests/harness/library.h"
+#include "tests/harness/model/model.h"
+#include "tests/harness/model/request.h"
 
 #define OWNER "dl1-0123456789abcdeffedcba9876543210"
 #define MARKER "S3CRET"

@@ -4,8 +4,8 @@
 # shellcheck disable=SC2016 # eval expands these later
 
 cd "$(dirname "$0")/../.." || exit 1
-. tests/support/checks.sh
-. tests/support/closed.sh
+. tests/harness/shell/checks.sh
+. tests/harness/shell/closed.sh
 exes=$PWD/build/windows
 dlock=build/debug/dlock
 export WINEPREFIX="$work/wine" WINEDEBUG=-all LC_ALL=C.UTF-8

@@ -93,7 +93,7 @@ $(DECLARED)/dlock.h build/split/defined/dlock.h: tools/split.awk $(filter src/%,
 	$(Q)awk -v keep=$(if $(findstring defined,$@),.) -f tools/split.awk >$@
 
 -include $(foreach name,$(CONFIGURATIONS) lint lua54 cxx programs,$(wildcard \
-    $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d)))
+    $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d */*/*/*/*.d)))
 
 # --- packages ----------------------------------------------------------------------------------
 

@@ -41,7 +41,7 @@ GET = if [ "$$(find dlock.h $(2) -newer build/release/$(1) 2>&1)" ]; \
     then $(CC) -std=gnu11 -I. $(release_FLAGS) $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) \
     -o "$$work/$(1)" $(call SOURCES_OF,$(1)) $(call LIBS_OF,release,$(1)); \
     else cp build/release/$(1) "$$work"; fi
-STRESS_SOURCES := $(filter stress/% tests/servers/% tests/support/%,$(SOURCES))
+STRESS_SOURCES := $(filter stress/% tests/harness/%,$(SOURCES))
 # Sets $why, after a failure of the compiler that is logged in $work/log.
 WHY_NOT_BUILT = missing=$$(sh tools/deps.sh missing $(call NEEDS_OF,build/release/dlock)); \
     why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \

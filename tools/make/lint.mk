@@ -74,7 +74,7 @@ IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h %/as_msvc.h,$*) \
 # runs, and in the exempt headers of the engine tests. So it gets these without function bodies.
 BODILESS := build/split/bodiless
 DECLARATIONS := $(DECLARED)/dlock.h \
-    $(addprefix $(BODILESS)/,$(wildcard $(filter tests/scripted/%.h tests/engine/%.h,$(EXEMPT))))
+    $(addprefix $(BODILESS)/,$(wildcard $(filter tests/harness/scripted/%.h tests/engine/%.h,$(EXEMPT))))
 $(BODILESS)/%: %
 	@mkdir -p $(@D); sed -E -e '/^static [^=]*\(/s/^static (inline )?//' -e '/^\{$$/,/^\}$$/c;' $< >$@
 $(filter-out lint/src/%,$(SOURCES:%=lint/%)): $(DECLARATIONS)

@@ -14,9 +14,9 @@ sources_to_compile() {
 
 # The suites look for these programs beside the command.
 build_server_programs() {
-    link_alone out/cli/nodes tests/servers/programs/nodes.c \
+    link_alone out/cli/nodes tests/harness/servers/programs/nodes.c \
         "$work/nodes.c.o" "$work/members.c.o" &&
-        link_alone out/cli/sentinels tests/servers/programs/sentinels.c \
+        link_alone out/cli/sentinels tests/harness/servers/programs/sentinels.c \
             "$work/fleet.c.o" "$work/members.c.o"
 }
 

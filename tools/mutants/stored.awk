@@ -17,7 +17,7 @@ function with_includes(file, suite,    line, text, included, count, quoted) {
     while ((getline line <file) > 0) {
         if (line ~ /^#include "tests\//) {
             split(line, quoted, "\"")
-            if (quoted[2] !~ /^tests\/(support|scripted|model)\//) included[++count] = quoted[2]
+            if (quoted[2] !~ /^tests\/harness\//) included[++count] = quoted[2]
         } else if (line ~ /_/ && line !~ /;$/) {
             text = text line "\n"
         }

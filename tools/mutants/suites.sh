@@ -2,6 +2,8 @@
 # For tools/mutants.sh, which reads it with ".": which suites there are, and how each is built.
 # shellcheck disable=SC2154 # mutants.sh sets `here` and `work`
 
+. "$here/tests/harness/shell/sources.sh"
+
 # Compiling is most of the work, and without optimization clang needs half the time of gcc.
 cc=${CC:-cc}
 [ "$cc" != cc ] || ! command -v clang >/dev/null || cc=clang
@@ -34,7 +36,7 @@ source_of() (
     cxx) echo tests/cxx/test_cxx.cc ;;
     sim | mutex) echo "stress/$1/$1.c" ;;
     sentinels | sim_*) echo stress/sim/sim.c ;;
-    lua54) echo tests/model/model.c ;;
+    lua54) echo tests/harness/model/model.c ;;
     kqueue) echo tests/ports/kqueue.sh ;;
     replay) echo fuzz/replay.c ;;
     *) echo tests/*/"test_$1".* ;;
@@ -101,22 +103,22 @@ link() {
 build_shared() (
     cd "$work/planted" || exit 1
     case $1 in
-    model) compile -O1 -c -o "$work/model/5.1.o" tests/model/model.c ;;
+    model) compile -O1 -c -o "$work/model/5.1.o" tests/harness/model/model.c ;;
     library)
         mkdir out/declared out/defined &&
             awk -f tools/split.awk >out/declared/dlock.h &&
             awk -v keep=. -f tools/split.awk >out/defined/dlock.h &&
-            compile -iquote out/defined -c -o out/library.o tests/support/linked/library.c
+            compile -iquote out/defined -c -o out/library.o tests/harness/linked/library.c
         ;;
     support)
-        for part in tests/support/*.c tests/servers/*.c tools/mutants/number.c; do
+        for part in $harness_sources tools/mutants/number.c; do
             compile -c -o "$work/${part##*/}.o" "$part" || exit 1
         done
         ;;
     esac
 )
 
-# link_alone PROGRAM SOURCE...: without tests/support, whose names the program may use itself.
+# link_alone PROGRAM SOURCE...: without tests/harness, whose names the program may use itself.
 link_alone() {
     # shellcheck disable=SC2086 # libraries are words
     compile -o "$@" "$work/number.c.o" $hiredis_libs $tls_libs -lm -lpthread
@@ -161,7 +163,7 @@ build() (
         ${CXX:-g++} -std=gnu++17 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" \
             "$work/number.c.o" $hiredis_libs -lpthread
         ;;
-    tests/model/model.c)
+    tests/harness/model/model.c)
         lua_cflags=$(pkg-config --cflags lua5.4 2>/dev/null || echo -I/usr/include/lua5.4)
         lua_libs=$(pkg-config --libs lua5.4 2>/dev/null || echo -llua5.4)
         model=$file
@@ -180,7 +182,8 @@ build() (
         script "$2" "$runs"
         ;;
     stress/mutex/*)
-        link_alone out/stress stress/shared/*/*.c stress/mutex/*.c tests/servers/*.c &&
+        link_alone out/stress stress/shared/*/*.c stress/mutex/*.c \
+            tests/harness/servers/*.c tests/harness/proxy/relay.c &&
             script "$2" "exec out/stress --processes 8 --keys 2 --seconds 5"
         ;;
     stress/sim/*) build_simulator ;;

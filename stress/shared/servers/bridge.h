@@ -5,7 +5,7 @@
 #define BRIDGE_H
 
 #include "stress/shared/servers/exchange.h"
-#include "tests/servers/relay.h"
+#include "tests/harness/proxy/relay.h"
 
 #include <openssl/ssl.h>
 

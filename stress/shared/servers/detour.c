@@ -1,6 +1,6 @@
 #define _GNU_SOURCE   /* dup3 */
 #include "stress/shared/servers/detour.h"
-#include "tests/servers/relay.h"
+#include "tests/harness/proxy/relay.h"
 
 #include <errno.h>
 #include <fcntl.h>

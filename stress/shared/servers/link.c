@@ -9,7 +9,7 @@
 
 #include "stress/shared/servers/link.h"
 #include "stress/shared/servers/tunnel.h"
-#include "tests/support/scripts.h"
+#include "tests/harness/scripts.h"
 
 /* ------------------------------------------------------------------------------------------ TLS */
 

@@ -3,7 +3,7 @@
 #include "stress/shared/servers/bridge.h"
 #include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/link.h"
-#include "tests/support/random.h"
+#include "tests/harness/random.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,6 +1,6 @@
 #include "stress/shared/servers/server.h"
 
-#include "tests/servers/servers.h"
+#include "tests/harness/servers/servers.h"
 
 bool scratch_open(const char *name, char directory[SERVER_PATH_MAX], char socket[SERVER_PATH_MAX],
                   char url[3 * SERVER_PATH_MAX], char why[SERVER_PATH_MAX])

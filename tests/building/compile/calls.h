@@ -1,6 +1,6 @@
 /* One call of each kind that needs no server, for C and C++. A program that only includes the
  * header would also compile with a misspelt macro and no implementation at all. */
-#include "tests/servers/closed.h"
+#include "tests/harness/servers/closed.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* The guard, as std::unique_lock and people use it, where no server can be reached, and where one
  * says yes. */
-#include "tests/servers/closed.h"
+#include "tests/harness/servers/closed.h"
 
 #include <csignal>
 #include <cstdio>

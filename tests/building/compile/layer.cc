@@ -4,7 +4,7 @@
 #define DLOCK_CXX
 #include "dlock.h"   // NOLINT(readability-duplicate-include): this one adds the layer
 
-#include "tests/servers/closed.h"
+#include "tests/harness/servers/closed.h"
 
 #include <mutex>
 

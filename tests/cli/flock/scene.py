@@ -6,7 +6,7 @@ import signal
 import subprocess
 import time
 
-# Limits grow with the load, as in tests/support/load.sh.
+# Limits grow with the load, as in tests/harness/shell/load.sh.
 STRETCH = 1 + int(os.getloadavg()[0]) // len(os.sched_getaffinity(0))
 PATIENCE = 10 * STRETCH   # seconds, for what must happen
 MOMENT = 1.2              # for what happens at once or never

@@ -213,7 +213,7 @@ static void a_free_lock_can_be_inspected_if_getrange_replies_nil(void **state)
     assert_int_equal(error.code, DLOCK_OK);
 }
 
-/* These two matter where scores reach a script as numbers: see tests/model/model.h. */
+/* These two matter where scores reach a script as numbers: see tests/harness/model/model.h. */
 static void inspect_reads_the_fence_in_any_form(void **state)
 {
     dlock_info info;

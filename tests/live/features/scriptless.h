@@ -1,6 +1,6 @@
 /* Real servers that forbid scripts. With DELEX or DELIFEQ a plain lock must work; without them it
  * must be refused. `make matrix` runs this suite on servers of both kinds. */
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include "tests/live/ways.h"
 

@@ -3,7 +3,7 @@
 #ifndef FEATURES_SHARED_H
 #define FEATURES_SHARED_H
 
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 #include "tests/live/features/version_0_2.h"
 #include "tests/live/ways.h"

@@ -2,7 +2,7 @@
 #ifndef LIVE_TOOLS_COMMON_H
 #define LIVE_TOOLS_COMMON_H
 
-#include "tests/support/library.h"
+#include "tests/harness/library.h"
 
 static const dlock_options once = {.expiry_ms = 30000};
 static const dlock_options for_ever = {.wait_ms = DLOCK_FOREVER};

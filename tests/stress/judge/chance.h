@@ -2,7 +2,7 @@
 #ifndef STRESS_JUDGE_CHANCE_H
 #define STRESS_JUDGE_CHANCE_H
 
-#include "tests/support/random.h"
+#include "tests/harness/random.h"
 
 #include <stdlib.h>
 

@@ -6,8 +6,8 @@
 #include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/link.h"
 #include "stress/shared/workers/witness.h"
-#include "tests/servers/servers.h"
-#include "tests/support/choice.h"
+#include "tests/harness/servers/servers.h"
+#include "tests/harness/choice.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -6,7 +6,7 @@ static bool look_for_marker;
 
 /* The sanitizers bring a malloc of their own: there only the library's own use is counted. */
 #if !SANITIZED
-#include "tests/support/real_malloc.h"
+#include "tests/harness/real_malloc.h"
 
 void *malloc(size_t size)
 {

@@ -322,7 +322,7 @@ static void fake_freeaddrinfo(struct addrinfo *list)
 #define close fake_close
 #define clock_gettime fake_clock_gettime
 #include "dlock.h"
-#include "tests/support/record.h"
+#include "tests/harness/record.h"
 #undef getrandom
 #undef socket
 #undef socketpair
@@ -347,4 +347,4 @@ static void fake_freeaddrinfo(struct addrinfo *list)
 #undef clock_gettime
 
 /* For the checks of support.h that need the library, too. */
-#include "tests/support/support.h"
+#include "tests/harness/support.h"

@@ -1,7 +1,7 @@
 /* Stands in for a hiredis whose reader has another layout. Include it before the library.
  * tests/building/two_hiredis.sh uses real versions. */
 #pragma once
-#include "tests/support/support.h"
+#include "tests/harness/support.h"
 
 #include <hiredis/hiredis.h>
 #include <stdbool.h>

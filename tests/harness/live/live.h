@@ -1,0 +1,114 @@
+/* The setup and teardown that give a test a server and a factory. */
+#ifndef SUPPORT_LIVE_H
+#define SUPPORT_LIVE_H
+
+#include "dlock.h"
+#include "tests/harness/proxy/proxy.h"
+#include "tests/harness/timing.h"
+
+struct live {
+    struct server server;
+    struct proxy proxy;
+    dlock_factory *factory;             /* to server.url, or made by the test */
+};
+
+static inline struct live *live_of(void **state)
+{
+    return (struct live *)*state;
+}
+
+static inline dlock_factory *open_factory(const char *url, const dlock_config *config)
+{
+    dlock_error error;
+    dlock_factory *factory = dlock_open(url, config, &error);
+    if (factory == NULL) {
+        fail_msg("dlock_open: %s", error.text);
+    }
+    return factory;
+}
+
+/* Every live test has a server of its own, and a factory that has not connected yet. */
+static inline int live_setup(void **state)
+{
+    struct live *live = (struct live *)calloc(1, sizeof *live);
+    assert_non_null(live);
+    watchdog(60);
+    *state = live;
+    server_start(&live->server, false, NULL);
+    live->factory = open_factory(live->server.url, NULL);
+    return 0;
+}
+
+/* The last line of a test: while the handles on its stack are still there for callbacks. */
+static inline void live_end(struct live *live)
+{
+    dlock_close(live->factory);
+    live->factory = NULL;
+}
+
+/* A factory that is still there belongs to a test that failed: closing it could run callbacks on
+ * handles that went with the test's stack. */
+static inline int live_teardown(void **state)
+{
+    struct live *live = live_of(state);
+    proxy_stop(&live->proxy);
+    server_stop(&live->server);
+    free(live);
+    return 0;
+}
+
+/* Another factory in place of the one that live_setup made. */
+static inline void live_reopen(struct live *live, const char *url, const dlock_config *config)
+{
+    dlock_close(live->factory);
+    live->factory = NULL;
+    live->factory = open_factory(url, config);
+}
+
+#define LIVE(test) cmocka_unit_test_setup_teardown(test, live_setup, live_teardown)
+
+/* Where the library has a thread of its own, that goes on when a test fails, and a loop's calls are
+ * still pending: what they write to must not go with the stack, and must be closed. */
+#define FRESH(type, name) \
+    static type name; \
+    memset(&(name), 0, sizeof(name))
+
+static inline int live_closing_teardown(void **state)
+{
+    struct live *live = live_of(state);
+    if (live->factory != NULL) {
+        if (live->server.pid > 0 && live->server.stopped) {
+            server_continue(&live->server);
+        }
+        dlock_close(live->factory);
+    }
+    return live_teardown(state);
+}
+
+#define LIVE_CLOSED(test) cmocka_unit_test_setup_teardown(test, live_setup, live_closing_teardown)
+
+/* For tests that are not about timeouts: no machine is slow enough to reach these. */
+static inline const dlock_config *patient_config(void)
+{
+    static const dlock_config config = {.connect_timeout_ms = 30000, .command_timeout_ms = 30000};
+    return &config;
+}
+
+static inline int live_patient_setup(void **state)
+{
+    live_setup(state);
+    live_reopen(live_of(state), live_of(state)->server.url, patient_config());
+    return 0;
+}
+
+#define LIVE_PATIENT(test) \
+    cmocka_unit_test_setup_teardown(test, live_patient_setup, live_closing_teardown)
+
+static inline dlock_stats stats_of(const dlock_factory *factory)
+{
+    dlock_stats stats;
+    dlock_stats_get(factory, &stats);
+    return stats;
+}
+
+#endif /* SUPPORT_LIVE_H */

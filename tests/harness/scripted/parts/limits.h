@@ -1,0 +1,38 @@
+/* The headers, sizes and starting times of the scripted world. */
+#ifndef SCRIPTED_LIMITS_H
+#define SCRIPTED_LIMITS_H
+
+#include "tests/harness/library.h"
+#include "tests/harness/model/model.h"
+#include "tests/harness/random.h"
+#include "tests/harness/model/request.h"
+#include "tests/harness/model/stream.h"
+
+#include <arpa/inet.h>
+
+#ifndef WORLD_SERVERS
+#define WORLD_SERVERS 0   /* room for the servers of several.h */
+#endif
+
+enum {
+    WORLD_FD = 1000, /* fake descriptors begin here: sockets                       */
+    WORLD_SET_FD = 10000,
+    WORLD_TIMER_FD = 20000,
+    WORLD_SOCKETS = 96 + 2 * WORLD_SERVERS,
+    WORLD_SETS = 64,      /* sets of descriptors, and as many timers                    */
+    WORLD_WATCHED = 13 + 2 * WORLD_SERVERS,   /* descriptors in one set */
+    WORLD_FAULTS = 8,
+    WORLD_EVENTS = 16,
+    WORLD_LOG = 2048,
+    WORLD_ADDRESSES = 8 + WORLD_SERVERS,
+    WORLD_SPINS = 60000, /* waits without any time passing: a full buffer, bytewise    */
+    TICKET_LENGTH = 64,
+    ANY_COMMAND = -1,
+    A_MESSAGE = -2 /* no command, but what a PUBLISH sends to one inbox          */
+};
+
+#define WORLD_START INT64_C(1000000)
+/* What the server's clock says at WORLD_START, in microseconds. */
+#define WORLD_WALL_US INT64_C(1700000000000000)
+
+#endif /* SCRIPTED_LIMITS_H */

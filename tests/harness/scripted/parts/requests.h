@@ -1,0 +1,94 @@
+/* Reads what a request of the library asks for. */
+#ifndef SCRIPTED_REQUESTS_H
+#define SCRIPTED_REQUESTS_H
+
+#include "tests/harness/scripted/parts/world.h"
+
+static inline int64_t number_at(const struct request *request, int i)
+{
+    assert_in_range(i, 0, request->count - 1);
+    assert_in_range(request->lengths[i], 1, 20);
+    return word_number(request, i);
+}
+
+/* A word as text, cut to what fits. */
+static inline void word_copy(const struct request *request, int i, char *text, size_t size)
+{
+    size_t length = request->lengths[i] < size - 1 ? request->lengths[i] : size - 1;
+    memcpy(text, request->words[i], length);
+    text[length] = 0;
+}
+
+/* A script's arguments begin at `at`. */
+static inline void request_look_script(const struct request *request, int at, struct seen *seen)
+{
+    bool asks = seen->kind == DLOCKI_COMMAND_ASK;
+    if (seen->kind == DLOCKI_COMMAND_BREAK && request->count == at + 2) {   /* with a mark */
+        assert_in_range(number_at(request, at), 1, UINT32_MAX);
+        assert_true(number_at(request, at + 1) > 0);
+        return;
+    }
+    if (seen->kind == DLOCKI_COMMAND_INSPECT || seen->kind == DLOCKI_COMMAND_BREAK) {
+        assert_in_range(request->count, at, at + (seen->kind == DLOCKI_COMMAND_INSPECT));
+        return;
+    }
+    assert_true(request->count > at && request->lengths[at] == DLOCKI_OWNER_LENGTH);
+    word_copy(request, at, seen->owner, sizeof seen->owner);
+    if (seen->kind == DLOCKI_COMMAND_RELEASE) {
+        assert_in_range(request->count, at + 1, at + 4);
+        if (request->count > at + 1) {
+            assert_in_range(request->lengths[at + 1], 0, sizeof seen->ticket - 1);
+            word_copy(request, at + 1, seen->ticket, sizeof seen->ticket);
+            seen->letter = seen->ticket[0] != 0 ? strrchr(seen->ticket, ' ')[1] : 0;
+        }
+        return;
+    }
+    assert_in_range(request->count, at + 2, at + 7 + (seen->kind == DLOCKI_COMMAND_ADOPT));
+    seen->expiry_ms = number_at(request, at + 1);
+    if (asks && request->count > at + 2) {
+        assert_in_range(request->lengths[at + 2], 0, request->words[at + 2][0] == 's' ? 8 : 1);
+        seen->letter = request->lengths[at + 2] > 0 ? request->words[at + 2][0] : 0;
+    }
+    if (asks && request->count > at + 3) {
+        seen->score = number_at(request, at + 3);
+    }
+}
+
+/* Fills in what is logged. */
+static inline void request_look(const struct request *request, struct seen *seen)
+{
+    const struct script *script = request_script(request);
+    memset(seen, 0, sizeof *seen);
+    seen->kind = request_kind(request);
+    assert_int_not_equal(seen->kind, -1);
+    if (seen->kind == REQUEST_SCOUT_EXTEND) {
+        assert_int_equal(script->kind, DLOCKI_COMMAND_EXTEND);
+    } else if (script != NULL && script->kind != DLOCKI_COMMAND_SELF) {
+        int keys = (int)number_at(request, 2);   /* there may be one more, for the label */
+        bool extends = seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_ADOPT;
+        bool labels = seen->kind == DLOCKI_COMMAND_ASK && request->count == 3 + keys + 7;
+        bool has_fence = extends && request->count >= 3 + keys + 5;
+        int least = has_fence && script->keys < 3 ? 3 : script->keys;
+        assert_in_range(keys, least,
+                        least + (extends || labels || seen->kind == DLOCKI_COMMAND_RELEASE));
+        seen->whole = word_is(request, 0, "EVAL");
+        request_look_script(request, 3 + keys, seen);
+    } else if (seen->kind == DLOCKI_COMMAND_SET) {
+        assert_true(word_is(request, 3, "NX") && word_is(request, 4, "PX"));
+        word_copy(request, 2, seen->owner, sizeof seen->owner);
+        seen->expiry_ms = number_at(request, 5);
+    } else if (seen->kind == DLOCKI_COMMAND_SUBSCRIBE && request->count > 1) {
+        word_copy(request, 1, seen->owner, sizeof seen->owner);
+    }
+}
+
+/* Is it about a lock, and not about the connection? */
+static inline bool seen_is_about_lock(const struct seen *seen)
+{
+    return seen->kind == DLOCKI_COMMAND_SET || seen->kind == DLOCKI_COMMAND_ASK ||
+           seen->kind == DLOCKI_COMMAND_EXTEND || seen->kind == DLOCKI_COMMAND_RELEASE ||
+           seen->kind == DLOCKI_COMMAND_INSPECT || seen->kind == DLOCKI_COMMAND_BREAK ||
+           seen->kind == DLOCKI_COMMAND_ADOPT;
+}
+
+#endif /* SCRIPTED_REQUESTS_H */
