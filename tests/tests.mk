@@ -12,12 +12,13 @@ LUA_LIBS := $(call PKG_CONFIG_OR,--libs lua5.1,-llua5.1)
 $(call LIBRARY,lua,lua5.1/lua.h=liblua5.1-0-dev,$$(LUA_CFLAGS),$$(LUA_LIBS) -lm)
 $(call PART,model,tests/harness/model/model.c,lua)
 
-# $(call TESTS_IN,folders): the programs with tests that stand there. Each is built as build/*/NAME.
-TESTS_IN = $(call NAME,$(wildcard $(1:%=tests/%/test_*.c)))
+# $(call TESTS_IN,folders): the programs with tests that stand there, or in a folder for one
+# subject. Each is built as build/*/NAME.
+TESTS_IN = $(sort $(call NAME,$(wildcard $(1:%=tests/%/test_*.c) $(1:%=tests/%/*/test_*.c))))
 TESTS := $(call TESTS_IN,*)
 # $(call SUITES,names,uses)
-SUITES = $(foreach name,$(1), \
-    $(call PROGRAM,$(name),$(wildcard tests/*/$(name).c),support model $(NEEDS_redis) $(2)))
+SUITES = $(foreach name,$(1),$(call PROGRAM,$(name),$(filter tests/%/$(name).c,$(SOURCES)), \
+    support model $(NEEDS_redis) $(2)))
 $(call SUITES,$(TESTS))
 $(call SUITES,test_engine_tls test_live_tls test_live_tls_exit test_live_tls_files, \
     openssl $(NEEDS_certificates))
@@ -109,7 +110,7 @@ REST_WAITING := $(PYTHON_SUITES) \
     'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \
     'tests/stress/test_network.sh build/debug/network' \
     'tests/stress/test_network_names.sh build/debug/dlock' \
-    'tests/live/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
+    'tests/live/neighbours/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
     $(addprefix build/debug/,$(filter-out $(call TESTS_IN,live engine unit),$(TESTS))) \
     build/cxx/test_cxx-own-20-debug build/cxx/test_cxx_bare-own-11-debug
 REST := $(REST_COMPUTING) $(REST_WAITING) $(REST_SANITIZED)

@@ -29,7 +29,7 @@ check 'make help: explains every target, once' is "$(echo "$listed" | sort)" \
 
 # suites_with PATTERN: the library's suites that match it, also in a part that they include.
 suites_with() {
-    for file in tests/unit/*.c tests/engine/*.c tests/live/*.c; do
+    for file in tests/unit/*.c tests/engine/*/test_*.c tests/live/*/test_*.c; do
         sed -n 's#^.include "\(tests/[a-z]*/[a-z_]*/.*\)"#\1#p' "$file" | grep -v /harness/ |
             xargs grep -q "$1" "$file" && basename "$file" .c
     done | LC_ALL=C sort | xargs
@@ -65,11 +65,11 @@ check 'make clean test: cleans, then builds' [ ! -e build/old -a -e build/debug/
 run 60 make CC=finds-all RUNNER=false test clean
 check 'make test clean: stops at the goal that fails' [ "$status" = 2 -a -d build ]
 
-new='tests/unit/test_new_unit.c tests/live/test_new_live.c tests/building/test_new_script.sh'
+new='tests/unit/test_new_unit.c tests/live/queue/test_new_live.c tests/building/test_new_script.sh'
 # shellcheck disable=SC2086 # words
 touch $new
 left_out() {
-    for file in tests/*/test_*; do
+    for file in tests/*/test_* tests/engine/*/test_* tests/live/*/test_*; do
         name=${file##*/}
         grep -qw "${name%.*}" "$out" || echo "$file"
     done
@@ -92,7 +92,7 @@ for kind in --sentinels --shared --cluster --quorum=3 --quorum=5; do
 done
 run 60 make -n check
 check 'make check: a warning in a new suite is fatal' \
-    eval "grep -B 1 ' tests/live/test_new_live.c' '$out' | grep -q -- -Werror"
+    eval "grep -B 1 ' tests/live/queue/test_new_live.c' '$out' | grep -q -- -Werror"
 run 60 make -n test
 check 'make test: a warning is not' eval '! says -Werror'
 

@@ -3,7 +3,7 @@
 #
 #     kqueue.sh [SOURCE...]
 #
-# The default is the suites that depend most on the system. For all: kqueue.sh tests/live/test_*.c
+# The default is the suites that depend most on the system. For all, pass tests/live/*/test_*.c.
 # shellcheck disable=SC2086 # flags are words
 
 cd "$(dirname "$0")/../.." || exit 1
@@ -13,7 +13,7 @@ mkdir -p $directory || exit 1
 if [ $# -eq 0 ]; then
     set -- tests/unit/test_transport.c
     for name in loop told renew process descriptors; do
-        set -- "$@" tests/live/test_live_$name.c
+        set -- "$@" tests/live/*/"test_live_$name.c"
     done
 fi
 

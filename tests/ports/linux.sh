@@ -108,7 +108,7 @@ fi
 system=$1
 choose "$system"
 shift
-[ $# -gt 0 ] || set -- tests/live/test_live_process.c tests/engine/test_engine_calls.c \
+[ $# -gt 0 ] || set -- tests/live/handles/test_live_process.c tests/engine/acquire/test_engine_calls.c \
     tests/unit/test_platform.c tests/unit/test_transport.c tests/unit/test_keys.c \
     tests/unit/test_options.c
 missing=$(sh tools/deps.sh missing $needs redis-server=redis-server)

@@ -16,9 +16,9 @@ model=
 
 # The suites that there are, from the cheapest to the dearest.
 known() {
-    for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*.c names sim \
+    for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*/test_*.c names sim \
         sentinels sim_shared sim_cluster sim_quorum sim_healing sim_planned \
-        "$here"/tests/live/*.c cxx lua54 unload kqueue replay mutex compile standards guest; do
+        "$here"/tests/live/*/test_*.c cxx lua54 unload kqueue replay mutex compile standards guest; do
         suite=${file##*/test_}
         echo "${suite%.c}"
     done
@@ -26,6 +26,14 @@ known() {
         suite=${file##*/test_}
         echo "${suite%.sh}"
     done
+}
+
+# file_of SUITE: the file in tests/ that is named after it. Fails if there is none.
+file_of() {
+    for file in "$here"/tests/*/"test_$1".* "$here"/tests/*/*/"test_$1".c; do
+        [ ! -f "$file" ] || { echo "${file#"$here"/}" && return; }
+    done
+    return 1
 }
 
 # source_of SUITE: the file that it begins with.
@@ -39,12 +47,15 @@ source_of() (
     lua54) echo tests/harness/model/model.c ;;
     kqueue) echo tests/ports/kqueue.sh ;;
     replay) echo fuzz/replay.c ;;
-    *) echo tests/*/"test_$1".* ;;
+    *) file_of "$1" ;;
     esac
 )
 
 # is_steady SUITE: succeeds if the suite is short, and does not depend on the machine's speed.
-is_steady() { [ -f "$here/tests/unit/test_$1.c" ] || [ -f "$here/tests/engine/test_$1.c" ]; }
+is_steady() {
+    set -- "$here/tests/unit/test_$1.c" "$here"/tests/engine/*/"test_$1.c"
+    [ -f "$1" ] || [ -f "$2" ]
+}
 
 is_command() { [ -f "$here/tests/cli/test_$1.sh" ]; }
 
@@ -61,8 +72,8 @@ tests_of() {
     lua54) set -- engine_features ;;
     command_flock) return 1 ;;
     esac
-    for file in "$here"/tests/*/"test_$1".c "$here"/tests/*/"test_$1".cc \
-        "$here/tests/cli/test_$1.sh"; do
+    for file in "$here"/tests/*/"test_$1".c "$here"/tests/*/*/"test_$1".c \
+        "$here"/tests/*/"test_$1".cc "$here/tests/cli/test_$1.sh"; do
         [ ! -f "$file" ] || { echo "${file#"$here"/}" && return; }
     done
     return 1
@@ -148,7 +159,7 @@ build() (
     file=$(source_of "$2")
     case $file in
     */kqueue.sh)
-        script "$2" "exec sh $file tests/unit/test_transport.c tests/live/test_live_descriptors.c"
+        script "$2" "exec sh $file tests/unit/test_transport.c tests/live/loop/test_live_descriptors.c"
         ;;
     tests/cli/*) build_command && script "$2" "exec sh $file out/cli/dlock" ;;
     *.sh) script "$2" "exec sh $file" ;;
@@ -167,7 +178,7 @@ build() (
         lua_cflags=$(pkg-config --cflags lua5.4 2>/dev/null || echo -I/usr/include/lua5.4)
         lua_libs=$(pkg-config --libs lua5.4 2>/dev/null || echo -llua5.4)
         model=$file
-        link out/features tests/engine/test_engine_features.c &&
+        link out/features tests/engine/features/test_engine_features.c &&
             script "$2" "for scores in exponent integer float; do
                 DLOCK_TEST_SCORES=\$scores out/features || exit 1; done"
         ;;

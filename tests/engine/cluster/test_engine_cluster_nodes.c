@@ -1,0 +1,638 @@
+/* Nodes of a cluster fail over, die, leave, and come back at other addresses. */
+#include "tests/engine/cluster/cluster.h"
+
+/* Its host is gone: neither a command nor a new connection gets a reply. */
+static void vanish(int server)
+{
+    several_stop(server);
+    server_at(server)->delay_ms = DLOCKI_NEVER;
+}
+
+static void lose_name(int server)
+{
+    several_kill(server);
+    server_at(server)->name = "gone";
+}
+
+static void (*const deaths[])(int) = {several_kill, several_stop, vanish, lose_name};
+
+/* The server forgets the cluster. With `serves` it becomes a cluster of its own. */
+static void leave(int server, bool serves, const char *id)
+{
+    static struct model_node self;
+    static const struct model_slots all = {0, MODEL_SLOTS - 1, &self, NULL};
+    static struct model_cluster alone;
+    self = (struct model_node){server_at(server)->model, server_at(server)->name, 6379, id, NULL};
+    alone = (struct model_cluster){&self, 1, &all, serves, false};
+    world_switches(on(server))->cluster = &alone;
+    cluster.nodes[server].model = NULL;
+    cluster.nodes[server].master = NULL;
+}
+
+/* ------------------------------------------------------------------------------------ failovers */
+
+static void a_planned_failover_costs_one_redirect(void **state)
+{
+    (void)state;
+    cluster_begin(1);
+    struct call *holder = holder_in(0, RENEWED);
+    struct call *waiter = waiter_in(0, PATIENT);
+    fail_over(HOME, HEIR);
+    assert_hands_over(SETTLE, holder, waiter);
+    fail_over(HEIR, HOME);
+    assert_yes(dlock_release(&waiter->lock), &waiter->lock);
+    servers_end();
+}
+
+static void check_heir_takes_over(const char *url, bool with_map)
+{
+    for (size_t i = 0; i < COUNT(deaths); i++) {
+        cluster_begin(0);
+        if (!with_map) {
+            hide_the_map();
+        }
+        join(url, NULL);
+        join(url, NULL);
+        struct call *holder = holder_in(0, RENEWED);
+        struct call *first = waiter_in(1, PATIENT);
+        struct call *second = waiter_in(0, PATIENT);
+        deaths[i](HOME);
+        run(LEASE / 2);
+        fail_over(HOME, HEIR);
+        run(LEASE);
+        assert_int_equal(holder->lost, 0);
+        assert_hands_over(SETTLE, holder, first);
+        assert_hands_over(SETTLE, first, second);
+        servers_end();
+    }
+}
+
+static void holders_and_waiters_find_the_heir_of_a_dead_master(void **state)
+{
+    (void)state;
+    check_heir_takes_over("redis+cluster://s0", true);
+    check_heir_takes_over("redis://s0", true);
+}
+
+static void the_heir_is_found_if_the_dead_master_is_the_only_host_in_the_url(void **state)
+{
+    (void)state;
+    check_heir_takes_over("redis+cluster://s1", true);
+}
+
+static void without_a_map_the_heir_is_found_through_the_hosts_in_the_url(void **state)
+{
+    (void)state;
+    check_heir_takes_over("redis+cluster://s1,s2", false);
+}
+
+static void the_replica_of_the_only_master_is_found(void **state)
+{
+    (void)state;
+    cluster_build(1, 1, 2);
+    join(NULL, NULL);
+    struct call *call = holder_in(0, RENEWED);
+    several_kill(0);
+    fail_over(0, 1);
+    run(2 * LEASE);
+    assert_yes(dlock_release(&call->lock), &call->lock);
+    servers_end();
+}
+
+static void a_lock_that_the_heir_lacks_is_lost_at_the_next_renewal(void **state)
+{
+    (void)state;
+    cluster_begin(1);
+    struct call *call = holder_in(0, RENEWED);
+    the_world.judge = NULL;
+    several_kill(HOME);
+    world_flush(on(HOME));
+    fail_over(HOME, HEIR);
+    run(LEASE / 3 + PAUSE);
+    assert_int_equal(call->lost, 1);
+    servers_end();
+}
+
+static void a_lock_is_checked_as_soon_as_another_call_finds_the_heir(void **state)
+{
+    (void)state;
+    dlock_factory *factory = cluster_begin(1);
+    struct call *call = holder_in(0, RENEWED);
+    the_world.judge = NULL;
+    world_flush(on(HOME));
+    fail_over(HOME, HEIR);
+    works_again(factory, "c");
+    run(SETTLE);
+    assert_int_equal(call->lost, 1);
+    servers_end();
+}
+
+static void one_release_reaches_the_heir_of_a_killed_master(void **state)
+{
+    (void)state;
+    cluster_begin(1);
+    struct call *call = holder_in(0, ONCE);
+    several_kill(HOME);
+    fail_over(HOME, HEIR);
+    assert_yes(dlock_release(&call->lock), &call->lock);
+    servers_end();
+}
+
+/* Without an event loop, no timeout is noticed between two calls. */
+static void calls_that_give_up_before_any_timeout_still_find_the_heir(void **state)
+{
+    (void)state;
+    static const dlock_options hasty = {.wait_ms = 300};
+    for (size_t i = 0; i < 4 * COUNT(deaths); i++) {
+        dlock_lock lock = DLOCK_INIT;
+        cluster_begin(0);
+        dlock_factory *factory = world_open(&the_world, NULL);
+        works_again(factory, "b");
+        works_again(factory, i & 1 ? "k" : "b");
+        deaths[i / 4](HOME);
+        fail_over(HOME, HEIR);
+        (void)dlock_acquire(factory, &lock, "c", &hasty);
+        dlock_forget(&lock);
+        world_sleep(&the_world, i & 2 ? LEASE : BOUND);
+        assert_yes(dlock_acquire(factory, &lock, "k", &hasty), &lock);
+        world_close(&the_world, factory);
+    }
+}
+
+static void any_one_system_call_may_fail_during_a_failover(void **state)
+{
+    (void)state;
+    for (int at = 1; at < 80; at++) {
+        cluster_begin(1);
+        struct call *holder = holder_in(0, RENEWED);
+        struct call *waiter = waiter_in(0, PATIENT);
+        the_world.fail_at = the_world.calls + at;
+        several_kill(HOME);
+        fail_over(HOME, HEIR);
+        run(LEASE);
+        the_world.fail_at = 0;
+        run(CHECK);
+        assert_hands_over(SETTLE, holder, waiter);
+        servers_end();
+    }
+}
+
+static void close_reaches_the_heir_of_a_killed_master(void **state)
+{
+    (void)state;
+    cluster_begin(1);
+    holder_in(0, ONCE);
+    several_kill(HOME);
+    fail_over(HOME, HEIR);
+    servers_end();
+}
+
+static void a_debt_to_a_dead_master_is_paid_to_its_heir(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < COUNT(deaths); i++) {
+        dlock_factory *factory = cluster_begin(1);
+        struct call *call = holder_in(0, &(dlock_options){.expiry_ms = AGES});
+        deaths[i](HOME);
+        crowd_release(call);
+        assert_fails(BOUND, call, DLOCK_UNREACHABLE);
+        fail_over(HOME, HEIR);
+        run(2 * BOUND);
+        assert_null(world_find(on(HEIR), "k"));
+        assert_int_equal(stats_of(factory).debts, 0);
+        servers_end();
+    }
+}
+
+/* ----------------------------------------------------------------------------------- dead nodes */
+
+static void one_attempt_gets_past_a_dead_host_in_the_url(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < COUNT(deaths); i++) {
+        cluster_begin(0);
+        deaths[i](3);
+        join("redis+cluster://s3,s0", NULL);
+        struct call *call = ask_for(0, ONCE);
+        assert_succeeds(BOUND, call);
+        servers_end();
+    }
+}
+
+static void a_host_in_the_url_that_cannot_serve_is_passed_over(void **state)
+{
+    (void)state;
+    static const char *const replies[] = {SAYS_LATER, "-ERR max number of clients reached\r\n",
+                                          "HTTP/1.1 400\r\n", "-BUSY Redis is busy\r\n"};
+    for (size_t i = 0; i < COUNT(replies); i++) {
+        cluster_begin(0);
+        several_answer(3, ANY_COMMAND, replies[i])->times = 0;
+        works_again(join("redis+cluster://s3,s0", NULL), "k");
+        servers_end();
+    }
+}
+
+static void a_node_that_has_just_replied_is_asked_for_the_heir_first(void **state)
+{
+    (void)state;
+    dlock_factory *factory = cluster_begin(1);
+    works_again(factory, "a");
+    vanish(SEED);
+    several_kill(HOME);
+    fail_over(HOME, HEIR);
+    assert_in_range(pair_ms(factory, "k"), 0, SETTLE);
+    servers_end();
+}
+
+static void a_dead_master_is_named_and_does_not_delay_the_other_masters(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < COUNT(deaths); i++) {
+        dlock_factory *factory = cluster_begin(1);
+        works_again(factory, "a");
+        deaths[i](HOME);
+        struct call *call = ask_for(0, ONCE);
+        assert_int_equal(pair_ms(factory, "a"), 2 * TRIP);
+        assert_fails(BOUND, call, DLOCK_UNREACHABLE);
+        assert_mentions(dlock_why(&call->lock)->text, "s1");
+        assert_int_equal(pair_ms(factory, "b"), 2 * TRIP);
+        servers_end();
+    }
+}
+
+static void the_debts_of_a_dead_master_do_not_block_the_other_masters(void **state)
+{
+    (void)state;
+    dlock_factory *factory = cluster_begin(1);
+    hold_many();
+    several_kill(HOME);
+    release_all_as_debts();
+    for (int i = 0; i < 50; i++) {
+        run(100);
+        assert_in_range(pair_ms(factory, "a") + pair_ms(factory, "b"), 0, SETTLE);
+    }
+    fail_over(HOME, HEIR);
+    run(BOUND);
+    assert_int_equal(world_key_count(on(HEIR)), 0);
+    servers_end();
+}
+
+static void fail_open_applies_only_to_the_keys_of_a_dead_master(void **state)
+{
+    (void)state;
+    static const dlock_options options = {.fail_open = true};
+    for (size_t i = 0; i < COUNT(deaths); i++) {
+        cluster_begin(1);
+        deaths[i](HOME);
+        assert_true(dlock_is_degraded(&crowd_take(&the_crowd, 0, "k", &options)->lock));
+        assert_false(dlock_is_degraded(&crowd_take(&the_crowd, 0, "a", &options)->lock));
+        assert_true(dlock_is_degraded(&holder_in(0, &options)->lock));
+        fail_over(HOME, HEIR);
+        run(2 * BOUND);
+        assert_false(dlock_is_degraded(&crowd_take(&the_crowd, 0, "k", &options)->lock));
+        servers_end();
+    }
+}
+
+static void fail_open_calls_use_a_master_again_once_it_has_replied(void **state)
+{
+    (void)state;
+    static const dlock_options options = {.fail_open = true};
+    dlock_factory *factory = cluster_begin(1);
+    cluster.view.down = true;
+    assert_true(dlock_is_degraded(&crowd_take(&the_crowd, 0, "k", &options)->lock));
+    assert_true(dlock_is_degraded(&holder_in(0, &options)->lock));
+    cluster.view.down = false;
+    works_again(factory, "c");
+    assert_false(dlock_is_degraded(&holder_in(0, &options)->lock));
+    servers_end();
+}
+
+static void a_stuck_slot_is_no_outage_of_its_master(void **state)
+{
+    (void)state;
+    static const dlock_options options = {.fail_open = true};
+    cluster_begin(1);
+    move_begin(TARGET);
+    assert_true(dlock_is_degraded(&crowd_take(&the_crowd, 0, "k", &options)->lock));
+    assert_false(dlock_is_degraded(&crowd_take(&the_crowd, 0, "c", &options)->lock));
+    servers_end();
+}
+
+static void a_cut_connection_does_not_send_a_release_to_a_dead_node(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 2 * COUNT(deaths); i++) {
+        dlock_factory *factory = cluster_begin(1);
+        works_again(factory, "a");
+        works_again(factory, "k");
+        deaths[i / 2](i % 2 ? SEED : TARGET);
+        for (int round = 0; round < 6; round++) {
+            run(1000);
+            several_cut(HOME, ANY_SIDE);
+            assert_in_range(pair_ms(factory, "k"), 0, SETTLE);
+        }
+        servers_end();
+    }
+}
+
+static void a_waiter_outlasts_the_whole_cluster_without_a_flood_of_connections(void **state)
+{
+    (void)state;
+    works_again(cluster_begin(1), "k");
+    for (int i = 0; i < 2 * MASTERS; i++) {
+        several_kill(i);
+    }
+    struct call *call = ask_for(0, PATIENT);
+    run(60000);
+    for (int i = 0; i < 2 * MASTERS; i++) {
+        assert_in_range(server_at(i)->connects, 1, 5 * 60);
+    }
+    several_start(HOME);
+    assert_succeeds(BOUND, call);
+    servers_end();
+}
+
+static void clusterdown_is_retried_within_the_bounds_of_the_call(void **state)
+{
+    (void)state;
+    cluster_begin(1);
+    struct call *holder = crowd_take(&the_crowd, 0, "a", RENEWED);
+    cluster.view.down = true;
+    struct call *call = ask_for(0, ONCE);
+    assert_fails(BOUND, call, DLOCK_UNREACHABLE);
+    assert_mentions(dlock_why(&call->lock)->text, "luster");
+    assert_in_range(seen_count(ASK), 4, 30);
+    run(LEASE / 2);
+    call = ask_for(0, ONCE);
+    run(500);
+    cluster.view.down = false;
+    assert_succeeds(PAUSE, call);
+    run(LEASE);
+    assert_int_equal(holder->lost, 0);
+    servers_end();
+}
+
+static void a_slot_without_a_master_is_served_soon_after_it_gets_one(void **state)
+{
+    (void)state;
+    dlock_factory *factory = cluster_begin(1);
+    assign(SLOT, SLOT, HOME)->owner = NULL;
+    struct call *call = ask_for(0, PATIENT);
+    run(LEASE);
+    assert_in_range(pair_ms(factory, "b"), 0, SETTLE);
+    assign(SLOT, SLOT, TARGET);
+    assert_succeeds(PAUSE, call);
+    servers_end();
+}
+
+/* ----------------------------------------------------------------------------- nodes that leave */
+
+static void a_removed_node_is_not_asked_again(void **state)
+{
+    (void)state;
+    for (int in_url = 0; in_url < 2; in_url++) {
+        cluster_begin(0);
+        dlock_factory *factory = join(in_url ? "redis+cluster://s1" : NULL, NULL);
+        works_again(factory, "k");
+        fail_over(HOME, HEIR);
+        leave(HOME, false, cluster.ids[HOME]);
+        assert_in_range(pair_ms(factory, "k"), 0, PAUSE);
+        the_world.log_count = 0;
+        works_again(factory, "c");
+        assert_int_equal(several_seen(HOME, ANY_COMMAND), 0);
+        servers_end();
+    }
+}
+
+static void restart(void)
+{
+    several_cut(HOME, ANY_SIDE);
+    run(LEASE);
+}
+
+static void stay_idle(void)
+{
+    run(LEASE);
+}
+
+static void check_health(void)
+{
+    for (int i = 0; i < 10; i++) {
+        run(1000);
+        assert_true(dlock_server_command(the_crowd.factories[0], "TIME", NULL, NULL, 0, NULL));
+    }
+}
+
+static void start_a_release(void)
+{
+    run(LEASE);
+    crowd_release(&the_crowd.calls[0]);
+}
+
+static void finish_a_release(void)
+{
+    start_a_release();
+    run(SETTLE);
+}
+
+/* The real cluster gives "k" to another client. */
+static void check_stranger_is_ignored(const char *id, void (*meanwhile)(void))
+{
+    cluster_begin(0);
+    join("redis+cluster://s1", NULL);
+    join("redis+cluster://s0", NULL);
+    crowd_take(&the_crowd, 0, "c", &(dlock_options){.expiry_ms = AGES});
+    fail_over(HOME, HEIR);
+    leave(HOME, true, id);
+    holder_in(1, RENEWED);
+    meanwhile();
+    struct call *call = ask_for(0, ONCE);
+    assert_fails(BOUND, call, DLOCK_BUSY);
+    works_again(call->factory, "a");
+    assert_int_equal(seen_last(ASK)->server, TARGET);
+    run(LEASE);
+    servers_end();
+}
+
+static void another_cluster_at_a_known_address_grants_nothing(void **state)
+{
+    (void)state;
+    check_stranger_is_ignored("ffffffffffffffffffffffffffffffffffffffff", restart);
+}
+
+/* redis-cli --cluster del-node sends CLUSTER RESET SOFT, which keeps the id and the clients. */
+static void a_removed_node_that_became_a_cluster_of_its_own_grants_nothing(void **state)
+{
+    (void)state;
+    check_stranger_is_ignored(cluster.ids[HOME], restart);
+}
+
+static void such_a_node_grants_nothing_over_an_idle_connection_either(void **state)
+{
+    (void)state;
+    check_stranger_is_ignored(cluster.ids[HOME], stay_idle);
+}
+
+static void health_checks_do_not_vouch_for_such_a_node(void **state)
+{
+    (void)state;
+    check_stranger_is_ignored(cluster.ids[HOME], check_health);
+}
+
+static void a_release_does_not_vouch_for_such_a_node(void **state)
+{
+    (void)state;
+    check_stranger_is_ignored(cluster.ids[HOME], finish_a_release);
+    check_stranger_is_ignored(cluster.ids[HOME], start_a_release);
+}
+
+/* A cluster node that was restarted as an ordinary server accepts every key. */
+static void a_server_without_a_map_at_a_known_address_grants_nothing(void **state)
+{
+    (void)state;
+    works_again(cluster_begin(2), "k");
+    fail_over(HOME, HEIR);
+    leave(HOME, false, cluster.ids[HOME]);
+    world_switches(on(HOME))->cluster = NULL;
+    several_answer(HOME, DLOCKI_COMMAND_SELF, "-ERR unknown command 'HELLO'\r\n")->times = 0;
+    holder_in(1, RENEWED);
+    restart();
+    struct call *call = ask_for(0, ONCE);
+    assert_fails(BOUND, call, DLOCK_BUSY);
+    servers_end();
+}
+
+static void the_right_to_read_the_map_may_be_withdrawn(void **state)
+{
+    (void)state;
+    dlock_factory *factory = cluster_begin(1);
+    works_again(factory, "k");
+    hide_the_map();
+    restart();
+    assert_in_range(pair_ms(factory, "k") + pair_ms(factory, "a"), 0, 2 * SETTLE);
+    servers_end();
+}
+
+static void a_cluster_that_was_rebuilt_behind_the_url_is_accepted(void **state)
+{
+    (void)state;
+    dlock_factory *factory = cluster_begin(1);
+    works_again(factory, "k");
+    for (int i = 0; i < 2 * MASTERS; i++) {
+        several_cut(i, ANY_SIDE);
+        cluster.ids[i][0] = cluster.ids[i][0] != 'f' ? 'f' : '0';
+    }
+    run(1000);
+    struct call *call = ask_for(0, PATIENT);
+    assert_succeeds(BOUND, call);
+    works_again(factory, "a");
+    servers_end();
+}
+
+static void the_connection_to_a_removed_node_is_closed(void **state)
+{
+    (void)state;
+    dlock_factory *factory = cluster_begin(1);
+    works_again(factory, "k");
+    fail_over(HOME, HEIR);
+    leave(HOME, false, cluster.ids[HOME]);
+    for (int i = 0; i < 2; i++) {
+        run(LEASE);
+        works_again(factory, "b");
+    }
+    assert_int_equal(the_world.open_sockets, 1);
+    servers_end();
+}
+
+/* The URL has names of services, which are in no map. */
+static void check_service_is_tried_within(int64_t span_ms, const char *url)
+{
+    enum { SERVICE = 2 * MASTERS, NEW };
+    cluster_build(MASTERS, MASTERS, NEW + 1);
+    dlock_factory *factory = join(url, NULL);
+    works_again(factory, "k");
+    run(LEASE);
+    several_kill(SERVICE);   /* it fails once, so other members have failed less recently */
+    several_kill(HOME);
+    assert_false(dlock_inspect(factory, "k", 0, NULL, NULL));
+    several_start(SERVICE);
+    for (int i = 0; i < SERVICE; i++) {
+        vanish(i);
+    }
+    fail_over(HOME, NEW);
+    run(LEASE);
+    struct call *call = ask_for(0, PATIENT);
+    assert_succeeds(span_ms, call);
+    servers_end();
+}
+
+static void the_hosts_of_the_url_are_tried_early_when_all_addresses_have_changed(void **state)
+{
+    (void)state;
+    check_service_is_tried_within(SETTLE, "redis+cluster://s6");
+    check_service_is_tried_within(BOUND, "redis+cluster://gone,s6");
+}
+
+static void addresses_that_are_gone_are_forgotten(void **state)
+{
+    (void)state;
+    static char names[2 * MASTERS][16];
+    dlock_factory *factory = cluster_begin(1);
+    works_again(factory, "k");
+    for (int i = 0; i < 1000; i++) {
+        int server = i % (2 * MASTERS);
+        several_cut(server, ANY_SIDE);
+        (void)snprintf(names[server], sizeof names[server], "pod%d", i);
+        server_at(server)->name = names[server];
+        cluster.nodes[server].host = names[server];
+        run(1000);
+        int resolves = the_world.resolves;
+        assert_in_range(pair_ms(factory, "k") + pair_ms(factory, "a"), 0, PAUSE);
+        assert_in_range(the_world.resolves - resolves, 0, 8);
+    }
+    servers_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_planned_failover_costs_one_redirect),
+        cmocka_unit_test(holders_and_waiters_find_the_heir_of_a_dead_master),
+        cmocka_unit_test(the_heir_is_found_if_the_dead_master_is_the_only_host_in_the_url),
+        cmocka_unit_test(without_a_map_the_heir_is_found_through_the_hosts_in_the_url),
+        cmocka_unit_test(the_replica_of_the_only_master_is_found),
+        cmocka_unit_test(a_lock_that_the_heir_lacks_is_lost_at_the_next_renewal),
+        cmocka_unit_test(a_lock_is_checked_as_soon_as_another_call_finds_the_heir),
+        cmocka_unit_test(one_release_reaches_the_heir_of_a_killed_master),
+        cmocka_unit_test(calls_that_give_up_before_any_timeout_still_find_the_heir),
+        cmocka_unit_test(any_one_system_call_may_fail_during_a_failover),
+        cmocka_unit_test(close_reaches_the_heir_of_a_killed_master),
+        cmocka_unit_test(a_debt_to_a_dead_master_is_paid_to_its_heir),
+        cmocka_unit_test(one_attempt_gets_past_a_dead_host_in_the_url),
+        cmocka_unit_test(a_host_in_the_url_that_cannot_serve_is_passed_over),
+        cmocka_unit_test(a_node_that_has_just_replied_is_asked_for_the_heir_first),
+        cmocka_unit_test(a_dead_master_is_named_and_does_not_delay_the_other_masters),
+        cmocka_unit_test(the_debts_of_a_dead_master_do_not_block_the_other_masters),
+        cmocka_unit_test(fail_open_applies_only_to_the_keys_of_a_dead_master),
+        cmocka_unit_test(fail_open_calls_use_a_master_again_once_it_has_replied),
+        cmocka_unit_test(a_stuck_slot_is_no_outage_of_its_master),
+        cmocka_unit_test(a_cut_connection_does_not_send_a_release_to_a_dead_node),
+        cmocka_unit_test(a_waiter_outlasts_the_whole_cluster_without_a_flood_of_connections),
+        cmocka_unit_test(clusterdown_is_retried_within_the_bounds_of_the_call),
+        cmocka_unit_test(a_slot_without_a_master_is_served_soon_after_it_gets_one),
+        cmocka_unit_test(a_removed_node_is_not_asked_again),
+        cmocka_unit_test(another_cluster_at_a_known_address_grants_nothing),
+        cmocka_unit_test(a_removed_node_that_became_a_cluster_of_its_own_grants_nothing),
+        cmocka_unit_test(such_a_node_grants_nothing_over_an_idle_connection_either),
+        cmocka_unit_test(health_checks_do_not_vouch_for_such_a_node),
+        cmocka_unit_test(a_release_does_not_vouch_for_such_a_node),
+        cmocka_unit_test(a_server_without_a_map_at_a_known_address_grants_nothing),
+        cmocka_unit_test(the_right_to_read_the_map_may_be_withdrawn),
+        cmocka_unit_test(a_cluster_that_was_rebuilt_behind_the_url_is_accepted),
+        cmocka_unit_test(the_connection_to_a_removed_node_is_closed),
+        cmocka_unit_test(the_hosts_of_the_url_are_tried_early_when_all_addresses_have_changed),
+        cmocka_unit_test(addresses_that_are_gone_are_forgotten),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,407 @@
+/* While a lookup fails, the last address of a sentinel or its master may lead to another set. */
+#include "tests/engine/names/outage.h"
+
+enum { S3 = FIRST_SENTINEL, S4, S5 };
+
+/* A user without a name is asked for ids, unless the sentinels are too old to have them. */
+static void sentinels_begin(bool has_ids)
+{
+    sentinels_build(3, NULL);
+    for (int i = 0; i <= S5 && !has_ids; i++) {
+        world_switches(on(i))->no_info = true;
+        world_switches(on(i))->run_id = NULL;
+    }
+
+    dns_join("redis+sentinel://s3,s4,s5/led");
+    warm_up();
+    outage_begins(FAILS);
+}
+
+static void goes_to_another_set(int sentinel)
+{
+    bool has_id = world_switches(on(sentinel))->run_id != NULL;
+    several_kill(sentinel);
+    several_start(sentinel);
+    if (!has_id) {
+        world_switches(on(sentinel))->run_id = NULL;
+    }
+    sentinel_names(sentinel, FOREIGN, 99);
+}
+
+/* Some Helm charts derive a sentinel's id from its pod's name, which other namespaces have too. */
+static void goes_to_a_set_with_our_ids(int sentinel, int has_id_of)
+{
+    static char ids[WORLD_SERVERS][41];
+    (void)snprintf(ids[sentinel], sizeof ids[sentinel], "%s",
+                   world_switches(on(has_id_of))->run_id);
+
+    goes_to_another_set(sentinel);
+    world_switches(on(sentinel))->run_id = ids[sentinel];
+}
+
+/* The other sentinels stay connected, or reconnect too; their lookups fail, or work. */
+static void a_foreign_sentinel_with_a_higher_epoch_does_not_win(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 8; i++) {
+        sentinels_begin(i & 1);
+        dns.name = (i & 2) != 0 ? "s3" : NULL;
+        struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+        goes_to_another_set(S3);
+        if ((i & 4) != 0) {
+            reconnects();
+        }
+
+        run(2 * LEASE);
+        assert_true(dlock_is_acquired(&holder->lock));
+        locks_at(MASTER);
+        assert_int_equal(acquires_at(FOREIGN), 0);
+        pods_end();
+    }
+}
+
+static void a_known_id_does_not_confirm_a_foreign_sentinel(void **state)
+{
+    (void)state;
+    for (int has_id_of = S3; has_id_of <= S4; has_id_of++) {
+        sentinels_begin(true);
+        struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+        goes_to_a_set_with_our_ids(S3, has_id_of);
+
+        run(2 * LEASE);
+        assert_true(dlock_is_acquired(&holder->lock));
+        locks_at(MASTER);
+        assert_int_equal(acquires_at(FOREIGN), 0);
+        pods_end();
+    }
+}
+
+/* Only one of our sentinels is left, and the foreign one has its id and a higher epoch. Ours is
+ * confirmed, or has reconnected too. */
+static void a_foreign_sentinel_does_not_take_the_vote_of_ours_with_its_id(void **state)
+{
+    (void)state;
+    for (int is_confirmed = 1; is_confirmed >= 0; is_confirmed--) {
+        sentinels_begin(true);
+        struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+        goes_to_a_set_with_our_ids(S3, S4);
+        several_kill(S5);
+        run(LEASE);
+
+        if (!is_confirmed) {
+            several_cut(S4, ANY_SIDE);
+        }
+        several_cut(MASTER, ANY_SIDE);
+        run(2 * LEASE);
+        assert_true(dlock_is_acquired(&holder->lock));
+        locks_at(MASTER);
+        pods_end();
+    }
+}
+
+/* One, two or all addresses have gone to another set, and the rest are dead. */
+static void foreign_sentinels_alone_lead_to_no_lock(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 12; i++) {
+        sentinels_begin(i & 1);
+        for (int sentinel = S3; sentinel <= S5; sentinel++) {
+            several_kill(sentinel);
+            if (sentinel - S3 <= i / 4) {
+                goes_to_another_set(sentinel);
+            }
+        }
+        if ((i & 2) != 0) {
+            reconnects();
+        }
+
+        struct call *waiter = ask_for(0, PATIENT);
+        run(LEASE);
+        assert_int_equal(acquires_at(FOREIGN), 0);
+        assert_true(waiter->told == 0 || waiter->answer);
+        pods_end();
+    }
+}
+
+/* Nor must its epoch make the next true failover look outdated. */
+static void a_foreign_epoch_is_not_kept(void **state)
+{
+    (void)state;
+    for (int has_ids = 0; has_ids < 2; has_ids++) {
+        sentinels_begin(has_ids);
+        for (int i = S3; i <= S5; i++) {
+            goes_to_another_set(i);
+        }
+        reconnects();
+        locks_nowhere();
+
+        for (int i = S3; i <= S5; i++) {
+            sentinel_names(i, MASTER, 1);
+        }
+        several_kill(S5);
+        reconnects();
+        outage_ends();
+        run(BOUND);
+        locks_at(MASTER);
+
+        sentinel_announces(S4);
+        run(SETTLE);
+        locks_at(PROMOTED);
+        pods_end();
+    }
+}
+
+static void a_holder_keeps_its_lock_if_only_a_foreign_sentinel_answers(void **state)
+{
+    (void)state;
+    for (int has_ids = 0; has_ids < 2; has_ids++) {
+        sentinels_begin(has_ids);
+        struct call *holder = holder_in(0, RENEWED);
+        goes_to_another_set(S3);
+        several_kill(S4);
+        several_kill(S5);
+
+        run(2 * LEASE);
+        assert_true(dlock_is_acquired(&holder->lock));
+        pods_end();
+    }
+}
+
+/* Without ids they look like a majority that reports a failover. We then leave our master, and a
+ * holder loses its lock: that is reported, and a second holder would not be. */
+static void two_foreign_sentinels_lead_to_no_grant_at_their_master(void **state)
+{
+    (void)state;
+    for (int has_ids = 1; has_ids >= 0; has_ids--) {
+        sentinels_begin(has_ids);
+        struct call *holder = holder_in(0, RENEWED);
+        goes_to_another_set(S3);
+        goes_to_another_set(S4);
+        ask_for(0, PATIENT);
+
+        run(2 * LEASE);
+        assert_int_equal(acquires_at(FOREIGN), 0);
+        assert_int_equal(dlock_is_acquired(&holder->lock), has_ids);
+        assert_int_equal(holder->lost, !has_ids);
+        pods_end();
+    }
+}
+
+/* Its id, or an epoch that is not higher, shows at once that its vote means no failover. */
+static void a_sentinel_that_is_known_to_be_wrong_pauses_nothing(void **state)
+{
+    (void)state;
+    for (int has_ids = 0; has_ids < 2; has_ids++) {
+        sentinels_begin(has_ids);
+        crowd_take(&the_crowd, 0, "held", RENEWED);
+        goes_to_another_set(S3);
+        known_masters[S3].epoch = has_ids ? 99 : 1;
+        seen_next(DLOCKI_COMMAND_SEEK);
+        run(SETTLE);
+
+        locks_within(SETTLE, ONCE);
+        pods_end();
+    }
+}
+
+static void a_foreign_sentinel_causes_only_one_pause(void **state)
+{
+    (void)state;
+    sentinels_begin(false);
+    crowd_take(&the_crowd, 0, "held", RENEWED);
+    goes_to_another_set(S3);
+    run(LEASE);
+
+    several_cut(S3, ANY_SIDE);
+    seen_next(DLOCKI_COMMAND_SEEK);
+    run(SETTLE);
+    locks_within(SETTLE, ONCE);
+    pods_end();
+}
+
+static void a_foreign_sentinel_among_those_of_one_name_does_not_win(void **state)
+{
+    (void)state;
+    for (int sentinel = S3; sentinel <= S5; sentinel++) {
+        sentinels_build(3, "all");
+        dns_join("redis+sentinel://all/led");
+        warm_up();
+        outage_begins(FAILS);
+        goes_to_another_set(sentinel);
+        reconnects();
+
+        locks_at(MASTER);
+        pods_end();
+    }
+}
+
+static void a_holder_follows_a_failover_that_remembered_sentinels_report(void **state)
+{
+    (void)state;
+    for (int has_ids = 0; has_ids < 2; has_ids++) {
+        sentinels_begin(has_ids);
+        struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+        reconnects();
+        several_kill(MASTER);
+        for (int i = S3; i <= S5; i++) {
+            sentinel_announces(i);
+        }
+
+        run(2 * LEASE);
+        assert_true(dlock_is_acquired(&holder->lock));
+        locks_at(PROMOTED);
+        pods_end();
+    }
+}
+
+/* The first sentinel to know of a failover has just reconnected. The old master is writable. */
+static void one_remembered_sentinel_keeps_us_from_a_replaced_master(void **state)
+{
+    (void)state;
+    for (int has_ids = 0; has_ids < 2; has_ids++) {
+        sentinels_begin(has_ids);
+        crowd_take(&the_crowd, 0, "held", RENEWED);
+        int before = acquires_at(MASTER);
+        sentinel_names(S3, PROMOTED, 2);
+        several_cut(S3, ANY_SIDE);
+        seen_next(DLOCKI_COMMAND_SEEK);
+        run(SETTLE);
+
+        struct call *waiter = ask_for(0, PATIENT);
+        run(1500);
+        assert_int_equal(acquires_at(MASTER), before);
+
+        sentinel_announces(S4);
+        assert_succeeds(BOUND, waiter);
+        assert_string_equal(world_holder(on(PROMOTED), "k"), dlock_owner(&waiter->lock));
+        pods_end();
+    }
+}
+
+/* The run id of the master is the proof. */
+static void a_program_goes_on_if_its_master_is_the_same(void **state)
+{
+    (void)state;
+    sentinels_begin(true);
+    for (int i = S3; i <= S5; i++) {
+        several_start(i);
+    }
+
+    reconnects();
+    locks_at(MASTER);
+    pods_end();
+}
+
+/* It looks the same as another set whose sentinels have our ids. */
+static void a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed(void **state)
+{
+    (void)state;
+    sentinels_begin(true);
+    several_start(MASTER);
+    reconnects();
+    locks_nowhere();
+
+    outage_ends();
+    run(BOUND);
+    locks_at(MASTER);
+    pods_end();
+}
+
+static void a_master_with_a_name_is_confirmed_by_its_sentinels(void **state)
+{
+    (void)state;
+    for (int is_stranger = 0; is_stranger < 2; is_stranger++) {
+        sentinels_build(3, NULL);
+        dns.name = server_at(MASTER)->name = "db";
+        for (int i = S3; i <= S5; i++) {
+            sentinel_names(i, MASTER, 1);
+        }
+        dns_join("redis+sentinel://s3,s4,s5/led");
+        warm_up();
+
+        outage_begins(FAILS);
+        several_kill(MASTER);
+        several_start(MASTER);
+        const char *id = world_switches(on(MASTER))->run_id;
+        for (int i = S3; i <= S5 && !is_stranger; i++) {
+            world_switches(on(i))->master_id = id;
+        }
+        run(1000);
+
+        if (is_stranger) {
+            locks_nowhere();
+        } else {
+            locks_at(MASTER);
+        }
+        pods_end();
+    }
+}
+
+/* All sentinels are new processes, and another server has the master's address. */
+static void unconfirmed_sentinels_expose_a_stranger_but_confirm_none(void **state)
+{
+    (void)state;
+    for (int watch_stranger = 0; watch_stranger < 2; watch_stranger++) {
+        sentinels_begin(true);
+        holder_in(0, RENEWED);
+        int acquires = acquires_at(MASTER);
+        int extends = several_seen(MASTER, DLOCKI_COMMAND_EXTEND);
+
+        const char *seen_id = world_switches(on(watch_stranger ? FOREIGN : MASTER))->run_id;
+        pod_moves(FOREIGN, MASTER);
+        server_at(MASTER)->name = "10.0.0.1";
+        for (int i = S3; i <= S5; i++) {
+            goes_to_another_set(i);
+            sentinel_names(i, MASTER, 1);
+            world_switches(on(i))->master_id = seen_id;
+        }
+
+        run(LEASE);
+        assert_mentions(locks_nowhere(), watch_stranger ? "another set" : "sentinels watch");
+        assert_int_equal(acquires_at(MASTER), acquires);
+        assert_int_equal(several_seen(MASTER, DLOCKI_COMMAND_EXTEND) > extends, watch_stranger);
+        pods_end();
+    }
+}
+
+static void a_sentinel_that_denies_its_id_is_not_asked_again(void **state)
+{
+    (void)state;
+    sentinels_build(3, NULL);
+    struct fault *denial = world_answer(&the_world, SELF, "-NOPERM no permissions\r\n");
+    denial->side = ON_SENTINEL;
+    denial->times = 0;
+    dns_join("redis+sentinel://s3,s4,s5/led");
+
+    for (int i = 0; i < 3; i++) {
+        locks_at(MASTER);
+        reconnects();
+        run(1000);
+    }
+    assert_int_equal(several_seen(S3, SELF), 1);
+    pods_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_foreign_sentinel_with_a_higher_epoch_does_not_win),
+        cmocka_unit_test(a_known_id_does_not_confirm_a_foreign_sentinel),
+        cmocka_unit_test(a_foreign_sentinel_does_not_take_the_vote_of_ours_with_its_id),
+        cmocka_unit_test(foreign_sentinels_alone_lead_to_no_lock),
+        cmocka_unit_test(a_foreign_epoch_is_not_kept),
+        cmocka_unit_test(a_holder_keeps_its_lock_if_only_a_foreign_sentinel_answers),
+        cmocka_unit_test(two_foreign_sentinels_lead_to_no_grant_at_their_master),
+        cmocka_unit_test(a_sentinel_that_is_known_to_be_wrong_pauses_nothing),
+        cmocka_unit_test(a_foreign_sentinel_causes_only_one_pause),
+        cmocka_unit_test(a_foreign_sentinel_among_those_of_one_name_does_not_win),
+        cmocka_unit_test(a_holder_follows_a_failover_that_remembered_sentinels_report),
+        cmocka_unit_test(one_remembered_sentinel_keeps_us_from_a_replaced_master),
+        cmocka_unit_test(a_program_goes_on_if_its_master_is_the_same),
+        cmocka_unit_test(a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed),
+        cmocka_unit_test(a_master_with_a_name_is_confirmed_by_its_sentinels),
+        cmocka_unit_test(unconfirmed_sentinels_expose_a_stranger_but_confirm_none),
+        cmocka_unit_test(a_sentinel_that_denies_its_id_is_not_asked_again),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,327 @@
+/* Host names whose lookups are slow, fail, or lead to a new address. */
+#include "tests/engine/cluster/cluster.h"
+#include "tests/engine/names/resolver.h"
+
+enum { OLD = 0, NEW = 1, SENTINEL = 2 };
+
+static const dlock_options once = {.expiry_ms = 10000};
+
+static struct model_master masters[2];
+
+static void factory_join(const char *url)
+{
+    dns_reset();
+    dns_join(url);
+}
+
+/* Both hosts have the same data. */
+static struct crowd *begin(const char *url)
+{
+    static const char *const names[] = {"db", "spare", "s0", "s1"};
+    struct crowd *crowd = crowd_begin(0, LATENCY);
+    struct world *world = crowd->world;
+    world->address_count = 4;
+    for (int i = 0; i < 4; i++) {
+        world->addresses[i].name = names[i];
+    }
+    for (int i = 0; i < 2; i++) {
+        struct fake_address *sentinel = &world->addresses[SENTINEL + i];
+        masters[i] = (struct model_master){"led", "db", 6379, 0};
+        sentinel->sentinel = true;
+        sentinel->model = model_open(world->lua, server_deliver, world);
+        model_switches(sentinel->model)->master = &masters[i];
+    }
+    factory_join(url);
+    return crowd;
+}
+
+/* The factory has found the name before, and has no command connection now. With INFO it knows the
+ * server's run id. */
+static struct crowd *begin_known(const char *url, bool has_info)
+{
+    struct crowd *crowd = begin(url);
+    world_switches(crowd->world)->no_info = !has_info;
+    crowd_release(crowd_take(crowd, 0, "j", &once));
+    crowd_run(crowd, 2000);
+    world_cut_commands(crowd->world);
+    crowd_run(crowd, 100);
+    return crowd;
+}
+
+static void end(struct crowd *crowd)
+{
+    crowd_close(crowd);
+    assert_int_equal(dns.running, 0);
+}
+
+static void name_moves(void)
+{
+    the_world.addresses[OLD].name = "spare";
+    the_world.addresses[NEW].name = "db";
+}
+
+static void attempt_fails(struct crowd *crowd, const char *text)
+{
+    struct call *call = crowd_acquire(crowd, 0, "k", &once);
+    crowd_finish(crowd, call);
+    assert_no(call->answer, &call->lock, DLOCK_UNREACHABLE);
+    if (strstr(dlock_why(&call->lock)->text, text) == NULL) {
+        fail_msg("%s", dlock_why(&call->lock)->text);
+    }
+}
+
+static void a_lookup_may_take_as_long_as_the_call(void **state)
+{
+    static const char *const urls[] = {"redis://db", "redis+sentinel://s0,s1/led"};
+    static const dlock_options twice = {.retry_count = 1};
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        struct crowd *crowd = begin(urls[i % 2]);
+        dns.name = "db";
+        dns.takes_ms = i < 2 ? 2400 : 20000;
+        crowd_take(crowd, 0, "k", i < 2 ? &once : &twice);
+        end(crowd);
+    }
+}
+
+static void a_late_answer_serves_a_later_call(void **state)
+{
+    struct crowd *crowd = begin("redis://db");
+    dlock_error error;
+    (void)state;
+    dns.takes_ms = 6000;
+    attempt_fails(crowd, "db, port 6379, cannot be found: the lookup of its name is too slow.");
+    assert_false(dlock_inspect(crowd->factories[0], "k", 0, NULL, &error));
+    assert_non_null(strstr(error.text, "lookup"));
+    crowd_take(crowd, 0, "k", &once);
+    assert_int_equal(the_world.resolves, 1);
+    end(crowd);
+}
+
+static void an_answer_that_lay_unread_is_not_fresh(void **state)
+{
+    struct crowd *crowd = begin("redis://db");
+    (void)state;
+    dns.takes_ms = 3000;
+    attempt_fails(crowd, "too slow");
+    crowd->stopped[0] = true;
+    crowd_run(crowd, 60000);
+    name_moves();
+    dns.takes_ms = 200;
+    crowd->stopped[0] = false;
+    crowd_take(crowd, 0, "k", &once);
+    assert_int_equal(the_world.addresses[OLD].connects, 0);
+    end(crowd);
+}
+
+/* Without INFO nothing would confirm the last address, so the lock is acquired beforehand. */
+static void both_links_use_the_last_address(void **state)
+{
+    static const dlock_options renewed = {.expiry_ms = 1000, .auto_renew = true};
+    (void)state;
+    for (int way = 0; way < 4; way++) {
+        bool slow = way % 2;
+        bool has_info = way < 2;
+        struct crowd *crowd = begin_known("redis://db", has_info);
+        struct call *call = has_info ? NULL : crowd_take(crowd, 0, "k", &renewed);
+        dns.fails = true;
+        dns.takes_ms = slow ? HANGS : 0;
+        if (has_info) {
+            call = crowd_take(crowd, 0, "k", &renewed);
+        }
+
+        for (int i = 0; i < 3; i++) {
+            world_cut(crowd->world, ANY_SIDE, NULL);
+            crowd_run(crowd, 2000);
+            assert_true(dlock_is_acquired(&call->lock));
+            assert_int_not_equal(crowd->factories[0]->node.subscription, 0);
+            assert_int_equal(dns.running, slow);
+        }
+        end(crowd);
+    }
+}
+
+static void the_last_address_is_tried_again_while_the_lookup_hangs(void **state)
+{
+    (void)state;
+    for (int has_info = 0; has_info < 2; has_info++) {
+        struct crowd *crowd = begin_known("redis://db", has_info);
+        dns.fails = true;
+        the_world.addresses[OLD].now_errno = ECONNREFUSED;
+        attempt_fails(crowd, "refuses connections. The lookup of its name failed, so its last");
+        dns.takes_ms = HANGS;
+        attempt_fails(crowd, "too slow");
+        assert_in_range(the_world.connects, 3, 12);
+
+        the_world.addresses[OLD].now_errno = 0;
+        if (has_info) {
+            crowd_take(crowd, 0, "k", &once);
+        } else {
+            attempt_fails(crowd, "its last address may be another server's");
+        }
+        end(crowd);
+    }
+}
+
+/* The old address refuses, is silent, or leads to a replica. */
+static void one_attempt_follows_a_slow_name_that_has_moved(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        struct crowd *crowd = begin_known("redis://db", true);
+        struct fake_address *old = &the_world.addresses[OLD];
+        name_moves();
+        dns.takes_ms = 2200;
+        old->now_errno = i == 0 ? ECONNREFUSED : 0;
+        old->delay_ms = i == 1 ? DLOCKI_NEVER : 0;
+        if (i >= 2) {
+            old->model = model_open(the_world.lua, server_deliver, &the_world);
+            model_switches(old->model)->read_only = true;
+        }
+        if (i == 3) {
+            ghost_hold(crowd->world, "held", 10000);
+            assert_true(dlock_inspect(crowd->factories[0], "held", 0, NULL, NULL));
+            crowd_run(crowd, 10000);
+        }
+        crowd_take(crowd, 0, "k", &once);
+        assert_int_equal(the_world.addresses[NEW].connects, 1);
+        end(crowd);
+    }
+}
+
+static void a_late_answer_ends_only_a_connection_that_it_contradicts(void **state)
+{
+    (void)state;
+    for (int way = 0; way < 4; way++) {
+        bool moves = way % 2;
+        bool has_info = way < 2;
+        struct crowd *crowd = begin_known("redis://db", has_info);
+        if (moves) {
+            name_moves();
+        }
+        int64_t answered_at = the_world.now + 3000;
+        dns.takes_ms = 3000;
+        if (has_info) {
+            crowd_take(crowd, 0, "j", &once);
+        } else {
+            attempt_fails(crowd, "its last address may be another server's");
+        }
+
+        crowd_run(crowd, answered_at + 100 - the_world.now);
+        crowd_take(crowd, 0, "k", &once);
+        assert_int_equal(the_world.addresses[OLD].connects, 2);
+        assert_int_equal(the_world.addresses[NEW].connects, moves);
+        end(crowd);
+    }
+}
+
+/* More masters than the factory has room for, so that the room of "db" is reused. */
+static void a_name_never_gets_the_address_of_another(void **state)
+{
+    static char host[] = "a";
+    struct crowd *crowd = begin_known("redis+sentinel://s0,s1/led", true);
+    (void)state;
+    for (int i = 1; i < 26; i++) {
+        host[0]++;
+        masters[0] = masters[1] = (struct model_master){"led", host, 6379, i};
+        attempt_fails(crowd, "cannot be found. The lookup of its name failed.");
+        crowd_run(crowd, 1000);
+    }
+    assert_int_equal(the_world.addresses[OLD].connects, 1);
+    assert_non_null(dlocki_name_find(crowd->factories[0], crowd->factories[0]->url.places));
+    end(crowd);
+}
+
+static void a_sentinel_with_a_slow_name_delays_only_one_call(void **state)
+{
+    struct crowd *crowd = begin("redis+sentinel://s0,s1/led");
+    int64_t began = the_world.now;
+    (void)state;
+    dns.name = "s0";
+    dns.takes_ms = HANGS;
+    crowd_take(crowd, 0, "k", &once);
+    assert_in_range(the_world.now - began, 200, 210);
+
+    began = the_world.now;
+    crowd_take(crowd, 0, "j", &once);
+    assert_in_range(the_world.now - began, 0, 10);
+    end(crowd);
+}
+
+/* The announcement is lost, so only a new search finds the new master. */
+static void a_dead_master_with_a_slow_name_is_left(void **state)
+{
+    static const dlock_options waits = {.wait_ms = 4000};
+    (void)state;
+    for (int known = 0; known < 2; known++) {
+        const char *url = "redis+sentinel://s0,s1/led";
+        struct crowd *crowd = known ? begin_known(url, true) : begin(url);
+        dns.name = "db";
+        dns.takes_ms = HANGS;
+        the_world.addresses[OLD].now_errno = ECONNREFUSED;
+        struct call *call = crowd_acquire(crowd, 0, "k", known ? &once : &waits);
+        crowd_run(crowd, 100);
+        masters[0] = masters[1] = (struct model_master){"led", "spare", 6379, 1};
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        end(crowd);
+    }
+}
+
+static void a_tie_ends_when_a_slow_alias_is_found(void **state)
+{
+    struct crowd *crowd = begin("redis+sentinel://s0,s1/led");
+    int64_t began = the_world.now;
+    (void)state;
+    world_answer(crowd->world, DLOCKI_COMMAND_EPOCH, "-NOPERM no\r\n")->times = 0;
+    world_switches(crowd->world)->watched = true;
+    dns.name = masters[1].host = "alias";
+    dns.takes_ms = 1000;
+    the_world.addresses[OLD].name = NULL;
+    the_world.addresses[OLD].port = 6379;
+    crowd_take(crowd, 0, "k", &once);
+    assert_in_range(the_world.now - began, 1000, 1500);
+    end(crowd);
+}
+
+/* The first host is the master of this key. */
+static void one_attempt_suffices_if_all_names_of_a_cluster_are_slow(void **state)
+{
+    (void)state;
+    cluster_begin(0);
+    factory_join("redis+cluster://s0,s1,s2");
+    dns.takes_ms = 2000;
+    crowd_take(&the_crowd, 0, "b", &once);
+    servers_end();
+}
+
+static void a_slow_host_of_a_cluster_delays_only_itself(void **state)
+{
+    (void)state;
+    cluster_begin(0);
+    factory_join("redis+cluster://s0,s1,s2");
+    dns.name = "s0";
+    dns.takes_ms = HANGS;
+    assert_true(within(1000, ask_for(0, &once)));
+    servers_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lookup_may_take_as_long_as_the_call),
+        cmocka_unit_test(a_late_answer_serves_a_later_call),
+        cmocka_unit_test(an_answer_that_lay_unread_is_not_fresh),
+        cmocka_unit_test(both_links_use_the_last_address),
+        cmocka_unit_test(the_last_address_is_tried_again_while_the_lookup_hangs),
+        cmocka_unit_test(one_attempt_follows_a_slow_name_that_has_moved),
+        cmocka_unit_test(a_late_answer_ends_only_a_connection_that_it_contradicts),
+        cmocka_unit_test(a_name_never_gets_the_address_of_another),
+        cmocka_unit_test(a_sentinel_with_a_slow_name_delays_only_one_call),
+        cmocka_unit_test(a_dead_master_with_a_slow_name_is_left),
+        cmocka_unit_test(a_tie_ends_when_a_slow_alias_is_found),
+        cmocka_unit_test(one_attempt_suffices_if_all_names_of_a_cluster_are_slow),
+        cmocka_unit_test(a_slow_host_of_a_cluster_delays_only_itself),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,401 @@
+/* Certificate files: the formats that load, the errors for those that do not, and files that change
+ * while a factory is open. Shell commands make the files, in the server's temporary directory. */
+#define _GNU_SOURCE
+#define DLOCK_TLS
+#include "tests/harness/library.h"
+#include "tests/live/connection/peer.h"
+
+static struct certificate stranger;
+static struct certificate middle;   /* an intermediate authority */
+static struct certificate server_good;
+static struct certificate client_good;
+static struct certificate client_strange;
+static struct certificate client_chained;
+static struct certificate client_rsa;
+static struct certificate client_weak;
+
+static const dlock_config files = {
+    .tls_ca_file = "ca", .tls_cert_file = "cert", .tls_key_file = "key"};
+static struct peer peer;
+
+/* Commands find the certificate as $NAME, and its key as $NAME_KEY. */
+static void publish(const char *name, const struct certificate *certificate)
+{
+    char key[32];
+    (void)snprintf(key, sizeof key, "%s_KEY", name);
+    assert_int_equal(setenv(name, certificate->file, 1), 0);
+    assert_int_equal(setenv(key, certificate->key_file, 1), 0);
+}
+
+static void client_make(const char *name, struct certificate *made,
+                        const struct certificate *signer, int rsa_bits)
+{
+    assert_true(certificate_make(made, signer, "DNS:client", -9, 9));
+    EVP_PKEY_free(made->key);
+    made->key = certificate_key(rsa_bits);
+    assert_true(certificate_sign(made, signer));
+    publish(name, made);
+}
+
+static void certificates_make(void)
+{
+    assert_true(certificate_make(&authority, NULL, "authority", -9, 9));
+    assert_true(certificate_make(&stranger, NULL, "stranger", -9, 9));
+    assert_true(certificate_make(&middle, NULL, "middle", -9, 9));
+    assert_true(certificate_sign(&middle, &authority));
+    assert_true(certificate_make(&server_good, &authority, "DNS:localhost", -9, 9));
+    publish("CA", &authority);
+    publish("STRANGER", &stranger);
+    publish("MIDDLE", &middle);
+    client_make("GOOD", &client_good, &authority, 0);
+    client_make("BAD", &client_strange, &stranger, 0);
+    client_make("CHAINED", &client_chained, &middle, 0);
+}
+
+static void shell(const char *format, ...)
+{
+    char command[512];
+    va_list words;
+    int used = snprintf(command, sizeof command, "set -e; cd '%s'; ", peer.live.server.directory);
+    va_start(words, format);
+    (void)vsnprintf(command + used, sizeof command - (size_t)used, format, words);
+    va_end(words);
+    if (system(command) != 0) {
+        fail_msg("%s failed", command);
+    }
+}
+
+/* Writes files that work, then runs a command that changes them. */
+static void files_write(const char *change)
+{
+    shell("rm -rf ca cert key; cat $CA >ca; cat $GOOD >cert; cat $GOOD_KEY >key; %s", change);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    peer_start(&peer, &server_good, "yes", "TLSv1.3");
+    files_write("");
+    return chdir(peer.live.server.directory);
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    shell("rm -rf ca cert key v1 v2 v:3");
+    peer_stop(&peer);
+    return 0;
+}
+
+/* -------------------------------------------------------------------------------------- formats */
+
+/* Each file has two blocks: the first authority is needed, and both certificates are. */
+static void pem_loads_however_it_was_copied(void **state)
+{
+    static const char *const filters[] = {
+        "cat",
+        "tr -d '\\n'",
+        "tr '\\n' ' '",
+        "tr '\\n' '\\r'",
+        "awk '{ printf \"%s\\r\\n\", $0 }'",
+        "awk '{ printf \"%s\\\\n\", $0 }'",
+        "awk '{ printf \"%s\\\\r\\\\n\", $0 }'",
+        "awk '{ printf \"%s\\\\\\\\n\", $0 }'",
+        "sed 's|/|\\\\/|g'",
+        "sed 's/^/  \t/'",
+        "sed G",
+        "printf '\\357\\273\\277'; cat",
+        "printf '\"'; cat; printf '\"'",
+        "printf \"PEM='%s'\" \"$(cat)\"",
+        "printf 'pem: '; cat",
+        "printf 'subject=CN = peer '; tr '\\n' ' '",
+        "awk '{ printf /-END/ ? \"%s\" : \"%s\\n\", $0 }'",
+        "iconv -t UTF-16",
+        "echo '# a comment'; cat; echo the end",
+        "cat; echo 'note: -----BEGIN CERTIFICATE----- starts a block'",
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(filters); i++) {
+        shell("f() { %s; }; cat $CA $STRANGER | f >ca; cat $CHAINED $MIDDLE | f >cert; "
+              "cat $CHAINED $CHAINED_KEY | f >key",
+              filters[i]);
+        if (!locks(peer.url, &files)) {
+            fail_msg("no lock after %s", filters[i]);
+        }
+    }
+}
+
+static void der_and_every_kind_of_pem_load(void **state)
+{
+    static const char *const changes[] = {
+        "for f in $STRANGER $CA; do openssl x509 -in $f -outform DER; done >ca",
+        "openssl x509 -in $GOOD -outform DER >cert; openssl pkey -in $GOOD_KEY -outform DER >key",
+        "openssl pkcs8 -topk8 -nocrypt -in $GOOD_KEY -outform DER >key",
+        "openssl x509 -in $CA -addtrust serverAuth >ca; openssl x509 -in $GOOD -trustout >cert",
+        "openssl x509 -in $CA -text >ca",
+        "cat $CA $CA_KEY $CA >ca",
+        "cat $STRANGER >ca; tr -d '\\n' <$CA >>ca",
+        "openssl ecparam -name prime256v1 >key; openssl pkey -in $GOOD_KEY -traditional >>key",
+        "cat $MIDDLE >>ca; cat $CHAINED >cert; cat $CHAINED_KEY >key",
+    };
+    dlock_config one_file = {.tls_ca_file = "ca", .tls_cert_file = "cert"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(changes); i++) {
+        files_write(changes[i]);
+        if (!locks(peer.url, &files)) {
+            fail_msg("no lock after %s", changes[i]);
+        }
+    }
+    files_write("cat $CHAINED $CHAINED_KEY $MIDDLE >cert");
+    assert_true(locks(peer.url, &one_file));
+}
+
+static void an_authority_that_was_disabled_is_not_trusted(void **state)
+{
+    static const char *const filters[] = {
+        "sed 's/^/# /'",
+        "sed '1s/^/x/'",
+        "sed '1s/^/-/'",
+        "printf ' # old: '; tr -d '\\n'; echo",
+        "openssl x509 -addreject serverAuth",
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(filters); i++) {
+        shell("{ %s; cat $STRANGER; } <$CA >ca", filters[i]);
+        assert_false(locks(peer.url, &files));
+    }
+}
+
+/* --------------------------------------------------------------------------------------- errors */
+
+static dlock_error open_fails(const dlock_config *config, const char *text)
+{
+    dlock_error error;
+    assert_null(dlock_open(peer.url, config, &error));
+    assert_int_equal(error.code, DLOCK_ARGUMENT);
+    assert_says(error.text, text);
+    assert_int_equal(ERR_peek_error(), 0);
+    return error;
+}
+
+static void an_error_names_the_file_and_the_cause(void **state)
+{
+    static const char *const cases[][2] = {
+        {"rm ca", "tls_ca_file \"ca\" does not exist."},
+        {"rm cert; mkdir cert", "tls_cert_file \"cert\" is a directory"},
+        {": >key", "tls_key_file \"key\" is empty."},
+        {"rm ca; ln -s ca ca", "\"ca\" is a loop"},
+        {"truncate -s 17M ca", "\"ca\" is too large"},
+        {"echo hello >ca", "\"ca\" holds no certificate in PEM or DER"},
+        {"echo hello >key", "\"key\" holds no private key in PEM or DER"},
+        {"head -n 3 $STRANGER >>ca", "\"ca\" holds a certificate that is damaged"},
+        {"head -n 2 $GOOD_KEY >key", "\"key\" holds a key that is damaged"},
+        {"cat key >cert", "\"cert\" holds a private key, but no certificate"},
+        {"openssl pkey -in key -outform DER >ca", "\"ca\" holds a private key, but"},
+        {"cat cert >key", "\"key\" holds a certificate, but no private key"},
+        {"openssl x509 -in cert -outform DER >key", "\"key\" holds a certificate, but"},
+        {"openssl pkey -in $GOOD_KEY -pubout >key", "\"key\" holds only a public key"},
+        {"openssl req -new -key key -subj /CN=x >cert", "\"cert\" holds a certificate request"},
+        {"openssl pkey -in $GOOD_KEY -aes128 -passout pass:word >key", "pass phrase"},
+        {"openssl pkey -in $GOOD_KEY -traditional -aes128 -passout pass:word >key", "pass phrase"},
+        {"openssl pkcs8 -topk8 -in $GOOD_KEY -outform DER -passout pass:word >key", "pass phrase"},
+        {"openssl pkcs12 -export -in $GOOD -inkey key -passout pass: >cert", "is a PKCS#12"},
+        {"openssl crl2pkcs7 -nocrl -certfile $CA >ca", "\"ca\" is a PKCS#7"},
+        {"openssl crl2pkcs7 -nocrl -certfile $CA -outform DER >ca", "\"ca\" is a PKCS#7"},
+        {"cat $BAD_KEY >key", "\"key\" does not match the first certificate"},
+        {"cat $WEAK >cert; cat $WEAK_KEY >key", "\"cert\" has a key or signature that is too weak"},
+    };
+    char long_path[220];
+    (void)state;
+    client_make("WEAK", &client_weak, &authority, 512);
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        files_write(cases[i][0]);
+        open_fails(&files, cases[i][1]);
+    }
+    open_fails(&(dlock_config){.tls_ca_file = "ca", .tls_cert_file = "cert"},
+               "tls_key_file is not set, and \"cert\" holds a certificate, but no private key.");
+    open_fails(&(dlock_config){.tls_ca_file = "ca", .tls_key_file = "key"},
+               "without tls_cert_file");
+    open_fails(&(dlock_config){.tls_ca_dir = "ca"}, "tls_ca_dir \"ca\" has a file in its path");
+    (void)snprintf(long_path, sizeof long_path, "/%0210d/ca.pem", 0);
+    open_fails(&(dlock_config){.tls_ca_file = long_path}, "0/ca.pem\" does not exist.");
+}
+
+static int child_lacks_permission(void *unused)
+{
+    dlock_error error;
+    (void)unused;
+    child_check(geteuid() != 0 || setuid(65534) == 0);
+    child_check(dlock_open(peer.url, &files, &error) == NULL && error.os_errno == EACCES);
+    return strcmp(error.text, "tls_ca_file \"ca\" cannot be read: permission denied.") != 0;
+}
+
+static void an_error_names_a_missing_permission(void **state)
+{
+    (void)state;
+    shell("chmod 0 ca");
+    assert_int_equal(child_wait(child_start(child_lacks_permission, NULL)), 0);
+}
+
+static void a_secret_in_place_of_a_path_is_not_shown(void **state)
+{
+    static const char *const cases[][2] = {
+        {"-----BEGIN PRIVATE KEY-----\nSECRET", "must be the path of a file"},
+        {"base64:SECRET/0123456789012345678901234567890123456789012345678901234567", "not shown"},
+        {"key.pem?password=SECRET", "\"key.pem?password=...\" does not exist"},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        dlock_error error = open_fails(&(dlock_config){.tls_key_file = cases[i][0]}, cases[i][1]);
+        assert_null(strstr(error.text, "SECRET"));
+    }
+}
+
+/* ---------------------------------------------------------------------------- files that change */
+
+/* Locks on a new connection. That must be refused with this text, or with NULL succeed. */
+static void reconnect(dlock_factory *factory, const char *refusal)
+{
+    static const dlock_options waits = {.wait_ms = 20000};
+    dlock_lock lock = DLOCK_INIT;
+    server_do(&peer.live.server, "CLIENT KILL TYPE normal");
+    if (refusal == NULL) {
+        assert_yes(dlock_acquire(factory, &lock, "k", &waits), &lock);
+        assert_yes(dlock_release(&lock), &lock);
+    } else {
+        assert_no(dlock_acquire(factory, &lock, "k", &waits), &lock, DLOCK_REFUSED);
+        assert_says(dlock_why(&lock)->text, refusal);
+    }
+    assert_int_equal(ERR_peek_error(), 0);
+}
+
+/* `put FROM TO` replaces a file: in place; by rename; in place with the same size and time. */
+static void changed_files_are_used_for_the_next_connection(void **state)
+{
+    static const char *const puts[] = {
+        "put() { cat $1 >$2; }",
+        "put() { cat $1 >new; mv new $2; }",
+        "put() { { cat $1; printf %2000s; } | head -c 2000 >$2; touch -t 202001010000 $2; }",
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(puts); i++) {
+        shell("%s; put $STRANGER ca; put $BAD cert; put $BAD_KEY key", puts[i]);
+        dlock_factory *factory = open_factory(peer.url, &files);
+        shell("%s; put $CA ca", puts[i]);
+        reconnect(factory, "tls_cert_file");
+        shell("%s; put $GOOD cert; put $GOOD_KEY key", puts[i]);
+        reconnect(factory, NULL);
+        shell("%s; put $STRANGER ca", puts[i]);
+        reconnect(factory, "unknown authority");
+        dlock_close(factory);
+    }
+}
+
+/* As Kubernetes does it. The new key is of another type than the old one. */
+static void a_swapped_symbolic_link_is_followed(void **state)
+{
+    (void)state;
+    client_make("RSA", &client_rsa, &authority, 2048);
+    shell("mkdir v1 v2; cat $BAD >v1/cert; cat $BAD_KEY >v1/key; cat $RSA >v2/cert; "
+          "cat $RSA_KEY >v2/key; ln -s v1 ..data; ln -sf ..data/cert ..data/key .");
+    dlock_factory *factory = open_factory(peer.url, &files);
+    reconnect(factory, "tls_cert_file");
+    shell("ln -s v2 ..new; mv -T ..new ..data");
+    reconnect(factory, NULL);
+    dlock_close(factory);
+}
+
+static void broken_files_leave_the_old_certificates_in_use(void **state)
+{
+    static const char *const changes[] = {
+        "cat $BAD >cert",
+        "cat $BAD_KEY >key",
+        "rm ca cert key",
+        ": >ca; : >cert",
+        "head -n 3 $CA | cat $STRANGER - >ca",
+        "echo hello >key",
+        "rm ca; mkfifo ca",
+    };
+    dlock_factory *factory = open_factory(peer.url, &files);
+    (void)state;
+    for (size_t i = 0; i < COUNT(changes); i++) {
+        files_write(changes[i]);
+        reconnect(factory, NULL);
+    }
+    files_write("cat $STRANGER >ca; cat $BAD >cert");   /* the authorities load separately */
+    reconnect(factory, "unknown authority");
+    dlock_close(factory);
+}
+
+static void a_refusal_names_the_file_that_was_not_reloaded(void **state)
+{
+    (void)state;
+    files_write("cat $BAD >cert; cat $BAD_KEY >key");
+    dlock_factory *factory = open_factory(peer.url, &files);
+    shell("cat $GOOD >cert");
+    reconnect(factory, "Not reloaded: tls_key_file does not match");
+    reconnect(factory, "Not reloaded: tls_key_file does not match");
+    shell("cat $GOOD_KEY >key");
+    reconnect(factory, NULL);
+    dlock_close(factory);
+}
+
+static void paths_outlive_the_config_and_the_working_directory(void **state)
+{
+    char name[] = "cert";
+    dlock_config config = {.tls_ca_dir = "v1", .tls_cert_file = name};
+    (void)state;
+    shell("mkdir v1 v:3; cat $BAD $BAD_KEY >cert; cat $CA >v1/%08lx.0",
+          X509_subject_name_hash(authority.x509));
+    dlock_factory *factory = open_factory(peer.url, &config);
+    name[0] = 'x';
+    assert_int_equal(chdir("v:3"), 0);
+    shell("cat $GOOD $GOOD_KEY >cert");
+    reconnect(factory, NULL);
+    dlock_close(factory);
+    config = (dlock_config){.tls_ca_dir = "../v1", .tls_cert_file = "../cert"};
+    assert_true(locks(peer.url, &config));   /* the colon is no separator */
+}
+
+/* Later the pipe has other content, and the descriptor's number belongs to another file. */
+static void pipes_and_descriptors_are_read_once(void **state)
+{
+    char ca[32];
+    dlock_config config = {.tls_ca_file = ca, .tls_cert_file = "pipe", .tls_key_file = "pipe"};
+    int fd = open("ca", O_RDONLY);
+    int other = open(stranger.file, O_RDONLY);
+    (void)state;
+    (void)snprintf(ca, sizeof ca, "/dev/fd/%d", fd);
+    shell("mkfifo pipe; timeout 60 sh -c 'cat cert key >pipe' &");
+    dlock_factory *factory = open_factory(peer.url, &config);
+    int reader = open("pipe", O_RDONLY | O_NONBLOCK);
+    shell("cat $BAD $BAD_KEY >pipe");
+    assert_int_equal(dup2(other, fd), fd);
+    reconnect(factory, NULL);
+    dlock_close(factory);
+    (void)close(reader);
+    (void)close(other);
+    (void)close(fd);
+}
+
+#define WITH_FILES(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_FILES(pem_loads_however_it_was_copied),
+        WITH_FILES(der_and_every_kind_of_pem_load),
+        WITH_FILES(an_authority_that_was_disabled_is_not_trusted),
+        WITH_FILES(an_error_names_the_file_and_the_cause),
+        WITH_FILES(an_error_names_a_missing_permission),
+        WITH_FILES(a_secret_in_place_of_a_path_is_not_shown),
+        WITH_FILES(changed_files_are_used_for_the_next_connection),
+        WITH_FILES(a_swapped_symbolic_link_is_followed),
+        WITH_FILES(broken_files_leave_the_old_certificates_in_use),
+        WITH_FILES(a_refusal_names_the_file_that_was_not_reloaded),
+        WITH_FILES(paths_outlive_the_config_and_the_working_directory),
+        WITH_FILES(pipes_and_descriptors_are_read_once),
+    };
+    certificates_make();
+    return run_side_by_side(tests, COUNT(tests), 4);
+}
