@@ -4,7 +4,7 @@ $(call PART,stress-program,$(call C_IN,stress/shared/program))
 $(call PART,stress-shared,$(call C_IN,stress/shared/*),relay openssl)
 
 # The stress test without its main(), which the suites in tests/stress test piece by piece.
-$(call PART,stress-mutex,$(filter-out %/mutex.c,$(call C_IN,stress/mutex)), \
+$(call PART,stress-mutex,$(filter-out %/mutex.c,$(call C_IN,stress/mutex stress/mutex/*)), \
     stress-shared sentinel-servers node-servers)
 $(call PROGRAM,mutex,stress/mutex/mutex.c,stress-mutex)
 # With --url it starts no server.
@@ -45,7 +45,7 @@ stress-peers:  ## tabulate popular locks under faults
 	@sh tools/npm.sh >&2
 	@/usr/bin/python3 stress/any/peers.py build/release/any build/release/any-dlock $(STRESS_FLAGS)
 
-$(call PROGRAM,sim,$(call C_IN,stress/sim),stress-program model)
+$(call PROGRAM,sim,$(call C_IN,stress/sim stress/sim/*),stress-program model)
 $(call TARGET,sim,build/release/sim)
 sim:  ## simulate clients, servers and faults (SIM_FLAGS)
 	@build/release/sim $(SIM_FLAGS)

@@ -4,8 +4,8 @@
  * scripts, virtual time, and faults (world.h). A life that breaks a rule can be lived again, and
  * tells then what happened in it. */
 #include "stress/shared/program/program.h"
-#include "stress/sim/trials.h"
-#include "stress/sim/world.h"
+#include "stress/sim/selftest/trials.h"
+#include "stress/sim/world/world.h"
 
 #include <inttypes.h>
 #include <signal.h>

@@ -326,7 +326,7 @@ builds() {
 }
 
 mkdir "$work/broken" "$work/objects"
-for source in stress/shared/*/*.c stress/mutex/*.c tests/harness/servers/*.c \
+for source in stress/shared/*/*.c stress/mutex/*.c stress/mutex/*/*.c tests/harness/servers/*.c \
     tests/harness/proxy/relay.c; do
     [ "$source" = stress/shared/servers/link.c ] ||
         check "$source: compiles" compile -c -o "$work/objects/$(basename "$source").o" "$source"

@@ -1,6 +1,6 @@
 /* When a planned Sentinel failover must keep every lock, by what the stress test has measured. */
-#include "stress/mutex/masters.h"
-#include "stress/mutex/plan.h"
+#include "stress/mutex/monitor/masters.h"
+#include "stress/mutex/monitor/planned_failover.h"
 #include "tests/stress/paper.h"
 
 #define MS(count) ((count)*INT64_C(1000))

@@ -143,8 +143,9 @@ libs="${CFLAGS:-} ${LDFLAGS:-} $libs" # the objects were built with these
 
 # Only kernel.c contains the library, so the other objects of the simulator are used again.
 world=
-for file in stress/sim/*.c stress/shared/program/*.c tests/harness/model/model.c; do
-    [ "$file" = stress/sim/kernel.c ] || world="$world ${sim%/*}/${file%.c}.o"
+for file in stress/sim/*.c stress/sim/*/*.c stress/shared/program/*.c \
+    tests/harness/model/model.c; do
+    [ "$file" = stress/sim/world/kernel.c ] || world="$world ${sim%/*}/${file%.c}.o"
 done
 
 # broken NAME SED: builds the simulator with a header that SED has changed.
@@ -153,7 +154,7 @@ broken() {
     sed "$2" dlock.h >"$work/$1/dlock.h"
     # shellcheck disable=SC2086 # words
     ! cmp -s dlock.h "$work/$1/dlock.h" &&
-        ${CC:-cc} "-I$work/$1" $cflags -o "$work/$1/sim" stress/sim/kernel.c $world $libs \
+        ${CC:-cc} "-I$work/$1" $cflags -o "$work/$1/sim" stress/sim/world/kernel.c $world $libs \
             -lm -lpthread >"$out" 2>&1
 }
 

@@ -26,7 +26,7 @@ FUZZ_GUIDE := -fsanitize=fuzzer-no-link
 %/model.o %/linked/library.o %_random.o %/ops.o: asan_FLAGS += -O1
 build/asan/stress/sim/%.o build/check-asan/stress/sim/%.o: asan_FLAGS += -O1
 # It contains the implementation, which takes longer to optimize than the short simulation runs.
-build/check-asan/stress/sim/kernel.o: asan_FLAGS += -O0
+build/check-asan/stress/sim/world/kernel.o: asan_FLAGS += -O0
 # No count is lost where threads meet, nor (%c in LLVM's manual) in a child that is killed.
 coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic \
     -Xclang -mllvm -Xclang -runtime-counter-relocation

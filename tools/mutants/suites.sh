@@ -143,7 +143,7 @@ script() {
 # All suites of the simulator share one program.
 build_simulator() {
     start='exec out/simulator --first --seeds'
-    link out/simulator stress/sim/*.c stress/shared/program/program.c &&
+    link out/simulator stress/sim/*.c stress/sim/*/*.c stress/shared/program/program.c &&
         script sim "$start 1000" &&
         script sentinels "$start 1000 --sentinels" &&
         script sim_planned "$start 500 --sentinels --faults planned-failover,rolling-restart" &&
@@ -193,7 +193,7 @@ build() (
         script "$2" "$runs"
         ;;
     stress/mutex/*)
-        link_alone out/stress stress/shared/*/*.c stress/mutex/*.c \
+        link_alone out/stress stress/shared/*/*.c stress/mutex/*.c stress/mutex/*/*.c \
             tests/harness/servers/*.c tests/harness/proxy/relay.c &&
             script "$2" "exec out/stress --processes 8 --keys 2 --seconds 5"
         ;;

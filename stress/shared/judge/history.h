@@ -217,7 +217,7 @@ enum trait {
     TRAIT_LONG_KEY = 1 << 9,    /* LONG_KEY has leases of LONG_LEASE_MS or more  */
     TRAIT_LIMITS = 1 << 10,     /* some requests accept one seat fewer           */
     TRAIT_AUDITS = 1 << 11,     /* holders check their leases on private servers */
-    TRAIT_STRAGGLERS = 1 << 12  /* see stress/mutex/stragglers.h                 */
+    TRAIT_STRAGGLERS = 1 << 12  /* see stress/mutex/monitor/stragglers.h                 */
 };
 
 /* After a wait of 3 s, dlock hands a lease of more than 4 s over for only 2 s, and the waiter must

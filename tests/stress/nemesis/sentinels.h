@@ -2,7 +2,7 @@
 #ifndef STRESS_NEMESIS_SENTINELS_H
 #define STRESS_NEMESIS_SENTINELS_H
 
-#include "stress/mutex/stall.h"
+#include "stress/mutex/monitor/stall.h"
 #include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/proxy.h"
 #include "tests/stress/nemesis/proxy.h"

@@ -2,7 +2,7 @@
 #ifndef STRESS_NEMESIS_WORLD_H
 #define STRESS_NEMESIS_WORLD_H
 
-#include "stress/mutex/nemesis.h"
+#include "stress/mutex/faults/nemesis.h"
 #include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/link.h"
 #include "stress/shared/workers/witness.h"

@@ -1,0 +1,206 @@
+/* The rules against harm. A holder whose lock the master still has, and whose connection to that
+ * master works, does not lose the lock, whatever the lookups answer. Only a master can say that a
+ * lock is gone. And a slow login is no reason to skip an address.
+ *
+ * The other rules excuse a client that cannot make a new connection. These do not, if the client
+ * needs one only because it has itself closed a connection that worked. */
+#include "stress/sim/world/cluster.h"
+#include "stress/sim/world/fleet.h"
+#include "stress/sim/world/kernel.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/quorum.h"
+#include "stress/sim/checks/witness.h"
+#include "stress/sim/world/world.h"
+
+enum {
+    RECOVERS_US = 1000000, /* the longest pause after a failure                       */
+    TIMEOUT_US = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * 980, /* clocks drift              */
+    ROOM_US = 200000,      /* a call with less of its lease left may run out of time  */
+    LATE_ANSWERS = 2       /* one is collected and scouted, and the next one is begun */
+};
+
+/* ------------------------------------------------------------------------ connections that work */
+
+/* Has a fault that is not about names kept the client from this server since then? */
+static bool is_disturbed(const struct client *client, int server, int64_t since)
+{
+    int64_t until = most(client->disturbed_until[server], client->paused_until);
+    return until > 0 && until + RECOVERS_US >= since;
+}
+
+static bool leads_to_master(const struct socket *socket)
+{
+    return socket->model.machine == MODEL_SERVER && socket->server < SERVERS &&
+           net_is_sound(socket);
+}
+
+/* A connection that the client has closed for no reason still counts. */
+static bool has_worked(const struct client *client, int server, int64_t since)
+{
+    const struct world *world = client->world;
+    int64_t works_since = client->works_since[server];
+    if (works_since == 0 || works_since > since || is_disturbed(client, server, works_since)) {
+        return false;
+    }
+
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        bool is_its_own = socket->open && socket->client == client->number &&
+                          (socket->server == server || socket->server == OLD_MASTER);
+        if (is_its_own && socket->route.has_worked && !leads_to_master(socket)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Could the hand have reached its master, or a majority, at any time since then? */
+static bool is_connected(struct world *world, const struct hand *hand, int64_t since)
+{
+    const struct client *client = hand->client;
+    if (client->busy > 0 || client->hurries) {
+        return false;
+    }
+
+    if (world->quorum.need == 0) {
+        return !fleet_is_short(world, client->replicas) &&
+               !cluster_has_moved(world, hand->key, hand->asked_at) &&
+               has_worked(client, hand->server, since);
+    }
+
+    int usable = 0;
+    for (int i = 0; i < world->server_count; i++) {
+        usable += quorum_can_renew(hand, i) && has_worked(client, i, since);
+    }
+    return usable >= world->quorum.need;
+}
+
+static void note_success(struct world *world, struct socket *socket, const struct order *order)
+{
+    struct client *client = &world->clients[socket->client];
+    int64_t *works_since = &client->works_since[socket->server];
+    socket->route.has_worked = true;
+    if (*works_since == 0 || is_disturbed(client, socket->server, *works_since)) {
+        *works_since = world->now;
+    }
+
+    if (order->command == COMMAND_EXTEND && socket->route.wrong_since > 0) {
+        world->counts->harm.extends++;
+        world->counts->harm.late_extends += socket->route.late_answers > 0;
+    }
+}
+
+void judge_harm_reply(struct world *world, struct socket *socket, const struct order *order,
+                      const char *reply)
+{
+    if (order->command == COMMAND_OTHER || !socket->open || socket->server >= SERVERS) {
+        return;
+    }
+
+    /* "Not held" does not confirm a remembered address. */
+    bool acquires = order->command == COMMAND_ASK || order->command == COMMAND_SET;
+    bool has_extended = order->command == COMMAND_EXTEND && strncmp(reply, ":0", 2) != 0;
+    if (reply[0] == '-' && strncmp(reply, "-NOSCRIPT", 9) != 0) {
+        world->clients[socket->client].works_since[socket->server] = 0;
+    } else if (reply[0] != '-' && (acquires || has_extended) && leads_to_master(socket)) {
+        note_success(world, socket, order);
+    }
+
+    /* The server at the new address may be the master for other clients. */
+    if (acquires && socket->route.late_answers > LATE_ANSWERS) {
+        find(world, "client %d acquires at an address that name %d has lacked for over 30 s",
+             socket->client, socket->route.address.pod);
+    }
+}
+
+/* ---------------------------------------------------------------------------------- slow logins */
+
+/* Only the addresses after a useless one may get less than the whole timeout. */
+static void judge_slow_login(struct world *world, const struct socket *socket)
+{
+    const struct client *client = &world->clients[socket->client];
+    const struct route *route = &socket->route;
+    bool logs_in = route->logs_in_slowly && world->now >= socket->connects_at &&
+                   socket->heard == 0 && !route->has_lock_commands;
+    bool is_early = socket->given_up_at != 0 && world->now < socket->connects_at + TIMEOUT_US;
+    bool has_moved = route->address.generation < world->names.pods[route->address.pod].generation;
+    bool is_unlisted =
+        route->wrong_since > 0 || (route->is_outdated && world->now >= route->vouched_at);
+    bool has_reason = has_moved || is_unlisted || route->follows_failure ||
+                      is_disturbed(client, socket->server, socket->dialled_at);
+    if (logs_in && is_early && !has_reason && leads_to_master(socket)) {
+        find(world, "client %d gives up a slow login after %lld ms", socket->client,
+             (long long)((world->now - socket->connects_at) / MS));
+    }
+}
+
+void judge_harm_close(struct world *world, const struct socket *socket)
+{
+    if (socket->route.has_worked && !leads_to_master(socket)) {
+        int server = socket->server == OLD_MASTER ? 0 : socket->server;
+        world->clients[socket->client].works_since[server] = 0;
+    }
+
+    if (socket->route.role == ROLE_SCOUT) {
+        scout_ends(world, socket);
+    } else {
+        judge_slow_login(world, socket);
+    }
+}
+
+/* --------------------------------------------------------------------------------------- losses */
+
+void judge_replica_command(struct world *world, const struct order *order)
+{
+    bool continues = order->command == COMMAND_EXTEND || order->command == COMMAND_GIVE_BACK;
+    struct hand *hand = continues ? hand_of(world, order->owner) : NULL;
+    if (hand == NULL || hand->doing == ASKING) {
+        return;
+    }
+
+    hand->replica_until = hand->doing == LEAVING ? hand->valid_before : lock_valid_until(hand);
+    world->counts->harm.replica_asks += world->now < hand->replica_until;
+}
+
+static void judge_replica_denial(struct world *world, const struct hand *hand)
+{
+    if (world->now < hand->replica_until && !hand->struck && !hand->ousted) {
+        find(world, "client %d.%d believes a replica that its lock is lost", hand->client->number,
+             hand->number);
+    }
+}
+
+static bool is_kept(const struct world *world, const struct hand *hand)
+{
+    return !hand->struck || world->quorum.need > 0; /* quorum_can_renew asks for each server */
+}
+
+void judge_harm_loss(struct world *world, const struct hand *hand)
+{
+    const dlock_options *options = &hand->options;
+    judge_replica_denial(world, hand);
+
+    bool is_overdue =
+        options->max_hold_ms > 0 && world->now >= hand->known_at + options->max_hold_ms * MS;
+    bool renews = hand->doing == HOLDING && hand->renews && !is_overdue;
+    int64_t since = most(hand->known_at, world->now - options->expiry_ms * MS);
+    if (renews && is_kept(world, hand) && is_connected(world, hand, since)) {
+        find(world, "client %d.%d lost its lock, although its connection to the master worked",
+             hand->client->number, hand->number);
+    }
+}
+
+void judge_harm_failure(struct world *world, const struct hand *hand, int code)
+{
+    if (code == DLOCK_LOST) {
+        judge_replica_denial(world, hand);
+    }
+
+    bool had_time = hand->valid_before > hand->began_at + ROOM_US;
+    bool is_plain_call = hand->job_stage == JOB_NONE && world->quorum.need == 0;
+    if (code == DLOCK_UNREACHABLE && had_time && is_plain_call && !hand->struck &&
+        is_connected(world, hand, hand->began_at)) {
+        find(world, "client %d.%d cannot reach its lock, although its connection worked",
+             hand->client->number, hand->number);
+    }
+}

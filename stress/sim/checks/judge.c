@@ -1,0 +1,690 @@
+/* What must not be. The judge sees every command that a server executes and every answer that a
+ * client gets, and knows the true time; so he finds a broken rule when it breaks, and not only when
+ * somebody suffers from it.
+ *
+ * The rules are those of WHAT IT GUARANTEES in dlock.h. Where a fault outside of that has struck
+ * (a server lost what it had acknowledged, its clock was set forward, an operator took the lock), a
+ * lock that it may have hit is excused, and counted. */
+#include "stress/sim/world/cluster.h"
+#include "stress/sim/checks/follower.h"
+#include "stress/sim/clients/handles.h"
+#include "stress/sim/checks/holders.h"
+#include "stress/sim/clients/jobs.h"
+#include "stress/sim/checks/judge.h"
+#include "stress/sim/world/kernel.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/quorum.h"
+#include "stress/sim/faults/quorum_restart.h"
+#include "stress/sim/world/server.h"
+#include "stress/sim/clients/several.h"
+#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/witness.h"
+#include "stress/sim/world/world.h"
+
+#include <string.h>
+
+enum {
+    ABANDONED_US = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * 980,   /* clocks drift */
+    HEARS_US = 1500000,
+    MOVED_US = 55000000,
+    KNOWS_AFTER_US = 50000,   /* who was granted a lock, when all goes well, knows it by then */
+    SLACK_US = 100000
+};
+
+static const char *const state_names[] = {
+#define STATE(name, text) text,
+    STATES(STATE)
+#undef STATE
+};
+
+bool is_waiting(const struct hand *hand)
+{
+    return hand->doing == ASKING && hand->state >= STATE_ASK && hand->state <= STATE_CONFIRM;
+}
+
+/* Has nothing gone wrong since the call began? A program with a lease so short that it can end
+ * before the answer is there gives up connections that it shares with its other calls. */
+bool all_is_well(const struct hand *hand)
+{
+    return hand->began_at >= hand->client->world->strict_at && !hand->client->hurries &&
+           !hand->misled && hand->began_at >= hand->client->paused_until;
+}
+
+/* ------------------------------------------------------------------------------ who believes it */
+
+/* Does the server keep the lock for this hand until then, with the seat and the common fence that
+ * the hand knows? */
+static bool is_confirmed(struct world *world, const struct hand *hand, int64_t until)
+{
+    struct server *server = &world->servers[hand->server];
+    const struct holder *holder;
+    struct holders holders;
+    holders_read(world, server, hand->key, &holders);
+    holder = holder_find(&holders, lock_owner(hand->lock));
+    return holder != NULL && holder->seat == dlock_seat(hand->lock) &&
+           holders.shared == (hand->limit > 1) &&
+           (!holders.shared || hand->options.no_fence ||
+            holders.fence == dlock_fence(hand->lock)) &&
+           server_true_time(world, server, least(holder->ends_us, holders.ends_us)) >= until;
+}
+
+static void judge_belief(struct world *world, struct hand *hand)
+{
+    if (lock_valid_until(hand) <= world->now) {
+        return;
+    }
+    if (world->quorum.need > 0) {
+        judge_majority(world, hand, lock_safe_until(hand));
+    } else if (is_confirmed(world, hand,
+                            lock_safe_until(hand))) { /* and no older reply is on its way */
+        if (hand->doing != ASKING && lock_state(hand->lock) == STATE_HELD) {
+            judge_repair_hand(hand);
+        }
+    } else if (!hand->struck) {
+        find(world, "client %d.%d believes that lock%d of server %d is its own, and it is not",
+             hand->client->number, hand->number, hand->key, hand->server);
+    } else if (is_promised(hand)) {
+        find(world, "client %d.%d believes in lock%d, which a planned failover has lost",
+             hand->client->number, hand->number, hand->key);
+    } else if (!hand->excused) {
+        hand->excused = true;
+        *(hand->forgotten ? &world->counts->forgotten : &world->counts->excused) += 1;
+    }
+}
+
+void judge_believers(struct world *world, const struct server *server, int lock)
+{
+    for (int i = 0; i < world->client_count; i++) {
+        struct client *client = &world->clients[i];
+        for (int j = 0; j < client->hand_count && client->alive; j++) {
+            struct hand *hand = &client->hands[j];
+            if ((hand->server == server->number || world->quorum.need > 0) && hand->key == lock &&
+                hand->doing != IDLE) {
+                judge_belief(world, hand);
+            }
+        }
+    }
+}
+
+void judge_strike_hand(struct hand *hand)
+{
+    hand->struck = true;
+    hand->hit_until = NEVER;
+    hand->forgotten = false;
+}
+
+void judge_repair_hand(struct hand *hand)
+{
+    hand->struck = false;
+    hand->hit_until = least(hand->hit_until, hand->client->world->now);
+    hand->forgotten = false;
+}
+
+void judge_strike(struct world *world, struct server *server)
+{
+    jobs_strike(world, server);
+    if (world->quorum.need > 0) {
+        quorum_strike(world, server, ALL);
+    }
+    for (int i = 0; i < world->client_count; i++) {
+        for (int j = 0; j < world->clients[i].hand_count; j++) {
+            struct hand *hand = &world->clients[i].hands[j];
+            if (hand->server == server->number || cluster_has_moved(world, hand->key, NEVER)) {
+                judge_strike_hand(hand);
+            }
+        }
+    }
+}
+
+/* No client leaves a healthy master. But a call may end before its connection has carried a byte,
+ * and a later call replaces that connection if its time-out has passed. */
+void judge_giver_up(struct world *world, const struct socket *socket)
+{
+    bool abandoned = !socket->used && world->now - socket->dialled_at >= ABANDONED_US;
+    if (world->fleet.stands && socket->host == world->fleet.master && net_is_sound(socket) &&
+        !abandoned && socket->route.role != ROLE_SCOUT && socket->connects_at > world->strict_at &&
+        !world->clients[socket->client].hurries) {
+        find(world, "client %d gives up a connection to the master for nothing", socket->client);
+    }
+}
+
+/* ----------------------------------------------------------------------------------- on clients */
+
+/* Two hands may name one owner on different servers: a release that is repeated on a quorum also
+ * sends what other handles owe for its key. */
+static bool is_in_a_hand(const struct client *client, int server, const char *owner)
+{
+    for (int i = 0; i < client->hand_count; i++) {
+        const struct hand *hand = &client->hands[i];
+        if (hand->doing != IDLE && strcmp(lock_owner_on(hand, server), owner) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What the server keeps for a factory is held, asked for, or to be undone by it. */
+static bool is_leftover(const struct client *client, const dlock_factory *factory, int server,
+                        const char *owner)
+{
+    struct world *world = client->world;
+    const struct undone *undone;
+    if (owner_factory(owner) != factory_number(factory)) {
+        return false;
+    }
+    if (is_in_a_hand(client, server, owner) || factory_owes(factory, server, owner)) {
+        return false;
+    }
+
+    /* A part may get a new owner after its handle was dropped. That one is left to expire too. */
+    const char *parent = factory_parent_of(factory, server, owner);
+    if (parent != NULL) {
+        if (was_left(world, parent)) {
+            judge_left(world, server, owner);
+        }
+        return false;
+    }
+
+    undone = undone_find(world, server, owner);
+    return (undone == NULL || !undone->late) && !was_left(world, owner);
+}
+
+static void judge_leftovers(struct client *client)
+{
+    struct world *world = client->world;
+    for (int i = 0; i < world->server_count * LOCKS; i++) {
+        struct server *server = &world->servers[i / LOCKS];
+        const dlock_factory *factory = client->factories[server->number % world->factory_count];
+        const struct holders *holders = &server->places[i % LOCKS].holders;
+        for (int j = 0; j < holders->count && factory != NULL && !server->haunted; j++) {
+            const char *owner = holders->all[j].owner;
+            if (is_leftover(client, factory, server->number, owner) &&
+                kept_until(world, server, i % LOCKS, owner) > 0) {
+                find(world, "client %d has lock%d of server %d as %s, and does not know",
+                     client->number, i % LOCKS, server->number, owner_tail(owner));
+            }
+        }
+    }
+}
+
+/* A hand-off may come with half of its lease, and the renewal then needs a round trip. After a name
+ * has moved, a renewal that began in time needs a connection and a greeting too. */
+bool renewal_is_under_way(const struct hand *hand)
+{
+    const struct world *world = hand->client->world;
+    int64_t trip_us = longest_trip_us(world);
+    int64_t moved_at = hand->client->knowledge.moved_at;
+
+    bool is_first = world->now < hand->known_at + 2 * trip_us;
+    bool reconnects = moved_at > 0 && world->now < moved_at + 4 * trip_us;
+    return hand->state == STATE_RENEW && (is_first || reconnects);
+}
+
+/* Renewed when a third of the lease has passed, and not for longer than max_hold_ms allows. */
+static void judge_renewal(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    const dlock_options *options = &hand->options;
+    int64_t valid_until =
+        options->auto_renew && hand->doing == HOLDING ? lock_valid_until(hand) : 0;
+    int64_t hold_us = options->max_hold_ms * MS;
+    if (valid_until == 0 || !all_is_well(hand)) {
+        return;
+    }
+
+    if (hold_us == 0 && !renewal_is_under_way(hand) &&
+        lock_safe_until(hand) - world->now < options->expiry_ms * MS / 2 - SLACK_US) {
+        find(world, "client %d.%d should have renewed its lock long ago", hand->client->number,
+             hand->number);
+    } else if (hold_us > 0 && !hand->extended &&
+               valid_until > hand->held_at + hold_us + options->expiry_ms * MS + SLACK_US) {
+        find(world, "client %d.%d renews its lock for longer than max_hold_ms",
+             hand->client->number, hand->number);
+    }
+}
+
+/* Nobody loses a lock that he renews while nothing keeps him from it. */
+static void judge_step(struct hand *hand, enum state state)
+{
+    struct world *world = hand->client->world;
+    const dlock_options *options = &hand->options;
+    int64_t expiry_us = options->expiry_ms * MS;
+    if (hand->asks == ASKS_SEVERAL && !is_waiting(hand)) {
+        judge_wait_begins(hand);   /* the call may start again */
+    }
+    if (state == STATE_LOST) {
+        judge_rolling_loss(world, hand);
+        judge_paused_loss(world, hand, dlock_why(hand->lock)->text);
+        judge_named_loss(world, hand);
+        judge_harm_loss(world, hand);
+    }
+    if (state == STATE_HELD && hand->state <= STATE_CONFIRM) {
+        hand->known_at = world->now;
+        hand->renews = options->auto_renew &&   /* and there is time for it */
+                       lock_valid_until(hand) > world->now + expiry_us / 2;
+    } else if (state == STATE_LOST && hand->doing == HOLDING && hand->renews &&
+               (!hand->struck || world->quorum.need > 0) && !hand->client->hurries &&
+               !is_hindered(world, hand, world->now - expiry_us) &&
+               (options->max_hold_ms == 0 ||
+                world->now < hand->known_at + options->max_hold_ms * MS)) {
+        find(world, "client %d.%d lost its lock, although nothing kept it from renewing it",
+             hand->client->number, hand->number);
+    }
+}
+
+/* Clocks may run 1 % apart. So a grant is dated the less well, the longer ago the server was heard:
+ * after 50 leases that is half of one, and the client has to ask. It has less than that for sure,
+ * because it loses a little on the way, too. Who has waited for long has to ask in any case, and so
+ * has a client with replicas, with a label, or with several servers, and one that has followed a
+ * name to another address, or has waited for a sentinel, since it was refused. */
+static bool can_be_dated(const struct hand *hand)
+{
+    const struct world *world = hand->client->world;
+    bool brief = world->now - hand->began_at > STOOD_MS * MS * 49 / 50 &&
+                 hand->options.expiry_ms > 2 * BRIEF_MS;
+    return !brief && world->factory_count == world->server_count && hand->client->replicas == 0 &&
+           hand->options.label == NULL &&
+           most(hand->client->knowledge.moved_at, hand->client->awaits_until) < hand->refused_at &&
+           world->now - hand->refused_at < 30 * hand->options.expiry_ms * MS;
+}
+
+/* Whoever wants to be told that a lock is lost hears of one that was forgotten in a failover as
+ * soon as the client has heard of that. */
+static void judge_forgotten_lock(const struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    const struct client *client = hand->client;
+    if (hand->forgotten && hand->excused && hand->doing == HOLDING && !client->blocks &&
+        (hand->options.auto_renew || hand->options.on_lost != NULL) &&
+        knows_master_since(client) < world->now - HEARS_US && lock_valid_until(hand) > world->now &&
+        !is_confirmed(world, hand, lock_valid_until(hand)) &&
+        !is_hindered(world, hand, knows_master_since(client))) {
+        find(world, "client %d.%d does not hear that a failover has forgotten its lock",
+             client->number, hand->number);
+    }
+}
+
+/* For a minute behind a failover a lock may be held that was given back. Whoever did so does not
+ * wait for it. */
+static void judge_own(const struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    if (hand->doing == ASKING && hand->own[0] != 0 && world->now - hand->own_at > HEARS_US &&
+        world->now - world->fleet.switched_at < MOVED_US) {
+        const struct undone *undone = undone_find(world, 0, hand->own);
+        if (kept_until(world, &world->servers[0], hand->key, hand->own) > 0 && undone != NULL &&
+            !was_left(world, hand->own) && !is_hindered(world, hand, hand->own_at)) {
+            find(world, "client %d.%d waits for lock%d, which it has itself given back",
+                 hand->client->number, hand->number, hand->key);
+        }
+    }
+}
+
+/* After each of its turns. */
+void judge_client(struct client *client)
+{
+    struct counts *counts = client->world->counts;
+    for (int i = 0; i < client->hand_count; i++) {
+        struct hand *hand = &client->hands[i];
+        enum state state = lock_state(hand->lock);
+        if (state == STATE_CONFIRM && all_is_well(hand) && can_be_dated(hand) &&
+            client->world->now - hand->began_at > QUICK_MS * MS) {
+            find(client->world, "client %d.%d was given lock%d, and has to ask whether that is so",
+                 client->number, hand->number, hand->key);
+        }
+        if (state != hand->state) {
+            judge_step(hand, state);
+            counts->steps[hand->state][state]++;
+            counts->states[state]++;
+            hand->state = state;
+        }
+        if (hand->options.margin_ms > 0 && lock_valid_until(hand) > 0) {
+            judge_forgotten(hand);   /* if its validity ends, it is left to expire */
+        }
+        if (hand->doing != IDLE) {
+            judge_belief(client->world, hand);
+            judge_renewal(hand);
+        }
+        judge_dropped(hand);
+    }
+    for (int i = 0; i < client->hand_count && client->blocks; i++) {
+        judge_key_order(&client->hands[i]);
+    }
+    judge_leftovers(client);
+    judge_follower(client);
+    judge_named_client(client);
+}
+
+/* Does somebody else believe that he has this lock? */
+static bool is_doubled(const struct world *world, const struct hand *hand)
+{
+    for (int i = 0; i < world->client_count * HANDS; i++) {
+        const struct hand *other = &world->clients[i / HANDS].hands[i % HANDS];
+        if (other != hand && other->doing == HOLDING && other->server == hand->server &&
+            other->key == hand->key && least(hand->limit, other->limit) == 1 &&
+            lock_valid_until(other) > world->now) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Was it given by an old master that has not seen the last fence, and whose clock is behind it? */
+static bool is_led_back(struct world *world, const struct hand *hand, const struct place *place)
+{
+    struct server *old = &world->servers[OLD_MASTER];
+    return old->model != NULL && kept_until(world, old, hand->key, lock_owner(hand->lock)) > 0 &&
+           server_clock(old, world->now) <= (int64_t)place->told;
+}
+
+/* When did the server grant the lock to this hand? -1: it does not hold the lock. */
+static int64_t granted_at(const struct hand *hand, const struct place *place)
+{
+    const struct holder *holder = holder_find(&place->holders, lock_owner(hand->lock));
+    return holder != NULL ? holder->granted_at : -1;
+}
+
+/* A sharer joins with the fence that the lock has. A failover can bring an old one back. */
+static bool is_behind(const struct hand *hand, uint64_t last)
+{
+    uint64_t fence = dlock_fence(hand->lock);
+    bool haunted = hand->client->world->servers[hand->server].haunted;
+    return fence != 0 && (hand->limit == 1 ? fence <= last : fence < last && !haunted);
+}
+
+/* Whoever is given the lock later has a larger fence, whatever took over in between. */
+static void judge_growth(struct world *world, const struct hand *hand, struct place *place)
+{
+    uint64_t fence = dlock_fence(hand->lock);
+    if (is_behind(hand, place->told) && granted_at(hand, place) > place->told_at &&
+        !place->may_repeat && !is_led_back(world, hand, place)) {
+        find(world, "client %d.%d has fence %llu for lock%d, and somebody before had %llu",
+             hand->client->number, hand->number, (unsigned long long)fence, hand->key,
+             (unsigned long long)place->told);
+    }
+    if (fence > place->told) {
+        place->told = fence;
+        place->told_at = world->now;
+    }
+}
+
+/* The program has waited for something else since the call began. */
+static bool is_told_late(const struct hand *hand)
+{
+    return hand->began_at < hand->client->blocked_at;
+}
+
+/* One server has granted the lock. */
+static void judge_single_grant(struct world *world, struct hand *hand)
+{
+    struct server *server = &world->servers[hand->server];
+    struct place *place = &server->places[hand->key];
+    uint64_t fence = dlock_fence(hand->lock);
+    /* A replica has taken over meanwhile, and this lock came back with its data: it was given
+     * before others whom that one does not know. */
+    bool returned = server->haunted && hand->struck;
+    judge_growth(world, hand, place);
+    if (is_told_late(hand) || (hand->struck && !is_confirmed(world, hand, 0))) {
+        return;
+    }
+    if (fence == 0 && !hand->options.no_fence) {
+        find(world, "client %d.%d has no fence", hand->client->number, hand->number);
+    } else if (is_behind(hand, place->fence) && !place->may_repeat && !returned) {
+        find(world, "client %d.%d got fence %llu for lock%d, after %llu", hand->client->number,
+             hand->number, (unsigned long long)fence, hand->key, (unsigned long long)place->fence);
+    }
+    if (fence > place->fence || (fence != 0 && place->may_repeat)) {
+        place->fence = fence;
+    }
+    /* No grant is accepted while a new connection to a sentinel awaits its vote. */
+    if (granted_at(hand, place) >= world->strict_at && !hand->client->hurries &&
+        world->now - most(granted_at(hand, place), hand->client->awaits_until) >
+            (hand->client->replicas > 0 ? 3 * KNOWS_AFTER_US : KNOWS_AFTER_US)) {
+        find(world, "client %d.%d knew only after %lld ms that lock%d was its own",
+             hand->client->number, hand->number,
+             (long long)((world->now - granted_at(hand, place)) / MS), hand->key);
+    }
+}
+
+static void judge_grant(struct world *world, struct hand *hand)
+{
+    hand->held_at = world->now;
+    hand->extended = false;
+    if (dlock_is_degraded(hand->lock) && hand->options.wait_ms <= 0 && all_is_well(hand)) {
+        find(world, "client %d.%d goes on without the lock, although all goes well",
+             hand->client->number, hand->number);
+    }
+    if (dlock_is_degraded(hand->lock)) {
+        judge_degraded(world, hand);
+        judge_named_degraded(world, hand);
+    }
+    if (lock_valid_until(hand) == 0 || hand->asks == ASKS_ADOPTION) {
+        return;
+    }
+    world->counts->doubled += is_doubled(world, hand);
+    if (all_is_well(hand) && !is_told_late(hand) &&
+        lock_safe_until(hand) < world->now + hand->options.expiry_ms * MS / 2 - SLACK_US) {
+        find(world, "client %d.%d was told that lock%d is its own, and has it for a moment only",
+             hand->client->number, hand->number, hand->key);
+    }
+    if (world->quorum.need > 0) {
+        judge_quorum_fence(world, hand, dlock_fence(hand->lock));
+    } else {
+        judge_single_grant(world, hand);
+    }
+}
+
+/* May the program have done something else during the call? The calm erases that record. */
+static bool was_absent(const struct world *world, const struct hand *hand)
+{
+    const struct client *client = hand->client;
+    return most(client->stopped_until, client->dawdles_until) >= hand->began_at ||
+           (world->calm && hand->began_at <= world->calm_at) ||
+           (hand->asks == ASKS_ONE && is_told_late(hand));
+}
+
+int64_t longest_trip_us(const struct world *world)
+{
+    int64_t latency_us = 0;
+    for (int i = 0; i < world->server_count; i++) {
+        latency_us = most(latency_us, world->servers[i].latency_us);
+    }
+    return 4 * latency_us;
+}
+
+/* Under any fault, an acquire neither gives up before wait_ms nor ends after it. Releasing several
+ * keys takes round trips on top, which only a fault makes long. */
+static void judge_duration(struct world *world, const struct hand *hand, bool answer)
+{
+    const dlock_options *options = &hand->options;
+    const dlock_error *why = dlock_why(hand->lock);
+    int64_t waited_us = world->now - hand->began_at;
+    int64_t wait_us = options->wait_ms < 0 ? NEVER : options->wait_ms * MS;
+    bool is_final = why->code == DLOCK_CANCELLED || why->code == DLOCK_REFUSED ||
+                    strstr(why->text, "before the result could be delivered") != NULL;
+    bool persists = options->retry_count <= 0 || strstr(why->text, "the call may wait") != NULL;
+    bool goes_on = hand->asks == ASKS_SEVERAL && !all_is_well(hand);
+    int64_t slack_us = SLACK_US + (hand->asks == ASKS_SEVERAL ? 4 * longest_trip_us(world) : 0);
+    if (!answer && !is_final && persists && waited_us + waited_us / 100 < wait_us) {
+        find(world, "client %d.%d waited %lld ms only", hand->client->number, hand->number,
+             (long long)(waited_us / MS));
+    } else if (wait_us > 0 && waited_us - waited_us / 100 - slack_us > wait_us && !goes_on &&
+               !was_absent(world, hand)) {
+        find(world, "client %d.%d waited %lld ms, with a wait_ms of %lld", hand->client->number,
+             hand->number, (long long)(waited_us / MS), (long long)options->wait_ms);
+    }
+}
+
+/* An acquire has ended without the lock. */
+static void judge_refusal(struct world *world, const struct hand *hand, int code)
+{
+    const dlock_options *options = &hand->options;
+    bool strict = all_is_well(hand);
+    if (code == DLOCK_REFUSED && world->cluster.stands && world->pace_us[FAULT_LITTER] == 0 &&
+        !is_true_refusal(hand->client, dlock_why(hand->lock)->text)) {
+        find(world, "client %d.%d takes a passing error for a refusal", hand->client->number,
+             hand->number);
+    } else if (code == DLOCK_BUSY && hand->refusals == 0) {
+        find(world, "client %d.%d was told that somebody holds the lock, and nobody did",
+             hand->client->number, hand->number);
+    } else if (strict && code == DLOCK_BUSY && options->no_queue && options->wait_ms == 0 &&
+               world->quorum.need == 0 && hand->refusals != options->retry_count + 1) {
+        find(world, "client %d.%d made %d attempts, with a retry_count of %d", hand->client->number,
+             hand->number, hand->refusals, (int)options->retry_count);
+    } else if (strict && options->wait_ms <= 0 && code != DLOCK_BUSY && code != DLOCK_CANCELLED) {
+        find(world, "client %d.%d was told that it cannot have the lock, although all goes well",
+             hand->client->number, hand->number);
+    }
+}
+
+/* Nobody is told that he lost what he was not told to have. */
+void judge_lost(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    if (dlock_is_acquired(hand->lock) || dlock_why(hand->lock)->code != DLOCK_LOST) {
+        find(world, "client %d.%d: on_lost was called, and the lock is not lost",
+             hand->client->number, hand->number);
+    }
+    if (hand->doing == IDLE || hand->doing == ASKING) {
+        find(world, "client %d.%d: on_lost was called, for a lock that it was not told to have",
+             hand->client->number, hand->number);
+    }
+}
+
+/* "Yes" is true when it is said, whatever the program did until it listened. */
+static void judge_truth(struct world *world, struct hand *hand, enum doing was, bool answer)
+{
+    int code = dlock_why(hand->lock)->code;
+    bool acquired = dlock_is_acquired(hand->lock);
+    if (answer && was != LEAVING) {
+        judge_belief(world, hand);
+    }
+    if (was != LEAVING && answer != acquired && (answer || was == ASKING)) {
+        find(world, "client %d.%d was told %s, and dlock_is_acquired says something else",
+             hand->client->number, hand->number, answer ? "yes" : "no");
+    } else if (code == DLOCK_LOST && acquired) {
+        find(world, "client %d.%d was told that its lock is lost, and still has it",
+             hand->client->number, hand->number);
+    }
+}
+
+void judge_told(struct hand *hand, enum doing was, bool answer)
+{
+    static const char *const names[] = {"", "acquire", "", "extend", "release"};
+    struct world *world = hand->client->world;
+    const dlock_error *why = dlock_why(hand->lock);
+    tell(world, "client %d.%d: %s: %s %s", hand->client->number, hand->number, names[was],
+         answer ? "yes" : "no:", answer ? "" : why->text);
+    if (was == ASKING) {
+        world->counts->codes[answer ? DLOCK_OK : why->code]++;
+    }
+    if (was == ASKING && hand->asks != ASKS_ADOPTION) {
+        judge_duration(world, hand, answer);
+    }
+    if (was != ASKING && !answer) {
+        judge_harm_failure(world, hand, why->code);
+    }
+    if (was == ASKING && answer) {
+        judge_grant(world, hand);
+    } else if (was == ASKING && hand->asks == ASKS_ONE) {
+        judge_refusal(world, hand, why->code);
+    } else if (was != ASKING && !answer && why->code == DLOCK_LOST &&
+               hand->valid_before > world->now && !hand->struck && !hand->ousted) {
+        find(world, "client %d.%d was told that its lock was lost, while it was valid",
+             hand->client->number, hand->number);
+    }
+    if (was == EXTENDING && answer && why->code != DLOCK_LOST &&
+        lock_valid_until(hand) < hand->valid_before) {
+        find(world, "client %d.%d extended its lock, and has it for less long than before",
+             hand->client->number, hand->number);
+    }
+    judge_truth(world, hand, was, answer);
+}
+
+/* ---------------------------------------------------------------------------------- in the calm */
+
+void judge_patience(struct world *world)
+{
+    for (int i = 0; i < world->client_count; i++) {
+        struct client *client = &world->clients[i];
+        for (int j = 0; j < client->hand_count && client->alive; j++) {
+            struct hand *hand = &client->hands[j];
+            int64_t since = most(hand->began_at, world->strict_at);
+            int64_t bound = hand->doing == ASKING ? world->patience_us : 3 * SECOND;
+            judge_sleeper(world, hand);
+            if (world->fleet.stands) {
+                judge_forgotten_lock(hand);
+                judge_own(hand);
+            }
+            if (world->now <= world->strict_at) {
+                continue;
+            }
+            if (is_waiting(hand) && world->now > most(hand->asks_by, client->awaits_until) &&
+                !client->hurries && hand->asks_by > world->strict_at + SECOND) {
+                find(world, "client %d.%d should have asked again at %lld ms", i, j,
+                     (long long)(hand->asks_by / MS));
+            }
+            if (hand->doing != IDLE && hand->doing != HOLDING && world->now - since > bound) {
+                find(world, "client %d.%d has been %s for %lld s, and nothing is broken any more",
+                     i, j, state_names[lock_state(hand->lock)],
+                     (long long)((world->now - since) / SECOND));
+            }
+        }
+    }
+}
+
+/* Was this owner one of somebody who went home properly? */
+static bool went_home(const struct world *world, const char *owner)
+{
+    for (int i = 0; i < world->home_count; i++) {
+        if (world->home_numbers[i] == owner_factory(owner)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What he left behind, then, has no excuse, unless it came late. */
+static bool is_litter(struct world *world, int server, const char *owner)
+{
+    char text[OWNER_LENGTH + 1];
+    const struct undone *undone;
+    (void)snprintf(text, sizeof text, "%s", owner);
+    undone = undone_find(world, server, text);
+    return went_home(world, owner) && !was_left(world, text) && (undone == NULL || !undone->late);
+}
+
+void judge_end(struct world *world)
+{
+    for (int i = 0; i < world->server_count * LOCKS; i++) {
+        struct server *server = &world->servers[i / LOCKS];
+        const struct model_key *queue = server_key(world, server, i % LOCKS, "queue");
+        struct holders holders;
+        holders_read(world, server, i % LOCKS, &holders);
+        for (int j = 0; j < holders.count; j++) {
+            if (is_litter(world, server->number, holders.all[j].owner)) {
+                find(world, "all are home, and lock%d of server %d is still held", i % LOCKS,
+                     server->number);
+            }
+        }
+        for (size_t j = 0; queue != NULL && queue->sorted && j < queue->count; j++) {
+            if (queue->members[j].length > OWNER_LENGTH &&
+                is_litter(world, server->number, queue->members[j].bytes)) {
+                find(world, "all are home, and one still stands in line for lock%d of server %d",
+                     i % LOCKS, server->number);
+            }
+        }
+    }
+    for (int i = 0; i < UNDONE; i++) {
+        if (world->undone[i].redone && went_home(world, world->undone[i].owner)) {
+            find(world, "%s was undone, and done afterwards, although it had arrived before",
+                 world->undone[i].owner + OWNER_LENGTH - 4);
+        }
+    }
+    for (int i = 0; i < world->socket_count; i++) {
+        if (world->sockets[i].open) {
+            find(world, "all are home, and a connection of client %d is open",
+                 world->sockets[i].client);
+        }
+    }
+}

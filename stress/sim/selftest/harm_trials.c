@@ -1,0 +1,218 @@
+/* Tests of the rules in harm_judge.c and scout.c. trials.c explains how they work. */
+#include "stress/sim/world/kernel.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/server.h"
+#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/selftest/trials.h"
+#include "stress/sim/world/world.h"
+
+#define OWNER "dl1-0123456789abcdef0123456789abcdef"
+
+static struct socket *dial(struct world *world, struct address address, enum role role)
+{
+    return &world->sockets[names_connect(&world->clients[0], address, false, role)];
+}
+
+static void say(struct world *world, struct socket *socket, const char *command)
+{
+    (void)net_send(world, socket, command, strlen(command));
+    world->now += 20 * MS;
+    server_run(world, &world->servers[0]);
+}
+
+static void give_up(struct world *world, struct socket *socket)
+{
+    socket->given_up_at = world->now;
+    net_close(world, socket);
+}
+
+/* -------------------------------------------------------------------------------------- holders */
+
+/* The first hand holds a renewed lock. Returns the connection on which it was granted. */
+static struct socket *hold(struct world *world)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    hand->doing = HOLDING;
+    hand->renews = true;
+    hand->options.expiry_ms = 5000;
+    hand->known_at = world->now;
+
+    struct socket *socket = dial(world, (struct address){0}, ROLE_COMMANDS);
+    judge_harm_reply(world, socket, &(struct order){.command = COMMAND_SET}, "+OK\r\n");
+    return socket;
+}
+
+static bool is_blamed_for_a_loss(struct world *world)
+{
+    world->now += 5 * SECOND;
+    judge_harm_loss(world, &world->clients[0].hands[0]);
+    return world->broken;
+}
+
+static bool follows_a_wrong_answer(struct world *world, bool excuse)
+{
+    struct socket *socket = hold(world);
+    if (excuse) {
+        net_hang_up(world, socket, true);
+    }
+
+    give_up(world, socket);
+    give_up(world, dial(world, (struct address){.variant = VARIANT_REFUSING}, ROLE_COMMANDS));
+    return is_blamed_for_a_loss(world);
+}
+
+static bool is_hindered_as_a_holder(struct world *world, bool excuse)
+{
+    (void)hold(world);
+    (excuse ? hinder : hinder_dial)(world, 0, 0, world->now + 4 * SECOND);
+    return is_blamed_for_a_loss(world);
+}
+
+static bool has_a_dead_connection(struct world *world, bool excuse)
+{
+    struct socket *commands = hold(world);
+    struct socket *scout = dial(world, (struct address){0}, ROLE_SCOUT);
+    struct socket *dead = excuse ? commands : scout;
+    dead->down.dead = true;
+    give_up(world, scout);
+    return is_blamed_for_a_loss(world);
+}
+
+static bool gets_an_error(struct world *world, bool excuse)
+{
+    struct order order = {.command = COMMAND_EXTEND};
+    judge_harm_reply(world, hold(world), &order, excuse ? "-READONLY\r\n" : "-NOSCRIPT\r\n");
+    return is_blamed_for_a_loss(world);
+}
+
+static bool fails_to_extend(struct world *world, bool excuse)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    (void)hold(world);
+    hand->began_at = world->now;
+    hand->valid_before = world->now + (excuse ? MS : SECOND);
+    judge_harm_failure(world, hand, DLOCK_UNREACHABLE);
+    return world->broken;
+}
+
+static bool releases_at_a_replica(struct world *world, bool excuse)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    lock_pretend(hand, OWNER);
+    hand->doing = LEAVING;
+    hand->valid_before = excuse ? world->now : world->now + SECOND;
+
+    judge_replica_command(world, &(struct order){.command = COMMAND_GIVE_BACK, .owner = OWNER});
+    judge_harm_failure(world, hand, DLOCK_LOST);
+    return world->broken;
+}
+
+/* ------------------------------------------------------------------------------------- acquires */
+
+static bool acquires_at_a_missing_address(struct world *world, bool excuse)
+{
+    struct client *client = &world->clients[0];
+    struct socket *socket = hold(world);
+    for (int i = 0; i < 12; i++) {
+        int64_t until = excuse && i == 6 ? 0 : NEVER;
+        struct answer answer = names_answer(world, 0);
+        client->wrong_answers = (struct wrong_answers){until, 1, VARIANT_REFUSING, false};
+        wrong_answers_apply(client, 0, &answer);
+        world->now += 5 * SECOND;
+    }
+
+    judge_harm_reply(world, socket, &(struct order){.command = COMMAND_SET}, "+OK\r\n");
+    return world->broken;
+}
+
+static bool is_refused(struct world *world, bool excuse)
+{
+    struct address locked = {.variant = VARIANT_LOCKED};
+    say(world, dial(world, locked, excuse ? ROLE_COMMANDS : ROLE_SCOUT), PING);
+    return !is_true_refusal(&world->clients[0], "The server requires a password.");
+}
+
+static bool gives_up_a_login(struct world *world, int64_t after_us)
+{
+    world->names.pods[0] = (struct pod){.slow_until = NEVER, .login_us = 600 * MS};
+    struct socket *socket = dial(world, (struct address){0}, ROLE_COMMANDS);
+    world->now = socket->connects_at + after_us;
+    give_up(world, socket);
+    return world->broken;
+}
+
+static bool skips_a_login(struct world *world, bool excuse)
+{
+    return gives_up_a_login(world, excuse ? SECOND : 333 * MS);
+}
+
+static bool drops_an_attempt(struct world *world, bool excuse)
+{
+    return gives_up_a_login(world, excuse ? -1 : 0);
+}
+
+static bool skips_a_later_login(struct world *world, bool excuse)
+{
+    give_up(world, dial(world, (struct address){.variant = VARIANT_FROZEN}, ROLE_COMMANDS));
+    world->now += (excuse ? 1 : 60) * SECOND;
+    return gives_up_a_login(world, 333 * MS);
+}
+
+/* --------------------------------------------------------------------------------------- scouts */
+
+/* The name moves. Before each acquire at the old address, a scout sends this to the new one. */
+static bool stays_after(struct world *world, const char *command, int apart_from)
+{
+    struct socket *socket = dial(world, (struct address){0}, ROLE_COMMANDS);
+    say(world, dial(world, (struct address){0}, ROLE_MESSAGES),
+        "*2\r\n$9\r\nSUBSCRIBE\r\n$1\r\nc\r\n");
+    world->names.pods[0] =
+        (struct pod){.generation = 1, .remains = REMAINS_SERVER, .apart_from = apart_from};
+
+    for (int i = 0; i < 4; i++) {
+        struct socket *scout = dial(world, (struct address){.generation = 1}, ROLE_SCOUT);
+        say(world, scout, command);
+        give_up(world, scout);
+
+        world->now += 7 * SECOND;
+        judge_named_command(world, socket, &(struct order){.command = COMMAND_ASK});
+    }
+    return world->broken;
+}
+
+static bool stays_at_the_same_server(struct world *world, bool excuse)
+{
+    return stays_after(world, "*3\r\n$6\r\nPUBSUB\r\n$6\r\nNUMSUB\r\n$1\r\nc\r\n", excuse ? 0 : 1);
+}
+
+static bool stays_away_from_a_replica(struct world *world, bool excuse)
+{
+    world->servers[0].replica_until = excuse ? NEVER : 0;
+    return stays_after(world, "*2\r\n$5\r\nHELLO\r\n$1\r\n2\r\n", 1);
+}
+
+static bool locks_on_a_connection(struct world *world, bool excuse)
+{
+    struct socket *socket = dial(world, (struct address){0}, excuse ? ROLE_COMMANDS : ROLE_SCOUT);
+    (void)scout_executes(world, socket, &(struct order){.command = COMMAND_SET},
+                         model_switches(world->servers[0].model));
+    return world->broken;
+}
+
+const struct trial harm_trials[] = {
+    {follows_a_wrong_answer, "its connection had ended before a wrong answer cost it a lock"},
+    {is_hindered_as_a_holder, "the fault that costs it a lock hits open connections too"},
+    {has_a_dead_connection, "the dead connection that costs it a lock is not a scout"},
+    {gets_an_error, "the error before it loses a lock asks for more than the script"},
+    {fails_to_extend, "the lease that it cannot extend on a working connection is about to end"},
+    {releases_at_a_replica, "the lock that a replica does not know has expired"},
+    {acquires_at_a_missing_address, "an answer within 30 s had the address at which it acquires"},
+    {is_refused, "the login that it reports as refused was not its scout's"},
+    {skips_a_login, "the slow login that it gives up has had the whole timeout"},
+    {drops_an_attempt, "the connection that it gives up has not begun its slow login"},
+    {skips_a_later_login, "the slow login that it gives up early follows a frozen address"},
+    {stays_at_the_same_server, "the new address that it does not move to sees its subscription"},
+    {stays_away_from_a_replica, "the new address that it does not move to is a replica"},
+    {locks_on_a_connection, "the connection on which it acquires is not a scout"},
+    {NULL, NULL},
+};

@@ -1,0 +1,332 @@
+/* A Redis Cluster of three shards. Each shard is one server of the world, which two nodes lead to:
+ * its master and its replica. A lock's slot moves in three stages: it is opened for migration, its
+ * keys move, and the shards learn of its new owner one after the other. */
+#include "stress/sim/world/cluster.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/server.h"
+#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/witness.h"
+#include "stress/sim/world/world.h"
+
+#include <errno.h>
+
+enum { PORT = 6379 };
+
+static int64_t draw_span(struct world *world)
+{
+    return pick(world, one_in(world, 8) ? 3 * SECOND : one_in(world, 2) ? 100 * MS : 5 * MS);
+}
+
+/* ---------------------------------------------------------------------------------------- nodes */
+
+/* Node n belongs to shard n % SHARDS. */
+int cluster_partner(int node)
+{
+    return (node + SHARDS) % NODES;
+}
+
+static void node_name(struct node *node, int address)
+{
+    node->address = address;
+    (void)snprintf(node->host, sizeof node->host, "node%d", address);
+}
+
+int cluster_connect(struct client *client, int address, bool counts)
+{
+    struct world *world = client->world;
+    const struct cluster *cluster = &world->cluster;
+    int host = address % NODES;
+    const struct node *node = &cluster->nodes[host];
+    bool gone = node->address != address || world->now < node->dead_until;
+    bool leads = !gone && cluster->masters[host % SHARDS] == host;
+    int number = net_connect(client, host % SHARDS, leads && counts);
+    if (number >= 0) {
+        struct socket *socket = &world->sockets[number];
+        socket->host = host;
+        socket->model.machine = leads ? MODEL_SERVER : MODEL_REPLICA;
+        socket->is_retired = gone && node->address == address && world->now < node->restarts_until;
+        if (socket->is_retired) {
+            pause_until(client, world->now + 3 * SECOND);
+        } else if (gone) {
+            hinder(world, client->number, ALL, world->now + 3 * SECOND);
+        }
+        if (gone) {
+            socket->served = false;
+            socket->connect_errno = ECONNREFUSED;
+            socket->connects_at += node->silent ? 60 * SECOND : 0;
+        }
+    }
+    return number;
+}
+
+void cluster_show(struct world *world, const struct socket *socket)
+{
+    struct cluster *cluster = &world->cluster;
+    struct model_node *seen = cluster->seen;
+    for (int i = 0; i < NODES; i++) {
+        int master = cluster->masters[i % SHARDS];
+        bool acts = i == (i % SHARDS == socket->server ? socket->host : master);
+        seen[i] = (struct model_node){acts ? world->servers[i % SHARDS].model : NULL,
+                                      cluster->nodes[i].host, PORT, cluster->nodes[i].id,
+                                      i != master ? &seen[master] : NULL};
+    }
+    for (int i = 0; i < SHARDS; i++) {
+        cluster->ranges[i] =
+            (struct model_slots){i * MODEL_SLOTS / SHARDS, (i + 1) * MODEL_SLOTS / SHARDS - 1,
+                                 &seen[cluster->masters[i]], NULL};
+    }
+    for (int i = 0; i < LOCKS; i++) {
+        const struct slot *slot = &cluster->slots[i];
+        int owner = slot->owners[socket->server];
+        cluster->ranges[SHARDS + i] = (struct model_slots){
+            slot->number, slot->number, &seen[cluster->masters[owner]],
+            owner != slot->target ? &seen[cluster->masters[slot->target]] : NULL};
+    }
+    cluster->view = (struct model_cluster){seen, NODES, cluster->ranges, SHARDS + LOCKS,
+                                           world->now < cluster->down_until};
+    model_switches(world->servers[socket->server].model)->cluster = &cluster->view;
+}
+
+/* ---------------------------------------------------------------------------------------- slots */
+
+void cluster_settle(struct world *world, int lock, int shard)
+{
+    struct slot *slot = &world->cluster.slots[lock];
+    if (slot->home == shard) {
+        return;
+    }
+    world->servers[shard].places[lock] = world->servers[slot->home].places[lock];
+    world->servers[shard].haunted |= world->servers[slot->home].haunted;
+    slot->home = shard;
+    for (int i = 0; i < world->client_count * HANDS; i++) {
+        struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
+        hand->server = hand->key == lock ? shard : hand->server;
+    }
+    judge_fences(world, &world->servers[shard]);
+}
+
+/* Moves any one of the slot's keys; false: none was left. MIGRATE sends the time that a key has
+ * left, and takes a millisecond. */
+static bool move_key(struct world *world, int lock)
+{
+    static const char *const names[] = {NULL,   "queue",  "fence", "label",
+                                        "once", "once:a", "once:b"};
+    int count = world->jobs.run ? 5 + JOBS : 4;
+    const struct slot *slot = &world->cluster.slots[lock];
+    struct server *from = &world->servers[slot->source];
+    struct server *to = &world->servers[slot->target];
+    int64_t ahead_us = server_clock(to, world->now) - server_clock(from, world->now);
+    int first = (int)pick(world, count);
+    for (int i = first; i < first + count; i++) {
+        struct model_key *key = server_own_key(world, from, lock, names[i % count]);
+        if (key != NULL) {
+            tell(world, "%s moves to server %d", key->key, to->number);
+            key = model_key_move(from->model, to->model, key);
+            key->ends += key->ends != MODEL_NEVER && ahead_us != 0 ? ahead_us / MS + 1 : 0;
+            cluster_settle(world, lock, names[i % count] == NULL ? to->number : slot->home);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void slot_step(struct world *world, int lock)
+{
+    struct slot *slot = &world->cluster.slots[lock];
+    int shard = slot->target;
+    slot->moved_at = world->now;
+    slot->steps_at = world->now + (world->calm || one_in(world, 2) ? 0 : draw_span(world));
+    if (move_key(world, lock)) {
+        int64_t lease_us = world->clients[0].expiry_scale_ms * MS;
+        slot->steps_at += one_in(world, 4) ? pick(world, 4 * lease_us) : 0;   /* it stalls */
+        return;
+    }
+    cluster_settle(world, lock, slot->target);
+    for (int i = 0; i < SHARDS; i++, shard = (shard + 1) % SHARDS) {
+        if (slot->owners[shard] != slot->target) {
+            tell(world, "server %d learns that lock%d belongs to server %d", shard, lock,
+                 slot->target);
+            slot->owners[shard] = slot->target;
+            return;
+        }
+    }
+    slot->steps_at = NEVER;
+}
+
+static void slot_open(struct world *world)
+{
+    int lock = (int)pick(world, world->lock_count);
+    struct slot *slot = &world->cluster.slots[lock];
+    if (slot->steps_at == NEVER && world->cluster.takes_over_at == NEVER) {
+        slot->source = slot->target;
+        slot->target = (slot->source + (int)between(world, 1, SHARDS - 1)) % SHARDS;
+        slot->steps_at = world->now + draw_span(world);
+        tell(world, "fault: the slot of lock%d migrates to server %d", lock, slot->target);
+    }
+}
+
+bool cluster_has_moved(const struct world *world, int lock, int64_t since)
+{
+    const struct slot *slot = &world->cluster.slots[lock];
+    return world->cluster.stands && (slot->steps_at < NEVER || slot->moved_at >= since);
+}
+
+/* ------------------------------------------------------------------------------------- failover */
+
+/* Connections stay open, and lead to a node with the other role. */
+void cluster_swap_roles(struct world *world, int shard)
+{
+    struct cluster *cluster = &world->cluster;
+    int master = cluster->masters[shard] = cluster_partner(cluster->masters[shard]);
+    tell(world, "%s is the master of server %d", cluster->nodes[master].host, shard);
+    for (int i = 0; i < world->socket_count; i++) {
+        struct socket *socket = &world->sockets[i];
+        if (socket->server == shard) {
+            socket->model.machine = socket->host == master ? MODEL_SERVER : MODEL_REPLICA;
+        }
+    }
+    for (int i = 0; i < world->client_count; i++) {
+        dials_forget(&world->clients[i], shard);
+    }
+    model_forget_scripts(world->servers[shard].model);
+}
+
+/* The node comes back as a replica, perhaps at a new address. The first address stays, because it
+ * is the only one in some URLs. */
+static void master_kill(struct world *world, int shard)
+{
+    struct cluster *cluster = &world->cluster;
+    int host = cluster->masters[shard];
+    struct node *node = &cluster->nodes[host];
+    cluster->failing = shard;
+    cluster->takes_over_at = world->now + between(world, SECOND / 2, 3 * SECOND);
+    cluster->down_until = one_in(world, 2) ? cluster->takes_over_at : 0;
+    node->dead_until = cluster->takes_over_at + pick(world, 20 * SECOND);
+    node->silent = one_in(world, 2);
+    tell(world, "fault: %s dies%s", node->host, node->silent ? " silently" : "");
+    hinder(world, ALL, ALL, cluster->takes_over_at);
+    for (int i = 0; i < world->socket_count; i++) {
+        struct socket *socket = &world->sockets[i];
+        if (socket->host == host && socket->served) {
+            socket->down.dead = socket->down.dead || node->silent;
+            socket->ends_at = least(socket->ends_at, world->now + 11 * SECOND);   /* keepalive */
+            net_hang_up(world, socket, one_in(world, 2));
+        }
+    }
+}
+
+static void take_over(struct world *world)
+{
+    struct cluster *cluster = &world->cluster;
+    struct node *dead = &cluster->nodes[cluster->masters[cluster->failing]];
+    cluster->takes_over_at = NEVER;
+    cluster_swap_roles(world, cluster->failing);
+    if (dead->address != 0 && one_in(world, 2) && dead->address + NODES < PODS) {
+        node_name(dead, dead->address + NODES);
+    }
+}
+
+bool cluster_has_replica(const struct world *world, int shard)
+{
+    const struct cluster *cluster = &world->cluster;
+    return cluster->takes_over_at == NEVER &&
+           world->now >= cluster->nodes[cluster_partner(cluster->masters[shard])].dead_until;
+}
+
+bool cluster_restart(struct world *world, int host, int64_t until)
+{
+    struct node *node = &world->cluster.nodes[host];
+    if (world->cluster.masters[host % SHARDS] == host ||
+        !cluster_has_replica(world, host % SHARDS)) {
+        return false;
+    }
+    tell(world, "%s restarts", node->host);
+    node->dead_until = until;
+    node->restarts_until = until;
+    node->silent = false;
+    net_retire(world, host);
+    return true;
+}
+
+void cluster_strike(struct world *world, int fault)
+{
+    int shard = world->cluster.slots[pick(world, LOCKS)].home;
+    bool has_replica = cluster_has_replica(world, shard);
+    if (fault == FAULT_RESHARD) {
+        slot_open(world);
+    } else if (has_replica && fault == FAULT_PROMOTE) {
+        cluster_swap_roles(world, shard);
+    } else if (has_replica) {
+        master_kill(world, shard);
+    }
+}
+
+/* ----------------------------------------------------------------------------------------- time */
+
+/* The leases of sharers are stored as instants, so nodes that keep them need the same clock. */
+void cluster_begin(struct world *world)
+{
+    struct cluster *cluster = &world->cluster;
+    cluster->takes_over_at = NEVER;
+    for (int i = 0; i < NODES; i++) {
+        node_name(&cluster->nodes[i], i);
+        (void)snprintf(cluster->nodes[i].id, sizeof cluster->nodes[i].id, "%08x%032d",
+                       (unsigned)pick(world, INT32_MAX), i);
+    }
+    for (int i = 0; i < SHARDS; i++) {
+        struct server *server = &world->servers[i];
+        cluster->masters[i] = i;
+        server->clock_us =
+            world->servers[0].clock_us + (world->permits != 0 ? 0 : draw_span(world));
+        server->drift_ppm = world->servers[world->permits != 0 ? 0 : i].drift_ppm;
+    }
+    for (int i = 0; i < LOCKS; i++) {
+        int shard = (int)pick(world, SHARDS);
+        cluster->slots[i] = (struct slot){.number = model_slot(lock_name(i), strlen(lock_name(i))),
+                                          .owners = {shard, shard, shard},
+                                          .target = shard,
+                                          .home = shard,
+                                          .steps_at = NEVER,
+                                          .moved_at = -NEVER};
+    }
+}
+
+void cluster_heal(struct world *world)
+{
+    struct cluster *cluster = &world->cluster;
+    cluster->down_until = 0;
+    if (cluster->takes_over_at < NEVER) {
+        take_over(world);
+    }
+    for (int i = 0; i < NODES; i++) {
+        cluster->nodes[i].dead_until = 0;
+        cluster->nodes[i].silent = false;
+    }
+    for (int i = 0; i < LOCKS; i++) {
+        while (cluster->slots[i].steps_at < NEVER) {
+            slot_step(world, i);
+        }
+    }
+}
+
+int64_t cluster_next(const struct world *world)
+{
+    const struct cluster *cluster = &world->cluster;
+    int64_t at = cluster->takes_over_at;
+    for (int i = 0; i < LOCKS; i++) {
+        at = least(at, cluster->slots[i].steps_at);
+    }
+    return cluster->stands ? at : NEVER;
+}
+
+void cluster_run(struct world *world)
+{
+    if (world->now >= world->cluster.takes_over_at) {
+        take_over(world);
+    }
+    for (int i = 0; i < LOCKS; i++) {
+        if (world->now >= world->cluster.slots[i].steps_at) {
+            slot_step(world, i);
+        }
+    }
+}

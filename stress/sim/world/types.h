@@ -1,0 +1,639 @@
+/* The state of a simulated world, which all files of the simulator share. world.h explains it. */
+#ifndef SIM_TYPES_H
+#define SIM_TYPES_H
+
+#include "dlock.h"
+#include "stress/sim/faults/harm.h"
+#include "stress/sim/faults/maintenance.h"
+#include "stress/sim/faults/names.h"
+#include "stress/sim/world/resolver.h"
+#include "tests/harness/model/model.h"
+#include "tests/harness/model/request.h"
+#include "tests/harness/model/stream.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#define NEVER INT64_MAX
+#define PING "*1\r\n$4\r\nPING\r\n"
+#define MS INT64_C(1000)
+#define SECOND INT64_C(1000000)
+#define LAST_SCORE 1e300
+#define MASTER_NAME "led"   /* among sentinels */
+
+enum {
+    CLIENTS = 6,
+    HANDS = 3,      /* locks that a client handles at a time */
+    SERVERS = 5,
+    FACTORIES = 3,  /* of a client                           */
+    HOSTS = 3,      /* of a fleet: the master and its replicas */
+    SENTINELS = 3,
+    OLD_MASTER = SERVERS,          /* the number of a fleet's server that was the master,     */
+    SENTINEL = OLD_MASTER + 1,     /* and of the first sentinel                               */
+    MACHINES = SENTINEL + SENTINELS,
+    SHARDS = 3,     /* of a cluster                          */
+    NODES = 2 * SHARDS,
+    LOCKS = 3,      /* keys on each server                   */
+    JOBS = 2,       /* ids of each lock                      */
+    DIALS = 5,      /* connections that a factory begins in one second */
+    ALL = -1,
+    SOCKETS = 256,
+    NEWS = 16,      /* unread ones that the judge remembers  */
+    OWNER_LENGTH = 36,
+    QUICK_MS = 100, /* shorter leases are short for a network */
+    FAR_LEASE_MS = 1500,   /* the same for servers that are far away */
+    STOOD_MS = 3000, /* who has waited for so long may have vanished: */
+    BRIEF_MS = 2000, /* its lease begins with this, if it is to be longer than twice that */
+    LONGEST = 5,    /* leases may last so many times the life's  */
+    UNDONE = 256,   /* owners that the judge remembers       */
+    CROWD = 64,     /* holders, or waiters, of one lock      */
+    UNLIMITED = 1 << 30,   /* a reader's limit; a writer's is 1 */
+    SURVIVES_MS = 4000,    /* a shorter lease may end in a pause, or before a quorum heals */
+    UNREAD_US = 15000,     /* a client that sends has read what arrived this long ago    */
+    AWAITS_US = 200000,        /* writes wait this long for a sentinel's first vote */
+    RECONNECTS_US = 5000000,   /* a client reconnects to a restarted sentinel within this */
+    LINE_LENGTH = 200
+};
+
+/* A seed has one life of each kind. */
+enum kind {
+    KIND_PLAIN,
+    KIND_SENTINELS,
+    KIND_SHARED,
+    KIND_CLUSTER,
+    KIND_QUORUM_3,
+    KIND_QUORUM_5,
+    KINDS
+};
+
+/* What can go wrong. FAULT_ name, name on the command line, what it is. New ones stand at the end:
+ * then a seed without them is the life that it was. */
+#define FAULTS(X) \
+    X(DELAY, "delay", "what one connection carries comes up to seconds later") \
+    X(CUT, "cut", "a connection breaks, at any byte of what it carries") \
+    X(VANISH, "vanish", "a connection is dead, and neither end is told, or only one") \
+    X(CLOG, "clog", "nothing passes between some clients and servers for a while") \
+    X(PAUSE, "pause", "a client stands still, often for longer than its lease") \
+    X(SUSPEND, "suspend", "so does its whole machine, and its connections die meanwhile") \
+    X(KILL, "kill", "a client is killed; another one takes its place") \
+    X(LEAVE, "leave", "a client closes its factories in the middle of its work, and comes back") \
+    X(DRIFT, "drift", "clocks of clients and servers run up to 1 % apart") \
+    X(STOP_SERVER, "stop-server", "a server stands still") \
+    X(SLOW_SERVER, "slow-server", "each of its commands takes milliseconds") \
+    X(RESTART, "restart", "a server restarts with its data") \
+    X(TURN_AWAY, "turn-away", "a server answers LOADING, BUSY or MASTERDOWN") \
+    X(SCRIPT_FLUSH, "script-flush", "a server forgets its scripts") \
+    X(OUT_OF_MEMORY, "oom", "a server is out of memory") \
+    X(READ_ONLY, "read-only", "a server has become a replica") \
+    X(FORBID, "forbid", "a server forbids PUBLISH or PUBSUB") \
+    X(LITTER, "litter", "a queue holds rubbish, or is something else") \
+    X(MONITOR, "monitor", "somebody subscribes to every channel") \
+    X(FOREIGN, "foreign", "another library's program takes a lock") \
+    X(BREAK, "break", "an operator takes a lock from its holder") \
+    X(CLOCK_BACK, "clock-back", "a server's clock is set back") \
+    X(CLOCK_AHEAD, "clock-ahead", "a server's clock is set forward (outside the promise)") \
+    X(LOSE, "lose", "a server restarts without data, or is flushed (outside the promise)") \
+    X(FAILOVER, "failover", "a replica that lags behind takes over (outside the promise)") \
+    X(MOVE, "move", "the address leads to a replica, and the old server lives on as one") \
+    X(STRAY, "stray", "a proxy leads who subscribes to another server than who sends scripts") \
+    X(DELETE, "delete", "an operator deletes a lock that is held, or a queue") \
+    X(SLOW_CALLBACK, "slow-callback", "a program's done, on_event or on_lost takes long") \
+    X(CRASH, "crash", "a client's machine vanishes, and no server is told") \
+    X(SWITCH, "switch", "sentinels make a replica the master; the old one goes on for seconds") \
+    X(LIE, "lie", "a sentinel names an old master, a replica or nobody") \
+    X(SENTINEL, "sentinel", "a sentinel is gone, or stands still") \
+    X(LAG, "lag", "a replica is seconds behind") \
+    X(GOSSIP, "gossip", "sentinels tell of other masters") \
+    X(OUTVOTE, "outvote", "a sentinel misses a failover, and names the old, writable master") \
+    X(RESHARD, "reshard", "a lock's slot moves to another master of the cluster, key by key") \
+    X(PROMOTE, "promote", "a master of the cluster and its replica swap roles") \
+    X(TAKEOVER, "takeover", "a master of the cluster dies, and its replica takes over") \
+    X(LOOKUP, "lookup", "a client's lookups of host names are slow, or fail") \
+    X(MINORITY, "minority", "a minority of a quorum's servers is gone for the whole life") \
+    X(STRANGER, "stranger", "an announced address leads one client to an unrelated server") \
+    X(ROLLING, "rolling-restart", "servers restart in turn; those of a quorum lose their data") \
+    X(PARTIAL_BREAK, "partial-break", "a break misses all but one of a holder's servers") \
+    X(PLANNED, "planned-failover", "SENTINEL FAILOVER or CLUSTER FAILOVER; it may stick or abort") \
+    X(POD_REPLACED, "pod-replaced", "a server gets a new address; its name is missing at first") \
+    X(ADDRESS_REUSED, "address-reused", "the same, and its old address goes to a stranger") \
+    X(NAME_MOVES, "name-moves", "a name gets a new address, and the old one stays up") \
+    X(WRONG_ANSWER, "wrong-answer", "lookups give an address at which the server is not") \
+    X(EMPTY_REPLICA, "empty-replica", \
+      "a master returns empty, as a replica, at an address in use") \
+    X(SLOW_LOGIN, "slow-login", "the first reply on a connection takes most of the timeout")
+
+#define FAULT(name, text, means) FAULT_##name,
+enum fault { FAULTS(FAULT) FAULT_COUNT };
+#undef FAULT
+
+/* The phases of src/machine/phases.h, as far as the clients here can reach them. */
+#define STATES(X) \
+    X(UNUSED, "unused") \
+    X(ASK, "ask") \
+    X(REST, "rest") \
+    X(CONFIRM, "confirm") \
+    X(HELD, "held") \
+    X(DEGRADED, "degraded") \
+    X(RENEW, "renew") \
+    X(EXTEND, "extend") \
+    X(RELEASE, "release") \
+    X(OWED, "owed") \
+    X(LOST, "lost") \
+    X(RELEASED, "released")
+
+#define STATE(name, text) STATE_##name,
+enum state { STATES(STATE) STATE_COUNT };
+#undef STATE
+
+/* Over all lives. */
+struct counts {
+    uint64_t lives[KINDS];
+    uint64_t digests[KINDS];
+    uint64_t named_lives;                         /* with moving names; not among `lives`      */
+    uint64_t named_digest;
+    uint64_t forgotten;                           /* locks, by a replica that took over        */
+    uint64_t doubled;                             /* locks that two clients had at a time      */
+    uint64_t simulated_us;
+    uint64_t commands;                            /* that servers executed                     */
+    uint64_t grants;
+    uint64_t handed_over;
+    uint64_t joined;                              /* grants beside another holder              */
+    uint64_t adopted;
+    uint64_t jobs_done;
+    uint64_t jobs_skipped;
+    uint64_t jobs_taken_over;
+    uint64_t jobs_repeated;                       /* although done, after a loss of data       */
+    uint64_t moved;                               /* handles                                   */
+    uint64_t dropped;
+    uint64_t reclaimed;                           /* records of dropped handles                */
+    uint64_t stale;                               /* calls on a copy after the release         */
+    uint64_t outlived;                            /* and after the close                       */
+    uint64_t codes[16];                           /* how acquires ended                        */
+    uint64_t excused;                             /* locks lost by a fault outside the promise */
+    uint64_t late;                                /* asks that came in after they were undone  */
+    struct maintenance_counts maintenance;
+    struct harm_counts harm;
+    uint64_t faults[FAULT_COUNT];
+    uint64_t states[STATE_COUNT];
+    uint64_t steps[STATE_COUNT][STATE_COUNT];     /* from one state into another               */
+};
+
+/* ---------------------------------------------------------------------------------- connections */
+
+/* One direction. */
+struct pipe {
+    int64_t held_until;                           /* nothing arrives before                    */
+    int64_t breaks_after;                         /* so many bytes more; -1: it does not break */
+    bool dead;                                    /* what is sent arrives nowhere              */
+    struct stream stream;
+};
+
+/* A sentinel names the master: in a reply, which is its vote, or in an announcement. */
+struct news {
+    int host;                                     /* -1: it is about another master            */
+    int replaced;                                 /* the host before; -1 in a vote             */
+    int epoch;
+    size_t ends;                                  /* at this byte of the connection            */
+    int64_t read_at;                              /* 0 = not yet                               */
+    bool warns;                                   /* that a failover has begun                 */
+};
+
+struct socket {
+    bool open;                                    /* the client has it                         */
+    bool served;                                  /* the server has it                         */
+    bool is_inbox;
+    bool proven;                                  /* a command about a lock has succeeded      */
+    int64_t subscribed_at;                        /* the last time                             */
+    bool reset;                                   /* its end is an error, not an end of file   */
+    bool told;                                    /* one send after the end went well          */
+    bool is_past;                                 /* over before the client's last dlock_break */
+    bool is_retired;                              /* a rolling restart has ended it            */
+    int client;
+    int server;
+    int connect_errno;
+    bool used;                                    /* the client has sent something             */
+    bool discredited;                             /* its sentinel did not name a master        */
+    int64_t dialled_at;
+    int64_t connects_at;
+    int64_t ends_at;                              /* the client sees that it is over           */
+    int64_t leaves_at;                            /* the server does                           */
+    int64_t arrived_at;                           /* the last byte of the command under way    */
+    int64_t followed_at;                          /* over, and the client has asked on a newer
+                                                     connection, made then; 0 = it has not     */
+    int64_t given_up_at;                          /* by a client that goes on; 0 = it was not  */
+    int64_t waits_until;                          /* its WAIT ends then at the latest; 0 = none */
+    int64_t waits_since;
+    size_t looked;                                /* so much has arrived, and is no command    */
+    int host;                                     /* of a fleet or a cluster; -1 = none        */
+    int stranger_at;                              /* its client's, when dialled; -1 = none     */
+    size_t heard;                                 /* bytes that the client has read            */
+    bool lacks_address;                           /* a sentinel has just given it the epoch    */
+    bool is_misled;                               /* only outvoted sentinels name its server   */
+    const char *astray;                           /* why the client should not have used it    */
+    struct news vote;                             /* the last ones that the client has read    */
+    struct news announcement;
+    int epoch;                                    /* its sentinel's at the last SENTINEL MASTER */
+    bool asked_again;                             /* since that vote                           */
+    int news_count;
+    struct news news[NEWS];                       /* that it has not read yet                  */
+    struct warnings warnings;
+    struct route route;
+    struct model_client model;
+    struct pipe up;
+    struct pipe down;
+};
+
+/* -------------------------------------------------------------------------------------- servers */
+
+struct holder {
+    char owner[OWNER_LENGTH + 1];
+    int seat;                                     /* -1: a reader                              */
+    int64_t ends_us;                              /* its lease, by the server's clock          */
+    int64_t granted_at;                           /* these two are known only in struct place  */
+    struct hand *hand;
+};
+
+struct holders {
+    int64_t ends_us;                              /* the lock's key; 0 = there is none         */
+    bool shared;
+    uint64_t fence;                               /* of all sharers                            */
+    int count;
+    struct holder all[CROWD];
+};
+
+/* The live waiters, in order. */
+struct line {
+    int count;
+    struct waiter {
+        char owner[OWNER_LENGTH + 1];
+        int limit;
+        double score;
+    } all[CROWD];
+};
+
+/* One lock on one server, as the judge has seen it. */
+struct place {
+    struct holders holders;                       /* after the last command                    */
+    uint64_t fence;                               /* the last one that a client was told       */
+    uint64_t given;                               /* the largest one that ever stood there     */
+    uint64_t told;                                /* or was told, by an old master perhaps,    */
+    int64_t told_at;                              /* and when                                  */
+    int64_t lost_at;                              /* the last time that `may_repeat` was set   */
+    bool may_repeat;                              /* it was lost, and the clock was set back   */
+};
+
+struct server {
+    int number;
+    struct model *model;
+    struct model_reply reply;
+    int64_t clock_us;                             /* at time 0; what is set changes it         */
+    int32_t drift_ppm;
+    int64_t latency_us;                           /* one way; up to twice that                 */
+    int64_t command_us;
+    int64_t free_at;
+    int64_t down_until;                           /* each fault lasts until then               */
+    int64_t stopped_until;
+    int64_t slow_until;
+    int64_t away_until;
+    int64_t full_until;
+    int64_t replica_until;
+    int64_t mute_until;
+    int64_t fails_over_at;
+    enum { THERE, GONE_REFUSING, GONE_SILENT } gone;
+    int64_t started_at;
+    int64_t abstains_until;                       /* after a rolling restart                   */
+    char run_id[64];
+    const char *turns_away;
+    bool no_publish;
+    struct model *memory;                         /* what a replica has                        */
+    bool haunted;                                 /* what was given back may stand there still */
+    struct place places[LOCKS];
+};
+
+/* -------------------------------------------------------------------------------------- clients */
+
+enum doing { IDLE, ASKING, HOLDING, EXTENDING, LEAVING };
+
+enum asks { ASKS_ONE, ASKS_SEVERAL, ASKS_ADOPTION };
+
+enum callback { IN_DONE, IN_EVENT, IN_LOST, CALLBACKS };
+
+/* One handle, and what its program does with it. */
+struct hand {
+    dlock_lock *lock;
+    struct client *client;
+    int number;
+    int server;
+    int key;
+    enum doing doing;
+    enum asks asks;
+    int64_t acts_at;
+    int64_t began_at;                             /* the call                                  */
+    int64_t asked_at;                             /* the acquire                               */
+    int64_t cancel_at;
+    int64_t served_at;                            /* the first grant of any server             */
+    int64_t issued_at;                            /* the same, over all rounds of a call; 0    */
+    int64_t issued_clock[SERVERS];                /* the lowest clock at a grant; 0 = no grant */
+    int64_t held_at;                              /* it was told that it has the lock          */
+    bool extended;                                /* since                                     */
+    int64_t known_at;                             /* the library learned that it has it        */
+    bool renews;                                  /* and is to renew it                        */
+    int64_t leave_at;
+    int64_t stays_until;                          /* a fault needs it as a holder until then   */
+    int64_t denied_until;                         /* its validity, when it asked a stranger    */
+    int64_t replica_until;                        /* and when it asked an empty replica        */
+    int64_t valid_before;                         /* the call began: until then, for certain   */
+    dlock_options options;
+    int limit;                                    /* of holders, including itself              */
+    int refusals;                                 /* so often the server said: somebody has it */
+    int64_t refused_at;                           /* the last time                             */
+    int64_t asks_by;                              /* it is to ask again until then             */
+    int64_t rests_until;                          /* and need not before                       */
+    int64_t looked_until;                         /* its questions so far have used up the time */
+    double score;                                 /* of the place in line that it knows; 0     */
+    char granted[OWNER_LENGTH + 1];               /* and had the lock, with this owner         */
+    int64_t first_at;                             /* was told then that it is first in line; 0 */
+    int64_t wakes_by;                             /* and is to find the lock free until then   */
+    char own[OWNER_LENGTH + 1];                   /* its client's, that held the lock once more */
+    int64_t own_at;                               /* and that was told then                    */
+    bool lined_up;
+    char ticket[OWNER_LENGTH + 1];                /* with this owner                           */
+    bool unheard;                                 /* though no release found its inbox         */
+    bool misled;                                  /* it was sent to a server that only reads   */
+    bool struck;                                  /* a fault outside the promise may have hit  */
+    bool struck_on[SERVERS];                      /* on these servers of a quorum              */
+    int64_t broken_at;                            /* a quorum's break of it succeeded; 0 = no  */
+    int64_t broken_until;                         /* earlier extends can last until then       */
+    int64_t learned_at[SERVERS];                  /* the library knew of their grants; 0 = not */
+    bool kept_on[SERVERS];                        /* they kept it when it was last valid       */
+    int64_t hit_until;                            /* that fault was repaired; NEVER = not yet  */
+    bool forgotten;                               /* and it was a replica that took over       */
+    bool excused;                                 /* and has                                   */
+    bool promised;                                /* that failover was within the conditions   */
+    bool ousted;                                  /* an operator took the lock                 */
+    enum { JOB_NONE, JOB_DRAWN, JOB_BEGUN } job_stage;
+    int job;
+    enum state state;
+    dlock_lock elsewhere;                         /* `lock` may be moved here                  */
+    dlock_lock copy;                              /* made at the last grant                    */
+    bool has_stale;
+    dlock_lock stale;                             /* a copy whose lock was released            */
+    const dlock_factory *stale_of;                /* NULL: its factory is closed               */
+    dlock_lock dropped;
+    int64_t dropped_until;                        /* its record must stay; 0 = not watched     */
+    uint64_t dropped_fence;
+};
+
+/* A lock that another client has forgotten. */
+struct offer {
+    char owner[OWNER_LENGTH + 1];                 /* "" = there is none                        */
+    int server;
+    int key;
+    dlock_options options;
+    uint64_t fence;
+};
+
+struct watch;
+
+/* A process. */
+struct client {
+    struct world *world;
+    int number;
+    long pid;
+    bool alive;
+    bool blocks;                                  /* it calls the blocking verbs               */
+    bool hurries;                                 /* it had a lease shorter than QUICK_MS      */
+    bool leaves;                                  /* it is to close its factories              */
+    int breaks;                                   /* it is to dlock_break that lock; from 1    */
+    int64_t blocked_at;                           /* the last call that no hand had part in    */
+    int broken;                                   /* so many locks did one dlock_break break   */
+    bool home;                                    /* it has, for good                          */
+    int64_t born_at;                              /* not alive: it comes then                  */
+    int64_t clock_ms;                             /* at time 0                                 */
+    int32_t drift_ppm;
+    int64_t stopped_until;
+    int64_t lag_us;                               /* until it runs when it could               */
+    int hand_count;
+    int expiry_scale_ms;
+    int replicas;                                 /* so many have to know of its locks         */
+    bool no_epoch;                                /* its user may not run SENTINEL MASTER      */
+    bool no_info;                                 /* or INFO and SENTINEL MYID                 */
+    bool no_warnings;                             /* or subscribe to +try-failover             */
+    int64_t opened_at;                            /* its factory, in a fleet                   */
+    int64_t awaits_until;                         /* a new connection to a sentinel            */
+    int64_t warned_at;                            /* of a planned failover, within the
+                                                     conditions; 0 = they do not hold          */
+    int64_t paused_until;                         /* by maintenance; 0 = it never was          */
+    int paused_for;                               /* the last attempt that it was warned of    */
+    struct news announcements[SENTINELS];         /* the last that it has read from each       */
+    int dialled_epoch;                            /* in which it last connected to the master  */
+    int64_t clogged_until[MACHINES];
+    int64_t stranger_until;                       /* until then a stranger answers             */
+    int stranger_at;                              /* at this host                              */
+    int64_t strays_until[SERVERS];                /* who subscribes; 0: never                  */
+    int64_t hindered_until[MACHINES];             /* what it asks                              */
+    int64_t disturbed_until[MACHINES];            /* the same, even on an open connection      */
+    int64_t works_since[SERVERS];                 /* a connection to that master; 0 = none does */
+    int busy;                                     /* in calls that are about something else    */
+    int dawdles[CALLBACKS];                       /* so many of the next ones will take long   */
+    int64_t dawdles_until;
+    dlock_factory *factories[FACTORIES];          /* NULL: it does not use that server         */
+    int64_t dialled_at[SERVERS][DIALS];           /* the last connections of each              */
+    struct hand hands[HANDS];
+    dlock_lock locks[HANDS];
+    struct resolver resolver;
+    struct wrong_answers wrong_answers;
+    struct knowledge knowledge;
+    struct offer offer;
+    struct watch *watches;                        /* what it waits for                         */
+    int watch_count;
+    int64_t waits_until;
+    int calls;                                    /* of the kernel, since it last waited       */
+};
+
+/* -------------------------------------------------------------------------------------- a fleet */
+
+/* What a replica has. */
+struct copy {
+    struct model *memory;
+    int64_t taken_at;                             /* of all that was written by then           */
+    int64_t due_at;                               /* the next one; NEVER: it has everything    */
+    int64_t lacks_since;                          /* the first write that is due               */
+    int64_t lags_until;
+    int64_t down_until;
+    int64_t joins_at;                             /* it follows the master from then on        */
+};
+
+struct sentinel {
+    struct model_master master;                   /* what it answers                           */
+    int names;                                    /* that is this host; -1 = nobody            */
+    int replaced;                                 /* the host that it named before             */
+    bool leads;                                   /* the failover: it tells in another order   */
+    bool was_asked;                               /* for its last one, by SENTINEL FAILOVER    */
+    int64_t lies_until;
+    int64_t learns_at;                            /* who the master is                         */
+    int64_t learned_at;                           /* and has told so; 0 = not yet              */
+    int64_t tells_at;                             /* that the failover is over                 */
+};
+
+/* Server 0 is always the master, on whatever host that is. */
+struct fleet {
+    bool stands;                                  /* there is one in this life                 */
+    int master;                                   /* host                                      */
+    int old;                                      /* that takes itself for the master; -1      */
+    int64_t old_until;
+    int64_t alone_at;                             /* it has no replica any more                */
+    int64_t switches_at;                          /* a replica takes over                      */
+    int64_t switched_at;                          /* the last one did                          */
+    bool outvotes;                                /* one sentinel will miss the next failover  */
+    int epoch;                                    /* grows with each failover                  */
+    int epochs[HOSTS];                            /* in which each host was last the master    */
+    struct news says;                             /* the message that is being sent            */
+    struct copy copies[HOSTS];
+    struct sentinel sentinels[SENTINELS];
+};
+
+/* ------------------------------------------------------------------------------------ a cluster */
+
+struct node {
+    int address;
+    char host[16];
+    char id[48];
+    int64_t dead_until;
+    int64_t restarts_until;                       /* it is dead because of a rolling restart   */
+    bool silent;                                  /* while dead, it refuses no connection      */
+};
+
+/* The slot of one lock. */
+struct slot {
+    int number;
+    int owners[SHARDS];                           /* in the view of each shard                 */
+    int source;                                   /* of its last move                          */
+    int target;
+    int home;                                     /* the shard where the lock's own key is     */
+    int64_t steps_at;                             /* NEVER: it is not moving                   */
+    int64_t moved_at;
+};
+
+struct cluster {
+    bool stands;                                  /* there is one in this life                 */
+    int masters[SHARDS];                          /* nodes                                     */
+    int failing;                                  /* the shard whose master has died,          */
+    int64_t takes_over_at;                        /* and when its replica takes over           */
+    int64_t down_until;
+    struct node nodes[NODES];
+    struct slot slots[LOCKS];
+    struct model_cluster view;                    /* of the node that executes a command       */
+    struct model_node seen[NODES];
+    struct model_slots ranges[SHARDS + LOCKS];
+};
+
+/* ------------------------------------------------------------------------------------- a quorum */
+
+/* The last fence that a client got from a quorum. */
+struct last_fence {
+    uint64_t fence;
+    int64_t issued_at;                            /* a majority stored it between these two    */
+    int64_t told_at;
+};
+
+struct quorum {
+    int need;                                     /* a majority; 0 = this life has no quorum   */
+    bool is_far;
+    int abstain_ms;
+    int restarts;                                 /* of the rolling restart so far             */
+    struct hand *victim;                          /* of the next partial break; NULL = none    */
+    bool only_rolls;                              /* no other fault strikes                    */
+    struct last_fence fences[LOCKS];
+    int64_t vacant_at[LOCKS];                     /* waiters can have a majority from then on  */
+};
+
+/* ----------------------------------------------------------------------------------------- jobs */
+
+struct job_call {
+    char owner[OWNER_LENGTH + 1];
+    int64_t began_at;
+    int64_t ended_at;                             /* 0 = no later call has to see its effect   */
+    int losses;                                   /* these three: when it began                */
+    int epoch;
+    bool has_old_master;
+    bool is_replicated;                           /* all replicas must confirm it              */
+};
+
+struct job {
+    struct job_call begin;                        /* the last one that returned an attempt     */
+    int attempt;
+    struct job_call finish;                       /* the last one that returned true           */
+    int64_t done_until;
+    int finishes;                                 /* that were called                          */
+    char finisher[OWNER_LENGTH + 1];              /* the owner of the last of those            */
+};
+
+struct jobs {
+    bool run;                                     /* in this life                              */
+    int losses[FACTORIES];                        /* of data, on the servers of each factory   */
+    struct job all[FACTORIES][LOCKS][JOBS];
+};
+
+/* ------------------------------------------------------------------------------------ the world */
+
+/* An owner that was given back. */
+struct undone {
+    char owner[OWNER_LENGTH + 1];
+    int64_t connected_at;                         /* what brought the news                     */
+    int server;
+    bool late;                                    /* an ask of it came in afterwards           */
+    bool redone;                                  /* although it had arrived before            */
+    bool astray;                                  /* so thought an old master, too             */
+};
+
+struct world {
+    uint64_t seed;
+    uint64_t chance;
+    int64_t now;
+    uint64_t digest;                              /* of all that happened                      */
+    FILE *trace;                                  /* NULL: none                                */
+    struct counts *counts;
+    struct model_lua *lua;
+    long last_pid;
+    int client_count;
+    int server_count;
+    int factory_count;                            /* one for each server, or one for all       */
+    int machine_count;                            /* with those of a fleet                     */
+    int lock_count;
+    int permits;                                  /* the usual limit; 0 = no lock is shared    */
+    int writers;                                  /* one request in so many is exclusive       */
+    bool is_allowed[FAULT_COUNT];
+    int64_t pace_us[FAULT_COUNT];                 /* between two of a kind; 0 = none           */
+    int64_t strikes_at[FAULT_COUNT];
+    int late_grants;                              /* so many of the next hand-offs are delayed */
+    bool calm;
+    int64_t calm_at;                              /* no faults from then on                    */
+    int64_t strict_at;                            /* and nothing is left of them: all goes well */
+    int64_t ends_at;                              /* nobody begins anything new                */
+    int64_t long_work_us;                         /* the sum of all holds that take minutes    */
+    int64_t patience_us;                          /* nobody waits for longer then              */
+    bool broken;                                  /* a rule was                                */
+    char finding[LINE_LENGTH];
+    int undone_next;
+    struct undone undone[UNDONE];
+    int left_count;
+    char left[UNDONE][OWNER_LENGTH + 1];          /* the last owners that were left to expire  */
+    int opened_count;                             /* of factories                              */
+    int home_count;
+    int home_numbers[CLIENTS * FACTORIES];        /* of factories that were closed in the calm */
+    struct client clients[CLIENTS];
+    struct server servers[MACHINES];
+    struct fleet fleet;
+    struct cluster cluster;
+    struct quorum quorum;
+    struct jobs jobs;
+    struct names names;
+    struct maintenance maintenance;
+    int socket_count;
+    struct socket sockets[SOCKETS];
+};
+
+#endif /* SIM_TYPES_H */

@@ -1,0 +1,327 @@
+/* Time, chance, and the life from its beginning to its end. */
+#include "stress/sim/clients/client.h"
+#include "stress/sim/world/cluster.h"
+#include "stress/sim/world/fleet.h"
+#include "stress/sim/clients/jobs.h"
+#include "stress/sim/checks/judge.h"
+#include "stress/sim/world/kernel.h"
+#include "stress/sim/faults/nemesis.h"
+#include "stress/sim/world/quorum.h"
+#include "stress/sim/world/server.h"
+#include "stress/sim/world/world.h"
+#include "tests/harness/random.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    STEPS_MAX = 400000,
+    WORK_STEP_US = 500,   /* a waiter that polls five servers every 20 ms takes a step in 2 ms */
+    HOLDS_MAX = 8   /* leases, for which a lock is held at most */
+};
+
+/* --------------------------------------------------------------------------------------- chance */
+
+int64_t pick(struct world *world, int64_t most)
+{
+    return most > 1 ? (int64_t)(random_next(&world->chance) % (uint64_t)most) : 0;
+}
+
+bool one_in(struct world *world, int64_t most)
+{
+    return pick(world, most) == 0;
+}
+
+int64_t between(struct world *world, int64_t least, int64_t most)
+{
+    return least + pick(world, most - least + 1);
+}
+
+/* ---------------------------------------------------------------------------------------- words */
+
+/* FNV-1a, of everything that servers answer, and when. */
+void digest(struct world *world, const void *bytes, size_t count)
+{
+    const unsigned char *at = (const unsigned char *)bytes;
+    for (size_t i = 0; i < count; i++) {
+        world->digest = (world->digest ^ at[i]) * UINT64_C(0x100000001b3);
+    }
+}
+
+static void tell_line(struct world *world, const char *format, va_list arguments)
+{
+    char line[LINE_LENGTH];
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    (void)fprintf(world->trace, "%4lld.%06lld  %s\n", (long long)(world->now / SECOND),
+                  (long long)(world->now % SECOND), line);
+}
+
+void tell(struct world *world, const char *format, ...)
+{
+    if (world->trace != NULL) {
+        va_list arguments;
+        va_start(arguments, format);
+        tell_line(world, format, arguments);
+        va_end(arguments);
+    }
+}
+
+void find(struct world *world, const char *format, ...)
+{
+    if (!world->broken) {
+        va_list arguments;
+        va_start(arguments, format);
+        (void)vsnprintf(world->finding, sizeof world->finding, format, arguments);
+        va_end(arguments);
+        world->broken = true;
+        tell(world, "BROKEN: %s", world->finding);
+    }
+}
+
+/* ---------------------------------------------------------------------------------------- lives */
+
+/* A lease of this life lasts about so long: from what a program can hardly use to half a minute. */
+static int draw_scale_ms(struct world *world)
+{
+    static const int scales[] = {30, 100, 300, 1000, 3000, 10000, 20000};
+    return scales[pick(world, sizeof scales / sizeof scales[0])];
+}
+
+/* Clocks may run apart by 1 %: half of it is a client's, half a server's. */
+static int32_t draw_drift_ppm(struct world *world)
+{
+    return world->pace_us[FAULT_DRIFT] != 0 ? (int32_t)between(world, -4900, 4900) : 0;
+}
+
+static void draw_setup(struct world *world, enum kind kind)
+{
+    bool led = kind == KIND_SENTINELS || (kind == KIND_SHARED && one_in(world, 4));
+    memset(&world->fleet, 0, sizeof world->fleet);
+    world->fleet.stands = led;
+    world->cluster = (struct cluster){.stands = kind == KIND_CLUSTER};
+    world->quorum = (struct quorum){.need = kind == KIND_QUORUM_5   ? 3
+                                            : kind == KIND_QUORUM_3 ? 2
+                                                                    : 0};
+    world->client_count = (int)between(world, 2, CLIENTS);
+    world->factory_count =
+        kind == KIND_PLAIN && one_in(world, 3) ? (int)between(world, 2, FACTORIES) : 1;
+    world->server_count = kind == KIND_CLUSTER     ? SHARDS
+                          : world->quorum.need > 0 ? 2 * world->quorum.need - 1
+                                                   : world->factory_count;
+    world->machine_count = led ? MACHINES : world->server_count;
+    world->lock_count = one_in(world, 2) ? 1 : (int)between(world, 2, LOCKS);
+    world->permits = 0;
+    if (kind == KIND_SHARED || (kind == KIND_CLUSTER && one_in(world, 3))) {
+        world->permits = one_in(world, 3) ? DLOCK_SHARED : (int)between(world, 2, 4);
+        world->writers = (int)between(world, 2, 12);
+    } else if (world->quorum.need > 0 && one_in(world, 3)) {
+        world->permits = world->writers = 1; /* only margins, labels and several keys */
+    }
+}
+
+void life_begin(struct world *world, uint64_t seed, enum kind kind)
+{
+    int scale_ms;
+    int64_t longest_us;
+    world->seed = seed;
+    world->chance = seed * UINT64_C(0x2545f4914f6cdd1d) + 1;
+    world->chance ^= -(uint64_t)kind;
+    world->now = 0;
+    world->digest = UINT64_C(0xcbf29ce484222325);
+    world->broken = false;
+    world->calm = false;
+    world->long_work_us = 0;
+    world->opened_count = 0;
+    world->home_count = 0;
+    world->left_count = 0;
+    memset(world->undone, 0, sizeof world->undone);
+    world->last_pid = 0;
+    world->socket_count = 0;
+    draw_setup(world, kind);
+    jobs_begin(world);
+    scale_ms = draw_scale_ms(world);
+    longest_us = LONGEST * scale_ms * MS;
+    world->calm_at = most(2 * SECOND, scale_ms * MS * between(world, 5, 30));
+    world->strict_at = world->calm_at + 5 * SECOND + longest_us;
+    world->ends_at = world->strict_at + least(5 * SECOND, longest_us);
+    world->patience_us = (CLIENTS * HANDS * HOLDS_MAX + 4) * longest_us + 5000 * SECOND;
+    nemesis_begin(world);
+    names_begin(world);
+    maintenance_begin(world);
+    for (int i = 0; i < world->server_count; i++) {
+        server_begin(world, i);
+        world->servers[i].drift_ppm = draw_drift_ppm(world);
+    }
+    if (world->fleet.stands) {
+        fleet_begin(world);
+    } else if (world->cluster.stands) {
+        cluster_begin(world);
+    } else if (world->quorum.need > 0) {
+        quorum_begin(world, scale_ms);
+    }
+    memset(world->clients, 0, sizeof world->clients);
+    for (int i = 0; i < world->client_count; i++) {
+        struct client *client = &world->clients[i];
+        client->world = world;
+        client->number = i;
+        client->clock_ms = between(world, 1, 1000000000);
+        client->drift_ppm = draw_drift_ppm(world);
+        client->expiry_scale_ms = scale_ms;
+        client_begin(world, i);
+    }
+}
+
+void life_end(struct world *world)
+{
+    for (int i = 0; i < world->client_count; i++) {
+        if (world->clients[i].alive) {
+            client_kill(&world->clients[i]);
+        }
+    }
+    for (int i = 0; i < world->machine_count; i++) {
+        server_end(&world->servers[i]);
+    }
+    fleet_end(world);
+    world->counts->simulated_us += (uint64_t)world->now;
+}
+
+static bool all_are_home(const struct world *world)
+{
+    for (int i = 0; i < world->client_count; i++) {
+        if (!world->clients[i].home) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The next one who has something to do. */
+struct turn {
+    int64_t at;
+    struct server *server;
+    struct client *client;
+    struct hand *cancels;
+};
+
+static void turn_offer(struct turn *turn, int64_t at, struct server *server, struct client *client,
+                       struct hand *cancels)
+{
+    if (at < turn->at) {
+        turn->at = at;
+        turn->server = server;
+        turn->client = client;
+        turn->cancels = cancels;
+    }
+}
+
+static struct turn next_turn(struct world *world)
+{
+    struct turn turn = {least(nemesis_next(world), least(fleet_next(world), cluster_next(world))),
+                        NULL, NULL, NULL};
+    turn_offer(&turn, maintenance_next(world), NULL, NULL, NULL);
+    int64_t next[MACHINES];
+    servers_next(world, next);
+    for (int i = 0; i < world->machine_count; i++) {
+        turn_offer(&turn, next[i], &world->servers[i], NULL, NULL);
+    }
+    for (int i = 0; i < world->client_count; i++) {
+        struct client *client = &world->clients[i];
+        turn_offer(&turn, client->alive ? client_next(client) : client->born_at, NULL, client,
+                   NULL);
+        for (int j = 0; j < client->hand_count && client->alive; j++) {
+            struct hand *hand = &client->hands[j];
+            if (hand->doing == ASKING && hand->cancel_at < NEVER) {
+                turn_offer(&turn, hand->cancel_at, NULL, client, hand);
+            }
+        }
+    }
+    return turn;
+}
+
+/* Another thread of the program, or a signal handler, cancels what the client waits for. */
+static void cancel(struct hand *hand)
+{
+    tell(hand->client->world, "client %d.%d: cancel", hand->client->number, hand->number);
+    hand->cancel_at = NEVER;
+    dlock_cancel(hand->lock);
+    client_look(hand->client);
+}
+
+static void take_turn(struct world *world, const struct turn *turn)
+{
+    world->now = most(world->now, turn->at);
+    if (turn->cancels != NULL) {
+        cancel(turn->cancels);
+    } else if (turn->client != NULL && !turn->client->alive) {
+        client_begin(world, turn->client->number);
+    } else if (turn->client != NULL) {
+        client_run(turn->client);
+        judge_client(turn->client);
+    } else if (turn->server != NULL) {
+        server_run(world, turn->server);
+    } else if (nemesis_next(world) <= world->now) {
+        nemesis_strike(world);
+    } else if (maintenance_next(world) <= world->now) {
+        maintenance_run(world);
+    } else if (world->cluster.stands) {
+        cluster_run(world);
+    } else {
+        fleet_run(world);
+    }
+}
+
+bool life_is_endless(const struct world *world, int steps)
+{
+    return steps > STEPS_MAX + world->long_work_us / WORK_STEP_US;
+}
+
+bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
+{
+    int steps = 0;
+    world->trace = trace;
+    life_begin(world, seed, kind);
+    while (!world->broken && !all_are_home(world)) {
+        struct turn turn = next_turn(world);
+        if (turn.at == NEVER || life_is_endless(world, ++steps)) {
+            find(world, turn.at == NEVER ? "nothing will ever happen, and not all are home"
+                                         : "this life does not end");
+            break;
+        }
+        take_turn(world, &turn);
+        promise_watch(world);
+        judge_patience(world);
+    }
+    if (!world->broken) {
+        judge_end(world);
+    }
+    digest(world, &world->now, sizeof world->now);
+    if (world->names.move) {
+        world->counts->named_digest ^= world->digest;
+        world->counts->named_lives++;
+    } else {
+        world->counts->digests[kind] ^= world->digest;
+        world->counts->lives[kind]++;
+    }
+    life_end(world);
+    return !world->broken;
+}
+
+/* --------------------------------------------------------------------------------------- worlds */
+
+struct world *world_open(const bool *allowed, struct counts *counts)
+{
+    struct world *world = (struct world *)calloc(1, sizeof *world);
+    if (world != NULL) {
+        memcpy(world->is_allowed, allowed, sizeof world->is_allowed);
+        world->counts = counts;
+        world->lua = model_lua_open();
+    }
+    return world;
+}
+
+void world_close(struct world *world)
+{
+    model_lua_close(world->lua);
+    free(world);
+}
