@@ -12,19 +12,19 @@
  *     busy        the value of a busy lock
  *     process     a file of /proc, or the name of a process
  *     label       the text of --label, and perhaps a line "@host" and the host's name
- *     cases       the dice for inputs whose meaning is known: see fuzz/dice.h and fuzz/cli/
+ *     cases       the dice for inputs whose meaning is known: see fuzz/dice.h and fuzz/command/
  *
  * The input may have repetitions: see fuzz_expand.
  * What was accepted is written again, and must be read as the same. No output may hold a password
  * or control a terminal. */
-#include "fuzz/command.h"
-#include "fuzz/cli/arguments.h"
-#include "fuzz/cli/calls.h"
-#include "fuzz/cli/doctor.h"
-#include "fuzz/cli/files.h"
-#include "fuzz/cli/records.h"
-#include "fuzz/cli/shown.h"
-#include "fuzz/quarantine.h"
+#include "fuzz/command/command.h"
+#include "fuzz/command/arguments.h"
+#include "fuzz/command/calls.h"
+#include "fuzz/command/doctor.h"
+#include "fuzz/command/files.h"
+#include "fuzz/command/records.h"
+#include "fuzz/command/shown.h"
+#include "fuzz/shared/quarantine.h"
 
 #define SECRET "s3cr3t"
 #define SECRET_URL "redis://:" SECRET "@host"

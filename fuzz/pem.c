@@ -8,7 +8,7 @@
 #define DLOCK_TLS
 #include "fuzz/dice.h"
 #include "fuzz/fuzz.h"
-#include "fuzz/quarantine.h"
+#include "fuzz/shared/quarantine.h"
 
 /* The caller frees the text. */
 static char *stripped(const char *bytes, size_t size)

@@ -4,7 +4,7 @@
  * The rest of the input is one text, a text on each line, or the dice for cases: see fuzz/dice.h.
  * It may have repetitions: see fuzz_expand. */
 #define DLOCK_STATIC   /* so that the compiler can skip most of the library */
-#include "fuzz/quarantine.h"
+#include "fuzz/shared/quarantine.h"
 #include "fuzz/small/clients.h"
 #include "fuzz/small/cluster.h"
 #include "fuzz/small/copy.h"

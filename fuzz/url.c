@@ -10,8 +10,8 @@
  * that text in the config or in the options. After "=limits", the value is added to the limit of
  * each number in the config. The input may have repetitions: see fuzz_expand. */
 #include "fuzz/fuzz.h"
-#include "fuzz/nowhere.h"
-#include "fuzz/quarantine.h"
+#include "fuzz/shared/nowhere.h"
+#include "fuzz/shared/quarantine.h"
 
 #include <sys/eventfd.h>
 

@@ -1,20 +1,20 @@
 /* Bytes into verdicts, and commands into bytes. The first byte says which: a kind of command whose
  * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
- * dialogue with a whole factory, as fuzz/dialogue.h describes it. After "#=" or "#-" come the lines
- * of fuzz/pieces.h. After "#%", "#*" and "#@" come the dice of fuzz/scenes.h, fuzz/listing_model.h
- * and fuzz/trust_model.h. The input may have repetitions: see fuzz_expand.
+ * dialogue with a whole factory, as fuzz/wire/dialogue.h describes it. After "#=" or "#-" come the lines
+ * of fuzz/wire/pieces.h. After "#%", "#*" and "#@" come the dice of fuzz/wire/scenes.h, fuzz/wire/listing_model.h
+ * and fuzz/wire/trust_model.h. The input may have repetitions: see fuzz_expand.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
  * stricter rules, and compared. What is written has to be read as the command that was meant. */
 #define DLOCK_DEBT_MAX 4   /* so that a few calls fill the table */
-#include "fuzz/dialogue_calls.h"
+#include "fuzz/wire/dialogue_calls.h"
 #include "fuzz/fuzz.h"
-#include "fuzz/listing_model.h"
-#include "fuzz/pieces.h"
-#include "fuzz/quarantine.h"
-#include "fuzz/scenes.h"
-#include "fuzz/trust_model.h"
+#include "fuzz/wire/listing_model.h"
+#include "fuzz/wire/pieces.h"
+#include "fuzz/shared/quarantine.h"
+#include "fuzz/wire/scenes.h"
+#include "fuzz/wire/trust_model.h"
 
 enum { REPLIES = 64 };   /* of one stream, which are compared */
 

@@ -3,9 +3,9 @@
 #define FUZZ_SMALL_PLAIN_H
 
 #include "fuzz/dice.h"
-#include "fuzz/expected.h"
+#include "fuzz/shared/expected.h"
 #include "fuzz/fuzz.h"
-#include "fuzz/nowhere.h"
+#include "fuzz/shared/nowhere.h"
 
 #define PLAIN_EXACT (INT64_C(1) << 53)   /* Lua's integers are exact below this */
 #define PLAIN_OWNER "dl1-0123456789abcdef0123456789ABCDEF"

@@ -2,7 +2,7 @@
 #ifndef FUZZ_DIALOGUE_LOOP_H
 #define FUZZ_DIALOGUE_LOOP_H
 
-#include "fuzz/dialogue.h"
+#include "fuzz/wire/dialogue.h"
 
 enum { LOOP_TURN_MS = 200, LOOP_WATCH_MS = 1000 };
 

@@ -1,11 +1,11 @@
-/* The calls of a dialogue, and checks of their results. fuzz/dialogue.h describes the input. */
+/* The calls of a dialogue, and checks of their results. fuzz/wire/dialogue.h describes the input. */
 #ifndef FUZZ_DIALOGUE_CALLS_H
 #define FUZZ_DIALOGUE_CALLS_H
 
-#include "fuzz/dialogue.h"
-#include "fuzz/dialogue_loop.h"
-#include "fuzz/dialogue_texts.h"
-#include "fuzz/listings.h"
+#include "fuzz/wire/dialogue.h"
+#include "fuzz/wire/dialogue_loop.h"
+#include "fuzz/wire/dialogue_texts.h"
+#include "fuzz/wire/listings.h"
 
 static void *dialogue_alloc(size_t size, void *user)
 {

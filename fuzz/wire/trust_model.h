@@ -5,7 +5,7 @@
 #ifndef FUZZ_TRUST_MODEL_H
 #define FUZZ_TRUST_MODEL_H
 
-#include "fuzz/trust_servers.h"
+#include "fuzz/wire/trust_servers.h"
 
 enum {
     TRUST_LEASE_MS = 3600000,   /* no lock expires in a case */

@@ -3,8 +3,8 @@
 #ifndef FUZZ_LISTINGS_H
 #define FUZZ_LISTINGS_H
 
-#include "fuzz/exchanges.h"
-#include "fuzz/expected.h"
+#include "fuzz/wire/exchanges.h"
+#include "fuzz/shared/expected.h"
 
 enum {
     LISTINGS_ROOM = sizeof((dlocki_search *)0)->replies,

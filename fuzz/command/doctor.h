@@ -2,7 +2,7 @@
 #ifndef FUZZ_CLI_DOCTOR_H
 #define FUZZ_CLI_DOCTOR_H
 
-#include "fuzz/cli/calls.h"
+#include "fuzz/command/calls.h"
 
 struct patient {
     struct report report;

@@ -2,7 +2,7 @@
 #ifndef FUZZ_CLI_ARGUMENTS_H
 #define FUZZ_CLI_ARGUMENTS_H
 
-#include "fuzz/cli/calls.h"
+#include "fuzz/command/calls.h"
 
 #include <stddef.h>
 

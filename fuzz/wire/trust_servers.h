@@ -1,8 +1,8 @@
-/* The servers of fuzz/trust_model.h, and the one name that leads to them. */
+/* The servers of fuzz/wire/trust_model.h, and the one name that leads to them. */
 #ifndef FUZZ_TRUST_SERVERS_H
 #define FUZZ_TRUST_SERVERS_H
 
-#include "fuzz/mock_servers.h"
+#include "fuzz/wire/mock_servers.h"
 
 /* What listens at an address. */
 enum site_kind {

@@ -2,7 +2,7 @@
 #ifndef FUZZ_CLI_CALLS_H
 #define FUZZ_CLI_CALLS_H
 
-#include "fuzz/command.h"
+#include "fuzz/command/command.h"
 
 enum { ARGUMENTS_MAX = 40 };
 

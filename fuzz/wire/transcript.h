@@ -6,7 +6,7 @@
  * The words are:
  *
  *     +1=m0     it opens connection 1, to the host m0
- *     1:Ia      it sends these commands there: see fuzz/exchanges.h
+ *     1:Ia      it sends these commands there: see fuzz/wire/exchanges.h
  *     -1        it closes that connection
  *     200ms     this time passes before the next word
  *     OK        a call ends with this code
@@ -19,7 +19,7 @@
 #ifndef FUZZ_TRANSCRIPT_H
 #define FUZZ_TRANSCRIPT_H
 
-#include "fuzz/exchanges.h"
+#include "fuzz/wire/exchanges.h"
 
 #include <stdarg.h>
 

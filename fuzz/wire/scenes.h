@@ -4,7 +4,7 @@
 #ifndef FUZZ_SCENES_H
 #define FUZZ_SCENES_H
 
-#include "fuzz/dialogue.h"
+#include "fuzz/wire/dialogue.h"
 #include "fuzz/dice.h"
 
 struct scene {

@@ -1,9 +1,9 @@
-/* The servers of fuzz/listing_model.h. Each has its own copy of some locks, and may have a flaw. */
+/* The servers of fuzz/wire/listing_model.h. Each has its own copy of some locks, and may have a flaw. */
 #ifndef FUZZ_LISTING_SERVERS_H
 #define FUZZ_LISTING_SERVERS_H
 
-#include "fuzz/expected.h"
-#include "fuzz/mock_servers.h"
+#include "fuzz/shared/expected.h"
+#include "fuzz/wire/mock_servers.h"
 
 enum { STORE_KEYS = 6, STORE_FACTORIES = 2 };
 

@@ -2,7 +2,7 @@
 #ifndef FUZZ_CLI_SHOWN_H
 #define FUZZ_CLI_SHOWN_H
 
-#include "fuzz/cli/calls.h"
+#include "fuzz/command/calls.h"
 
 /* Writes a code in this many bytes, even if UTF-8 demands fewer. */
 static inline void character_write(char *bytes, size_t size, int64_t code)

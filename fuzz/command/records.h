@@ -2,7 +2,7 @@
 #ifndef FUZZ_CLI_RECORDS_H
 #define FUZZ_CLI_RECORDS_H
 
-#include "fuzz/cli/calls.h"
+#include "fuzz/command/calls.h"
 
 static inline void node_case(void)
 {

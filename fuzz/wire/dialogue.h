@@ -13,10 +13,10 @@
  *     acquire KEY                                         in other calls too; the default is "k"
  *     bID  fID   begin or finish the job with this id
  *     1VALUE   the server sends a reply on connection 1
- *     =HVALUE  from now on, all servers give this reply to each HELLO: see fuzz/exchanges.h
+ *     =HVALUE  from now on, all servers give this reply to each HELLO: see fuzz/wire/exchanges.h
  *     =H       they no longer do; only n and M have such a reply from the start
  *     ?        the next call must succeed, if this input is an unchanged seed
- *     > "      what the library must have done by now: see fuzz/transcript.h
+ *     > "      what the library must have done by now: see fuzz/wire/transcript.h
  *     # TEXT   a comment
  *     1!       the server closes that connection
  *     !silent  !refused  !full  !unknown  !broken         the network fails: see dialogue_outage
@@ -35,13 +35,13 @@
 #define FUZZ_DIALOGUE_H
 
 #define DLOCKI_TOOL   /* dialogues also make calls of the command */
-#include "fuzz/shortage.h"
+#include "fuzz/wire/shortage.h"
 #include "fuzz/fuzz.h"
-#include "fuzz/conduct.h"
-#include "fuzz/exchanges.h"
-#include "fuzz/expected.h"
-#include "fuzz/reports.h"
-#include "fuzz/transcript.h"
+#include "fuzz/wire/conduct.h"
+#include "fuzz/wire/exchanges.h"
+#include "fuzz/shared/expected.h"
+#include "fuzz/shared/reports.h"
+#include "fuzz/wire/transcript.h"
 
 enum {
     DIALOGUE_LINKS = 10,

@@ -1,5 +1,5 @@
 /* What the library may send on a connection, whatever the servers have replied. For rules that
- * depend on the meaning of a reply, see fuzz/transcript.h. */
+ * depend on the meaning of a reply, see fuzz/wire/transcript.h. */
 #ifndef FUZZ_CONDUCT_H
 #define FUZZ_CONDUCT_H
 
@@ -36,7 +36,7 @@ static inline void conduct_write_check(const struct conduct *link, const dlock_f
     FUZZ_CHECK(link->heard_at != 0 || !checks_server || is_harmless);
 }
 
-/* `letter` is that of fuzz/exchanges.h. */
+/* `letter` is that of fuzz/wire/exchanges.h. */
 static inline void conduct_command_check(struct conduct *link, const dlock_factory *factory,
                                          const struct fuzz_reply *words, char letter, int64_t now)
 {

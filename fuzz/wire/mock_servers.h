@@ -4,7 +4,7 @@
 #ifndef FUZZ_MOCK_SERVERS_H
 #define FUZZ_MOCK_SERVERS_H
 
-#include "fuzz/dialogue.h"
+#include "fuzz/wire/dialogue.h"
 #include "fuzz/dice.h"
 
 enum { MOCK_ADDRESSES = 5, MOCK_SAID = 4096 };
@@ -27,13 +27,13 @@ struct mock {
     long pid;
     enum mock_port ports[MOCK_ADDRESSES];
     struct mock_link links[DIALOGUE_LINKS];
-    /* Replies to a command. `letter` is that of fuzz/exchanges.h. */
+    /* Replies to a command. `letter` is that of fuzz/wire/exchanges.h. */
     void (*serve)(struct mock *, struct mock_link *, const struct fuzz_reply *words, char letter);
 };
 
 static char mock_said[DIALOGUE_LINKS][MOCK_SAID];   /* too large to clear for each case */
 
-/* Sends a VALUE as fuzz/dialogue.h describes it. */
+/* Sends a VALUE as fuzz/wire/dialogue.h describes it. */
 static inline __attribute__((format(printf, 3, 4))) void
 mock_reply(struct mock *mock, struct mock_link *link, const char *format, ...)
 {

@@ -4,7 +4,7 @@
 #ifndef FUZZ_LISTING_MODEL_H
 #define FUZZ_LISTING_MODEL_H
 
-#include "fuzz/listing_servers.h"
+#include "fuzz/wire/listing_servers.h"
 
 /* What the program does in a callback of the listing. */
 enum listing_twist {

@@ -2,7 +2,7 @@
 #ifndef FUZZ_DIALOGUE_TEXTS_H
 #define FUZZ_DIALOGUE_TEXTS_H
 
-#include "fuzz/dialogue.h"
+#include "fuzz/wire/dialogue.h"
 
 /* Is `text` the reply to the call's last command with this letter, cut to fit `size`? */
 static bool texts_is_reply(struct dialogue *world, char letter, const char *text, size_t size)

@@ -2,7 +2,7 @@
 #ifndef FUZZ_CLI_FILES_H
 #define FUZZ_CLI_FILES_H
 
-#include "fuzz/cli/calls.h"
+#include "fuzz/command/calls.h"
 
 /* What a shell would read differently is refused, unless it is part of a login. */
 static inline void shell_file_case(void)
