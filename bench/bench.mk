@@ -32,6 +32,6 @@ bench-quick:  ## check the cost of a lock against bench/limits.txt
 $(call TARGET,bench-peers,$(patsubst %.cc,build/release/%,$(wildcard bench/peers/*.cc)))
 $(call TARGET,bench-peers,$(NEEDS_python))
 bench-peers: build/python/dlock/py.typed  ## compare dlock with other lock libraries
-	@sh tools/npm.sh
+	@sh tools/packages/npm.sh
 	@NODE_PATH='$(CURDIR)/build/neighbours/node_modules' PYTHONPATH='$(CURDIR)/build/python' \
 	    build/release/bench/peers/peers $(call KEEPING_URLS,$(BENCH_FLAGS))

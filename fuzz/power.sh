@@ -5,7 +5,7 @@
 #     power.sh [NAME...]   only these checks
 #
 # A target starts from its seeds in fuzz/corpus, and gets FUZZ_SECONDS (60). Each is built once,
-# with all mutants: see tools/mutants.awk. The last line is "N passed, N failed".
+# with all mutants: see tools/mutants/lists.awk. The last line is "N passed, N failed".
 
 # shellcheck disable=SC2031 # suites.sh has its own $file and $target in subshells
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1

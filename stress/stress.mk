@@ -42,7 +42,7 @@ stress-any:  ## test any lock, in any language: LOCK='./my-worker' (STRESS_FLAGS
 
 $(call TARGET,stress-peers,build/release/any build/release/any-dlock $(NEEDS_neighbours))
 stress-peers:  ## tabulate popular locks under faults
-	@sh tools/npm.sh >&2
+	@sh tools/packages/npm.sh >&2
 	@/usr/bin/python3 stress/any/peers.py build/release/any build/release/any-dlock $(STRESS_FLAGS)
 
 $(call PROGRAM,sim,$(call C_IN,stress/sim stress/sim/*),stress-program model)

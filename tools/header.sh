@@ -28,7 +28,7 @@ update() {
 
 sha1=sha1sum
 command -v sha1sum >/dev/null || sha1=shasum # on a Mac
-awk -v work="$work" -v sha1="$sha1" -f tools/scripts.awk \
+awk -v work="$work" -v sha1="$sha1" -f tools/header/scripts.awk \
     src/public.h src/base/config.h src/scripts/*.lua >"$work/new" || exit 1
 if [ "$mode" = --scripts ]; then
     cp "$work"/*.lua "$scripts"
@@ -36,5 +36,5 @@ if [ "$mode" = --scripts ]; then
 fi
 update src/protocol/lua.h src/scripts/
 
-awk -f tools/amalgamate.awk >"$work/new" || exit 1
+awk -f tools/header/amalgamate.awk >"$work/new" || exit 1
 update dlock.h src/

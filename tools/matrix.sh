@@ -146,7 +146,7 @@ with_server() {
 
 # with_newest PROGRAM VERSION: a server that cannot be fetched counts as a failure.
 with_newest() {
-    if server=$(sh tools/conda.sh "$1" "$2"); then
+    if server=$(sh tools/packages/conda.sh "$1" "$2"); then
         with_server "$server" "$NEWEST"
     else
         report "$1 $2 is missing: 0 passed, 1 failed"

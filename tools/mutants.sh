@@ -148,11 +148,11 @@ case $jobs in '' | *[!0-9]* | 0) die '--jobs needs a number' ;; esac
 [ -z "$learn" ] || [ -z "$all" ] || die '--learn stops at the first test that fails: omit --all'
 [ -z "$learn" ] || [ "$suites" ] || named=yes
 
-# read_lists DIRECTORY MODE NAMES: see mutants.awk.
+# read_lists DIRECTORY MODE NAMES: see lists.awk.
 read_lists() (
     cd "$1" || exit 1
     # shellcheck disable=SC2046 # the names have no blanks
-    LC_ALL=C awk -v mode="$2" -v only="$3" -v paths="$paths" -f tools/mutants.awk \
+    LC_ALL=C awk -v mode="$2" -v only="$3" -v paths="$paths" -f tools/mutants/lists.awk \
         $(find src cli -name '*.[ch]' -o -name '*.lua') $(find tests/mutants/ -name '*.txt' | sort)
 )
 

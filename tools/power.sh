@@ -60,11 +60,11 @@ running=
 trap '[ -z "$running" ] || kill $running 2>/dev/null; wait; exit 130' INT TERM HUP
 trap 'rm -rf "$work"' EXIT
 
-# mutants DIRECTORY MODE NAMES: see mutants.awk.
+# mutants DIRECTORY MODE NAMES: see lists.awk.
 mutants() (
     cd "$1" || exit 1
     # shellcheck disable=SC2046 # the names have no blanks
-    LC_ALL=C awk -v mode="$2" -v only="$3" -f tools/mutants.awk \
+    LC_ALL=C awk -v mode="$2" -v only="$3" -f tools/mutants/lists.awk \
         $(find src -name '*.h' -o -name '*.lua') tests/mutants/*.txt stress/mutex/bugs.txt
 )
 

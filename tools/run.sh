@@ -215,7 +215,7 @@ hire "$processors" --computing "$@"
 wait
 running=
 printf %s "$erase"
-sort -s -n -k 4,4 "$work/steps" "$work/counts" | awk -f "$(dirname "$0")/steps.awk"
+sort -s -n -k 4,4 "$work/steps" "$work/counts" | awk -f "$(dirname "$0")/make/steps.awk"
 
 counted=$(awk '{ passed += $1; failed += $2 }
     END { print passed + 0, failed + 0, NR }' "$work/counts")

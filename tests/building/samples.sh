@@ -41,7 +41,7 @@ compiler() { # of a file
 # The implementation is slow to compile, so all samples share dlock.o. A sample that asks for the
 # implementation gets all of it except the bodies of the functions, so names that clash still show.
 mkdir "$work/declared"
-awk -f tools/split.awk >"$work/declared/dlock.h"
+awk -f tools/header/split.awk >"$work/declared/dlock.h"
 # shellcheck disable=SC2086 # words
 ${CC:-cc} $HIREDIS_CFLAGS -O0 -DDLOCK_IMPLEMENTATION -x c -c -o "$work/dlock.o" dlock.h
 

@@ -1,9 +1,9 @@
 #!/bin/sh
-# tools/format.sh formats C and C++, and refuses other files.
+# tools/lint/format.sh formats C and C++, and refuses other files.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
-mkdir "$work/files" && cp .clang-format tools/format.sh "$work/files" && cd "$work/files" || exit 1
+mkdir "$work/files" && cp .clang-format tools/lint/format.sh "$work/files" && cd "$work/files" || exit 1
 
 for file in a.c a.cc a.h a.sh a.c.txt Makefile; do
     echo 'int  number;' >$file

@@ -65,7 +65,7 @@ run 60 make -n lint
 check 'make lint gives a new C++ header to both halves of clang-tidy' \
     is "$(grep -cE 'tidy.sh --(patterns|analyzer) .*tests/cxx/new.h' "$out")" 2
 rejects patterns/tests/cxx/scene.h 'scene.h:1:35: error: both sides of operator are equivalent'
-run 60 sh tools/tidy.sh --analyzer tests/cxx/new.h -x c++
+run 60 sh tools/lint/tidy.sh --analyzer tests/cxx/new.h -x c++
 check 'the analyzer alone finds its faults' eval "is $status 1 && says NullDereference"
 
 echo 'static void dlocki_upwards(void) { dlocki_pump(0); }' >>src/base/scan.h

@@ -15,7 +15,7 @@ cd "$project" || exit 1
 (cd tests/harness && touch model/model.c live/live.c proxy/relay.c servers/none.c)
 touch tests/live/any/test_live_any.c tests/engine/any/test_any.c tests/cli/test_command.sh
 # shellcheck disable=SC2016 # the script expands it
-echo 'cd "$(dirname "$0")/.." && awk -f tools/amalgamate.awk >dlock.h' >tools/header.sh
+echo 'cd "$(dirname "$0")/.." && awk -f tools/header/amalgamate.awk >dlock.h' >tools/header.sh
 echo '#include "dlock.h"' >tests/harness/linked/library.c
 echo '#include "base/sums.h"' >src/dlock.h
 cat >src/base/sums.h <<'END'

@@ -5,7 +5,7 @@ cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
 . tests/building/pages.sh
 
-actionlint=$(sh tools/conda.sh actionlint 1.7.12) || exit 1
+actionlint=$(sh tools/packages/conda.sh actionlint 1.7.12) || exit 1
 check 'shellcheck is there; without it actionlint skips the commands' command -v shellcheck
 
 # shellcheck disable=SC2086 # words

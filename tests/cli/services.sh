@@ -50,7 +50,7 @@ start_service() {
     return 1
 }
 
-[ "$service" != kvrocks ] || kvrocks=$(sh tools/conda.sh kvrocks 2.14.0) || exit 1
+[ "$service" != kvrocks ] || kvrocks=$(sh tools/packages/conda.sh kvrocks 2.14.0) || exit 1
 check 'starts' start_service
 [ "$failed" -eq 0 ] || exit 1
 export DLOCK_URL="redis://127.0.0.1:$port"

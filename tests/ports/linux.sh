@@ -2,7 +2,7 @@
 # Builds and runs suites with musl, or for another processor under qemu-user.
 #
 #     linux.sh SYSTEM [SOURCE...]     the default is the suites that depend most on the system
-#     linux.sh --needs SYSTEM...      prints what they need, as tools/deps.sh reads it
+#     linux.sh --needs SYSTEM...      prints what they need, as tools/packages/deps.sh reads it
 #
 # SYSTEM is musl, arm64, armhf, i686 or s390x. hiredis, cmocka and Lua are compiled from the sources
 # that matrix.sh fetches, so the machine needs no foreign dpkg architecture. qemu is called by name,
@@ -69,8 +69,8 @@ build_shared_objects() {
 # As in tests/tests.mk, the library's suites share one copy, unless they define a macro for it.
 build_implementation() {
     mkdir -p "$directory/declared" "$directory/defined" &&
-        awk -f tools/split.awk >"$directory/declared/dlock.h" &&
-        awk -v keep=. -f tools/split.awk >"$directory/defined/dlock.h" || exit 1
+        awk -f tools/header/split.awk >"$directory/declared/dlock.h" &&
+        awk -v keep=. -f tools/header/split.awk >"$directory/defined/dlock.h" || exit 1
     build -iquote "$directory/defined" -c -o "$directory/library.o" tests/harness/linked/library.c
 }
 
@@ -111,7 +111,7 @@ shift
 [ $# -gt 0 ] || set -- tests/live/handles/test_live_process.c tests/engine/acquire/test_engine_calls.c \
     tests/unit/test_platform.c tests/unit/test_transport.c tests/unit/test_keys.c \
     tests/unit/test_options.c
-missing=$(sh tools/deps.sh missing $needs redis-server=redis-server)
+missing=$(sh tools/packages/deps.sh missing $needs redis-server=redis-server)
 [ -z "$missing" ] || fail "$system needs $missing: run make deps DEPS_FOR=matrix PORTS=$system"
 [ -d $sources ] && [ -f build/matrix/ready ] || sh tools/matrix.sh fetch build/matrix || exit
 

@@ -22,7 +22,7 @@ freebsd) targets=x86_64-freebsd.14.0 prefix='' unhide=-D__BSD_VISIBLE examples='
 *) echo 'usage: zig.sh macos|freebsd' >&2 && exit 2 ;;
 esac
 
-zig=${ZIG:-$(command -v zig || sh tools/conda.sh zig 0.15.2)}
+zig=${ZIG:-$(command -v zig || sh tools/packages/conda.sh zig 0.15.2)}
 export ZIG_GLOBAL_CACHE_DIR="$PWD/build/zig-cache" ZIG_LOCAL_CACHE_DIR="$work/cache"
 
 # succeeds WHAT COMMAND...

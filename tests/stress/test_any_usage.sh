@@ -236,7 +236,7 @@ sample() {
     judge "$3 $workers/$2" --scenario calm
     check "$2 passes" counts 0 '1 passed'
 }
-run 120 sh tools/npm.sh
+run 120 sh tools/packages/npm.sh
 check 'npm installs the packages' is "$status" 0
 sample sh flock.sh sh
 sample python redis_py.py /usr/bin/python3

@@ -21,7 +21,7 @@ prepare() {
         $gcc -c -O1 -w -o $out/lib/$name.o $hiredis/$name.c || return
     done
     x86_64-w64-mingw32-ar rcs $out/lib/libhiredis.a $out/lib/*.o &&
-        openssl=$(sh tools/conda.sh openssl 3.5 win-64) || return
+        openssl=$(sh tools/packages/conda.sh openssl 3.5 win-64) || return
     cp -R "${openssl%/bin/*}/Library/include/openssl" $out/include &&
         cp "${openssl%/bin/*}"/Library/bin/lib*.dll $out && : >$out/ready
 }

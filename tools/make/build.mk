@@ -88,9 +88,9 @@ $(CONFIGURATIONS:%=build/%/$(1)): build/%/$(1): $(call OBJECTS,%,$(1))
 endef
 $(foreach name,$(sort $(PROGRAMS)),$(eval $(call LINK_RULE,$(name))))
 
-$(DECLARED)/dlock.h build/split/defined/dlock.h: tools/split.awk $(filter src/%,$(SOURCES))
+$(DECLARED)/dlock.h build/split/defined/dlock.h: tools/header/split.awk $(filter src/%,$(SOURCES))
 	@mkdir -p $(@D)
-	$(Q)awk -v keep=$(if $(findstring defined,$@),.) -f tools/split.awk >$@
+	$(Q)awk -v keep=$(if $(findstring defined,$@),.) -f tools/header/split.awk >$@
 
 -include $(foreach name,$(CONFIGURATIONS) lint lua54 cxx programs,$(wildcard \
     $(addprefix build/$(name)/,*.d */*.d */*/*.d */*/*/*.d */*/*/*/*.d)))
@@ -113,5 +113,5 @@ NEEDS_OF = $(sort $(call TOOLS_FOR,$(1)) \
 DEPS_FOR := $(filter-out deps,$(COMMANDS))
 GOALS := $(patsubst deps,$(DEPS_FOR),$(patsubst lint/%,lint/,$(MAKECMDGOALS)))
 deps:  ## install the packages for all targets, or those in DEPS_FOR
-	@sh tools/deps.sh $(if $(NO_INSTALL),require,install) \
+	@sh tools/packages/deps.sh $(if $(NO_INSTALL),require,install) \
 	    $(call NEEDS_OF,$(sort $(foreach goal,$(GOALS),$(goal) $(GOAL_$(goal)))))

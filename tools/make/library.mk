@@ -25,7 +25,7 @@ WHICH_HIREDIS = if $(CONTAINS_HIREDIS); then echo 'it contains its own hiredis';
 # $(call BUILD_LIBRARY,file,sources) sets $with to whether the file has TLS. It needs no list of
 # exports, because every function that the public part of the header does not declare is static.
 BUILD_LIBRARY = tls='-DDLOCK_TLS $(TLS_LIBS)'; with='with TLS'; \
-    missing=$$(sh tools/deps.sh missing $(USES_openssl)); \
+    missing=$$(sh tools/packages/deps.sh missing $(USES_openssl)); \
     [ -z "$$missing" ] || { tls=; with="without TLS, which needs $$missing"; }; \
     $(FIND_ARCHIVE); \
     $(CC) -std=gnu11 $(release_FLAGS) -shared -fPIC $(AS_LIBRARY) -DDLOCK_IMPLEMENTATION \

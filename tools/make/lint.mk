@@ -93,7 +93,7 @@ ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
 .PHONY: $(LINT_FILES)
 $(SOURCES:%=lint/%): lint/%: | deps
 	$(Q)$(if $(filter src/%,$*),clang -fsyntax-only $(ALONE) $*)
-	$(Q)$(if $(filter $*,$(EXEMPT) $(CHECKED_TOGETHER)),,sh tools/tidy.sh $(TIDY_PART)$* $(ALONE))
+	$(Q)$(if $(filter $*,$(EXEMPT) $(CHECKED_TOGETHER)),,sh tools/lint/tidy.sh $(TIDY_PART)$* $(ALONE))
 $(SCRIPTS:%=lint/%): lint/%: | deps
 	$(Q)$(if $(filter $*,$(EXEMPT)),,shellcheck --external-sources $*)
 lint/tools/lint-exempt.txt:
@@ -108,9 +108,9 @@ TOGETHER_src/windows/system.h := $(filter-out %/msvc.h,$(wildcard src/windows/*.
 TOGETHER := $(addprefix lint/together/src/,tls/link.h cxx/lock.h windows/system.h)
 .PHONY: $(TOGETHER)
 $(TOGETHER): lint/together/%: | deps
-	$(Q)sh tools/tidy.sh --together '$(filter-out $(EXEMPT),$(TOGETHER_$*))' $(ALONE)
+	$(Q)sh tools/lint/tidy.sh --together '$(filter-out $(EXEMPT),$(TOGETHER_$*))' $(ALONE)
 lint: CHECKED_TOGETHER := $(foreach run,$(TOGETHER:lint/together/%=%),$(TOGETHER_$(run)))
-# The run for programs.cc also reports on these: see tools/tidy.sh.
+# The run for programs.cc also reports on these: see tools/lint/tidy.sh.
 lint: CHECKED_TOGETHER += $(wildcard tests/programs/*.h)
 
 # In C++, the checks for patterns spend seconds on the standard library in each run. So they get the
@@ -120,12 +120,12 @@ PATTERNS_FOR := tests/cxx/scene.h bench/peers/results.h bench/layer.h
 PATTERNS := $(PATTERNS_FOR:%=lint/patterns/%)
 .PHONY: $(PATTERNS)
 $(PATTERNS): lint/patterns/%: $(DECLARATIONS) | deps
-	$(Q)sh tools/tidy.sh --patterns '$(call HEADERS_BESIDE,$*)' $(ALONE)
+	$(Q)sh tools/lint/tidy.sh --patterns '$(call HEADERS_BESIDE,$*)' $(ALONE)
 lint: TIDY_PART = $(if $(filter $*,$(call HEADERS_BESIDE,$(PATTERNS_FOR))),--analyzer )
 
 .PHONY: is-formatted
 is-formatted: | deps
-	@sh tools/format.sh check $(SOURCES)
+	@sh tools/lint/format.sh check $(SOURCES)
 
 # "lint/" stands for each lint/FILE.
 $(call TARGET,lint/,$(NEEDS_cc) $(NEEDS_linters) $(NEEDS_python_headers))
@@ -146,4 +146,4 @@ lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run 
 
 $(call TARGET,format,clang-format=clang-format patch=patch)
 format: deps  ## format the sources
-	@sh tools/format.sh fix $(SOURCES)
+	@sh tools/lint/format.sh fix $(SOURCES)

@@ -6,7 +6,7 @@
 #     $(call TARGET,target,files and uses)   the target builds these files first
 #
 # `uses` lists parts, libraries and needs, in any order. Every program also uses hiredis. A need is
-# THING=PACKAGE: a header or a command, and the Debian package that has it (see tools/deps.sh).
+# THING=PACKAGE: a header or a command, and the Debian package that has it (see tools/packages/deps.sh).
 # A target installs the packages of what it and its programs use. A later declaration
 # replaces an earlier one, so a folder can declare all its files first, and then the exceptions.
 
@@ -27,7 +27,7 @@ NAME = $(basename $(notdir $(1)))
 PKG_CONFIG_OR = $(shell pkg-config $(1) 2>/dev/null || echo $(2))
 # $(call KEEPING_URLS,flags): the shell would take the & of a URL for the end of a command, run that
 # in the background, and report success.
-KEEPING_URLS = $(shell printf '%s\n' '$(subst ','\'',$(1))' | sed -E -f tools/ampersands.sed)
+KEEPING_URLS = $(shell printf '%s\n' '$(subst ','\'',$(1))' | sed -E -f tools/make/ampersands.sed)
 
 # --- what several folders use ------------------------------------------------------------------
 

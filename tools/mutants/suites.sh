@@ -88,11 +88,11 @@ place() {
     cp -RL "$here/src" "$here/cli" "$here/tools" "$1/"
 }
 
-# read_checks DIRECTORY MODE NAMES: reads the list of fuzz/power.sh; see mutants.awk.
+# read_checks DIRECTORY MODE NAMES: reads the list of fuzz/power.sh; see lists.awk.
 read_checks() (
     cd "$1" || exit 1
     # shellcheck disable=SC2046 # the names have no blanks
-    LC_ALL=C awk -v mode="$2" -v only="$3" -f tools/mutants.awk $(find src -name '*.h') \
+    LC_ALL=C awk -v mode="$2" -v only="$3" -f tools/mutants/lists.awk $(find src -name '*.h') \
         cli/*.c cli/*/*.c fuzz/checks.txt
 )
 
@@ -117,8 +117,8 @@ build_shared() (
     model) compile -O1 -c -o "$work/model/5.1.o" tests/harness/model/model.c ;;
     library)
         mkdir out/declared out/defined &&
-            awk -f tools/split.awk >out/declared/dlock.h &&
-            awk -v keep=. -f tools/split.awk >out/defined/dlock.h &&
+            awk -f tools/header/split.awk >out/declared/dlock.h &&
+            awk -v keep=. -f tools/header/split.awk >out/defined/dlock.h &&
             compile -iquote out/defined -c -o out/library.o tests/harness/linked/library.c
         ;;
     support)

@@ -3,7 +3,7 @@
 #
 #     sh tests/live/neighbours/test_neighbours.sh build/debug/dlock build/debug/neighbour
 #
-# Ten seconds, and a few more for what tools/npm.sh fetches the first time.
+# Ten seconds, and a few more for what tools/packages/npm.sh fetches the first time.
 set -u
 
 usage='usage: sh tests/live/neighbours/test_neighbours.sh DLOCK NEIGHBOUR'
@@ -15,7 +15,7 @@ start_server
 server=$children
 export DLOCK_URL="unix://$socket"
 
-run 120 sh tools/npm.sh
+run 120 sh tools/packages/npm.sh
 check 'npm installs the packages' is "$status" 0
 export NODE_PATH="$PWD/build/neighbours/node_modules"
 

@@ -10,7 +10,7 @@ fail() {
 }
 
 [ $# -eq 2 ] || [ $# -eq 3 ] || fail 'usage: conda.sh PROGRAM VERSION [PLATFORM]'
-cd "$(dirname "$0")/.." || exit 1
+cd "$(dirname "$0")/../.." || exit 1
 root=$PWD/build/conda
 prefix=$root/$1-$2${3:+-$3}
 # Suites that run side by side may ask for the same program.

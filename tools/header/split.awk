@@ -1,6 +1,6 @@
 # Prints a form of dlock.h for tests that share one compiled copy of the implementation.
 #
-#     awk -v keep=PATTERN -f tools/split.awk
+#     awk -v keep=PATTERN -f tools/header/split.awk
 #
 # The static functions and variables of src/ become external, so that tests can still reach them.
 # Only the files whose paths match the pattern keep the bodies of their functions. The other files

@@ -1,6 +1,6 @@
 # Prints the Lua scripts as a C table, with their SHA-1s. tools/header.sh runs it:
 #
-#     awk -v work=DIRECTORY -v sha1=COMMAND -f tools/scripts.awk HEADER... src/scripts/*.lua
+#     awk -v work=DIRECTORY -v sha1=COMMAND -f tools/header/scripts.awk HEADER... src/scripts/*.lua
 #
 # The headers and constants.lua give the values of the constants. Each script, and each file that it
 # includes, becomes one row, in which two bytes stand for each included file. So a program stores

@@ -1,6 +1,6 @@
 # Reads the lists of mutants for tools/mutants.sh:
 #
-#     awk -v mode=MODE -v only=NAMES -v paths=PATHS -f tools/mutants.awk SOURCE... LIST...
+#     awk -v mode=MODE -v only=NAMES -v paths=PATHS -f tools/mutants/lists.awk SOURCE... LIST...
 #
 #     mode=check   prints "name file suite..." for each selected mutant
 #     mode=list    prints its file, its name and the rule that it breaks

@@ -4,7 +4,7 @@
 # renewed, there, by `npm install --package-lock-only --omit-lockfile-registry-resolved`.
 set -e
 
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 wanted=tests/live/neighbours
 packages=build/neighbours
 mkdir -p "$packages"
