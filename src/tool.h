@@ -12,7 +12,7 @@
 #define DLOCKI_TOOL_LABEL_MAX 64
 #define DLOCKI_TOOL_OWNER_LENGTH 36
 
-/* --- tool_settings.h */
+/* --- tool/settings.h */
 
 /* What a factory's URL says. */
 typedef struct dlocki_tool_setup {
@@ -74,7 +74,7 @@ DLOCK_DEF void dlocki_tool_rename(dlock_factory *factory, const char *program);
 /* Replaces a held lock's label. The next extend or dlock_release_after writes it. */
 DLOCK_DEF void dlocki_tool_relabel(dlock_lock *lock, const char *label);
 
-/* --- tool_looking.h */
+/* --- tool/looking.h */
 
 enum dlocki_tool_question {
     DLOCKI_TOOL_ASK_EXPIRY,    /* PTTL                           */
@@ -133,7 +133,7 @@ DLOCK_DEF bool dlocki_tool_list(dlock_factory *factory, const char *pattern,
 DLOCK_DEF bool dlocki_tool_describe(dlock_factory *factory, const char *key,
                                     dlocki_tool_audience audience, dlock_error *error);
 
-/* --- tool_failover.h */
+/* --- tool/failover.h */
 
 /* Does a planned failover hold commands back at the moment? */
 DLOCK_DEF bool dlocki_tool_is_paused(const dlock_factory *factory);
@@ -153,7 +153,7 @@ DLOCK_DEF bool dlocki_tool_saw_delay(const dlock_factory *factory);
 /* Why the last renewal of a held lock failed. The code is OK if it did not. */
 DLOCK_DEF dlock_error dlocki_tool_renewal_error(const dlock_lock *lock);
 
-/* --- tool_takeover.h */
+/* --- tool/takeover.h */
 
 /* What another process needs to take a held lock over. It has no pointers and no padding of
  * unknown content, so it can be sent and compared as bytes. */
@@ -174,7 +174,7 @@ DLOCK_DEF bool dlocki_tool_take_over(dlock_factory *factory, dlock_lock *lock, c
                                      const dlock_options *options, const dlocki_tool_tenure *tenure,
                                      int server, int64_t remaining_ms);
 
-/* --- tool_jobs.h */
+/* --- tool/jobs.h */
 
 /* Reads the record of the job `id`, and the key's latest job: see src/scripts/once.lua. With the id
  * "" it reads only the latter. REFUSED: this user may not. */
@@ -191,7 +191,7 @@ DLOCK_DEF bool dlocki_tool_settle_job(dlock_factory *factory, const char *key,
                                       const dlocki_tool_tenure *former, const char *id,
                                       int64_t remember_ms, dlock_error *error);
 
-/* --- tool_servers.h */
+/* --- tool/servers.h */
 
 /* What a sentinel of the URL has answered. The strings point into the factory. */
 typedef struct dlocki_tool_sentinel {
@@ -231,7 +231,7 @@ DLOCK_DEF void dlocki_tool_expect_cluster(dlock_factory *factory);
 DLOCK_DEF const char *dlocki_tool_node_address(const dlock_factory *factory, const char *id,
                                                int *port);
 
-/* --- tool_probes.h */
+/* --- tool/probes.h */
 
 /* Sends DEL, and adds no prefix: the name of a helper key does not begin with it. */
 DLOCK_DEF bool dlocki_tool_delete(dlock_factory *factory, const char *stored_key);
@@ -248,7 +248,7 @@ DLOCK_DEF bool dlocki_tool_is_denied(dlock_factory *factory, const char *command
 DLOCK_DEF bool dlocki_tool_take_strange_error(dlock_factory *factory,
                                               char text[DLOCKI_TOOL_ERROR_MAX]);
 
-/* --- tool_urls.h */
+/* --- tool/urls.h */
 
 /* A URL as dlock_open reads it, but without a factory's connections and files. */
 typedef struct dlocki_tool_url dlocki_tool_url;
@@ -263,7 +263,7 @@ DLOCK_DEF bool dlocki_tool_is_quorum(const dlocki_tool_url *url);
 DLOCK_DEF bool dlocki_tool_has_same_servers(const dlocki_tool_url *one,
                                             const dlocki_tool_url *other);
 
-/* --- tool_logins.h */
+/* --- tool/logins.h */
 
 typedef struct dlocki_tool_secret {
     const char *bytes;
@@ -296,7 +296,7 @@ DLOCK_DEF void dlocki_tool_copy_sentinel_login(dlock_factory *factory, const dlo
 /* Has a server refused the login, and served no lock since? A missing right does not count. */
 DLOCK_DEF bool dlocki_tool_refuses_login(dlock_factory *factory);
 
-/* --- tool_python.h */
+/* --- tool/python.h */
 
 /* The form of dlock_release_after for an event loop. */
 DLOCK_DEF bool dlocki_tool_release_after_start(dlock_lock *lock, int64_t delay_ms, dlock_done *done,

@@ -80,8 +80,8 @@ files_of() {
     tls) echo 'tls' ;;
     links) echo 'net/replicas.h net/link.h net/flights.h net/failure.h net/connect.h' ;;
     talk) echo 'net/receive.h net/replies.h net/inbox.h net/send.h' ;;
-    sentinels) echo 'servers/sentinel*' ;;
-    cluster | quorum) echo "servers/$1*" ;;
+    sentinels) echo 'servers/sentinel' ;;
+    cluster | quorum) echo "servers/$1" ;;
     waits) echo 'run/waits.h' ;;
     crew) echo 'run/callbacks.h run/driving.h api/threads.h' ;;
     drivers) echo 'api' ;;

@@ -17,9 +17,9 @@
 #include "factory/binding.h"
 #include "tls/tls.h"
 #include "net/link.h"
-#include "servers/sentinel.h"
-#include "servers/cluster.h"
-#include "servers/quorum.h"
+#include "servers/sentinel/sentinel.h"
+#include "servers/cluster/cluster.h"
+#include "servers/quorum/quorum.h"
 #include "api/settings.h"
 #include "api/abi.h"
 

@@ -7,7 +7,7 @@
 #include "protocol/clients.h"
 #include "factory/state.h"
 #include "factory/resources.h"
-#include "servers/cluster.h"
+#include "servers/cluster/cluster.h"
 #include "api/inspect.h"
 #include "api/rounds.h"
 

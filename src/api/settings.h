@@ -8,7 +8,7 @@
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "tls/tls.h"
-#include "servers/quorum.h"
+#include "servers/quorum/quorum.h"
 
 static bool dlocki_config_check(const dlock_config *config, dlock_error *error)
 {

@@ -1,4 +1,4 @@
-/* A node's pause for a planned failover, in which nothing is written. servers/sentinel_pause.h
+/* A node's pause for a planned failover, in which nothing is written. servers/sentinel/pause.h
  * decides when there is one. Only this file changes its times. */
 #pragma once
 #include "base/config.h"

@@ -180,7 +180,7 @@ static bool dlocki_is_command_link(const dlocki_link *link)
     return link == &link->node->link;
 }
 
-/* Is a planned failover about to replace this server? See servers/sentinel_pause.h. */
+/* Is a planned failover about to replace this server? See servers/sentinel/pause.h. */
 static inline bool dlocki_is_paused(const dlocki_node *node)
 {
     return node->factory->now < node->pause.until;

@@ -11,7 +11,7 @@ tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/copy"
 cd "$work/copy" || exit 1
 
 abi() { run 300 sh tools/abi.sh "$1"; }
-change() { cp -R "$sources/src" . && sed -i "$1" src/*.h src/*/*.h; }
+change() { cp -R "$sources/src" . && sed -i "$1" src/*.h src/*/*.h src/*/*/*.h; }
 fails_with() { is "$status" 1 && says "$1" && says "$2"; }
 
 # keep NAME: stores the library, and a program that is compiled with its header, in that folder.

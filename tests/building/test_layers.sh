@@ -2,10 +2,13 @@
 # Each file of src/ uses only those before it. The generator sees to that for includes, and C for
 # functions, as long as none is declared ahead; this sees to the rest, and to the includes of
 # cli/. tests/cli/test_command_layers.sh checks the calls in cli/.
+# shellcheck disable=SC2046,SC2086 # file names are words
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
 . tests/harness/shell/layers.sh
+
+parts=$(find src -mindepth 2 -name '*.h' | sort)
 
 # none WHAT LINES: there are no such lines.
 none() {
@@ -15,7 +18,8 @@ none() {
 
 # includes ROOT: prints "FILE INCLUDED_FILE" for each include that names a folder.
 includes() (
-    cd "$1" && grep '^#include ".*/.*"' -- */*.[ch] | sed "s|:#include \"| |; s| $1/| |; s|\".*||"
+    cd "$1" && grep '^#include ".*/.*"' -- $(find -- */ -name '*.[ch]') |
+        sed "s|:#include \"| |; s| $1/| |; s|\".*||"
 )
 
 for root in src cli; do
@@ -24,10 +28,10 @@ done
 
 sed -n '/ IMPLEMENTATION \*\//,/supported configuration \*\//p' dlock.h >"$work/code"
 none 'every file of src/ is in dlock.h' "$(
-    for file in src/*/*.h; do grep -qF -- "- $file */" dlock.h || echo "$file"; done
+    for file in $parts; do grep -qF -- "- $file */" dlock.h || echo "$file"; done
 )"
 none 'every file begins with a sentence' "$(
-    awk 'FNR == 1 && !/^\/\* [A-Za-z]/ { print FILENAME }' src/*/*.h
+    awk 'FNR == 1 && !/^\/\* [A-Za-z]/ { print FILENAME }' $parts
 )"
 none 'no public function is called before its definition' "$(
     awk '{ sub(/^ *\* .*|\/\*.*|".*"/, "") }
@@ -52,21 +56,21 @@ none 'the core does not look into a set-up' "$(
 none 'api/ looks into a set-up only to open and close a factory, and for the command' "$(
     grep -nE -e '(->|\.)(cluster|member|quorums|_quorum|sentinels|is_cluster|is_sentinel)\b' \
         -e 'dlocki_(cluster|quorum|sentinel)' src/api/*.h |
-        grep -vE '^src/api/(settings|open|close|tool_[a-z]*)\.h'
+        grep -vE '^src/api/(settings|open|close)\.h'
 )"
 none 'only net/link_state.h changes the state of a link' "$(
     grep -nE -e '(->|\.)(fate|proof|on_trial|needs_ping) [|&]?= ' \
-        -e '(link|inbox|connection)(->|\.)(state|doubts) [|&]?= ' -e ' = DLOCKI_LINK_' src/*/*.h |
+        -e '(link|inbox|connection)(->|\.)(state|doubts) [|&]?= ' -e ' = DLOCKI_LINK_' $parts |
         grep -v '^src/net/link_state.h'
 )"
-none 'only base/ tests for Windows' "$(grep -l _WIN32 src/*/*.h | grep -v '^src/base/')"
-none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' src/*/*.h)"
+none 'only base/ tests for Windows' "$(grep -l _WIN32 $parts | grep -v '^src/base/')"
+none 'nothing is decided by the address of a sentence' "$(grep -nE '[=!]= dlocki_says' $parts)"
 none 'nothing is decided by searching the text of an error' "$(
     grep -nE '(str(str|n?cmp|n?casecmp)|mem(mem|cmp))\(.*(([Ww]hy|error)(\.|->)text|_says)' \
-        src/*/*.h cli/*.c cli/*/*.c
+        $parts cli/*.c cli/*/*.c
 )"
 none "the program's pointers are only passed back to it" "$(
-    grep -nE '_options\.user|options(\.|->)user|_done_user|request(\.|->)user' src/*/*.h |
+    grep -nE '_options\.user|options(\.|->)user|_done_user|request(\.|->)user' $parts |
         grep -v '^src/cxx/' | grep -vE 'user = ([a-z]+->[a-z_]*)?user;|on_lost\(|\*_done_user;'
 )"
 

@@ -14,7 +14,7 @@ quoted() {
 # code FILE...: as one line, without comments, and with adjacent strings joined.
 code() { cat "$@" | tr -s '\n ' ' ' | LC_ALL=C sed -E 's,/\* ([^*]|\*[^/])*\*/,,g; s/" "//g'; }
 
-code src/*/*.h cli/*/*.c >"$work/code"
+code src/*/*.h src/*/*/*.h cli/*/*.c >"$work/code"
 quoted 'the message contains' >"$work/messages"
 check 'the page has messages' [ -s "$work/messages" ]
 while read -r message; do

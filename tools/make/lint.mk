@@ -102,7 +102,7 @@ lint/tools/lint-exempt.txt:
 # Alone, each header of src/ would make clang-tidy read the lower layers again. So `make lint`
 # checks them in one run each for C, C++ and Windows. A run is named after a header, and gets its
 # flags. msvc.h stays alone: it replaces what the other headers use.
-TOGETHER_src/tls/link.h := $(filter-out src/cxx/% src/windows/%,$(wildcard src/*/*.h))
+TOGETHER_src/tls/link.h := $(filter-out src/cxx/% src/windows/%,$(wildcard src/*/*.h src/*/*/*.h))
 TOGETHER_src/cxx/lock.h := $(wildcard src/cxx/*.h)
 TOGETHER_src/windows/system.h := $(filter-out %/msvc.h,$(wildcard src/windows/*.h))
 TOGETHER := $(addprefix lint/together/src/,tls/link.h cxx/lock.h windows/system.h)

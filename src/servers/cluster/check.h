@@ -1,6 +1,6 @@
 /* Decides whether a server belongs to our cluster. */
 #pragma once
-#include "servers/cluster_map.h"
+#include "servers/cluster/map.h"
 
 static bool dlocki_is_seed(const dlocki_node *node)
 {

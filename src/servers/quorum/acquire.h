@@ -11,7 +11,7 @@
 #include "factory/resources.h"
 #include "factory/events.h"
 #include "factory/calls.h"
-#include "servers/quorum_parts.h"
+#include "servers/quorum/parts.h"
 
 /* May this part be granted in a moment? Not if its server is slower than usual. */
 static bool dlocki_part_is_near(const dlocki_record *part, int64_t span_ms)

@@ -6,9 +6,9 @@
 #include "machine/phases.h"
 #include "factory/state.h"
 #include "factory/calls.h"
-#include "servers/quorum_parts.h"
-#include "servers/quorum_marks.h"
-#include "servers/quorum_hold.h"
+#include "servers/quorum/parts.h"
+#include "servers/quorum/marks.h"
+#include "servers/quorum/hold.h"
 
 static void dlocki_inquiry_send(dlock_factory *factory, dlocki_quorum *quorum)
 {

@@ -2,7 +2,7 @@
 #pragma once
 #include "tool.h"
 #include "protocol/keys.h"
-#include "servers/quorum.h"
+#include "servers/quorum/quorum.h"
 #include "api/open.h"
 #include "api/handles.h"
 

@@ -33,7 +33,7 @@
 #include "net/send.h"
 #include "net/node.h"
 #include "servers/peer.h"
-#include "servers/sentinel_state.h"
+#include "servers/sentinel/state.h"
 
 /* --- asking */
 

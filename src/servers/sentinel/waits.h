@@ -6,8 +6,8 @@
  * to it in the background, and waits again only when a connection gets further than before. An
  * idle program has not done that, so its next call checks whether the sentinel is back. */
 #pragma once
-#include "servers/sentinel_votes.h"
-#include "servers/sentinel_pause.h"
+#include "servers/sentinel/votes.h"
+#include "servers/sentinel/pause.h"
 
 /* How far a connection has got. */
 enum dlocki_stage { DLOCKI_STAGE_DIALLED, DLOCKI_STAGE_ACCEPTED, DLOCKI_STAGE_ASKED };

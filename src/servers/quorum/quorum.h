@@ -19,11 +19,11 @@
 #include "net/send.h"
 #include "net/node.h"
 #include "servers/peer.h"
-#include "servers/quorum_parts.h"
-#include "servers/quorum_acquire.h"
-#include "servers/quorum_marks.h"
-#include "servers/quorum_hold.h"
-#include "servers/quorum_inspect.h"
+#include "servers/quorum/parts.h"
+#include "servers/quorum/acquire.h"
+#include "servers/quorum/marks.h"
+#include "servers/quorum/hold.h"
+#include "servers/quorum/inspect.h"
 
 /* --- what is due */
 

@@ -12,8 +12,8 @@
 #include "factory/state.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
-#include "servers/quorum_parts.h"
-#include "servers/quorum_marks.h"
+#include "servers/quorum/parts.h"
+#include "servers/quorum/marks.h"
 
 /* Counts the results of the parent's extend, release, inspect or break. */
 static dlocki_tally dlocki_command_tally(const dlocki_quorum *quorum)

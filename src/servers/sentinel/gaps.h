@@ -3,7 +3,7 @@
  * then is neither in the replies nor announced to us. So a question is repeated if its replies
  * arrive apart. The first vote counts meanwhile, and no write waits for the second. */
 #pragma once
-#include "servers/sentinel_votes.h"
+#include "servers/sentinel/votes.h"
 
 /* The sentinel has said whether it leads a failover. */
 static void dlocki_gap_begin(dlocki_sentinel *sentinel)

@@ -1,7 +1,7 @@
 /* For the command: passes a held lock to another process, without asking a server. */
 #pragma once
 #include "tool.h"
-#include "servers/quorum.h"
+#include "servers/quorum/quorum.h"
 #include "api/verbs.h"
 
 /* This does not compile if a tenure's label has another size than a record's. */

@@ -1,6 +1,6 @@
 /* Follows redirections, does the work that is due, and sets up a cluster. */
 #pragma once
-#include "servers/cluster_check.h"
+#include "servers/cluster/check.h"
 
 /* --- redirections */
 

@@ -5,7 +5,7 @@
 #include "protocol/keys.h"
 #include "protocol/verdicts.h"
 #include "factory/debts.h"
-#include "servers/sentinel_state.h"
+#include "servers/sentinel/state.h"
 
 /* The random part of an owner, after the factory's id. */
 static uint64_t dlocki_owner_number(const char *owner)

@@ -2,7 +2,7 @@
  * whose link is pinned to it. Only one family counts, so that A and AAAA do not look like two
  * sentinels. A connection has to show which: sentinels may listen on IPv4 alone. */
 #pragma once
-#include "servers/sentinel_votes.h"
+#include "servers/sentinel/votes.h"
 
 /* How many sentinels can this URL lead to? */
 static int dlocki_sentinels_room(const dlocki_url *url)

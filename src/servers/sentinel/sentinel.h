@@ -1,12 +1,12 @@
 /* Reads what sentinels say, checks the master, and does the work that is due. */
 #pragma once
-#include "servers/sentinel_releases.h"
-#include "servers/sentinel_votes.h"
-#include "servers/sentinel_gaps.h"
-#include "servers/sentinel_pause.h"
-#include "servers/sentinel_waits.h"
-#include "servers/sentinel_names.h"
-#include "servers/sentinel_trust.h"
+#include "servers/sentinel/releases.h"
+#include "servers/sentinel/votes.h"
+#include "servers/sentinel/gaps.h"
+#include "servers/sentinel/pause.h"
+#include "servers/sentinel/waits.h"
+#include "servers/sentinel/names.h"
+#include "servers/sentinel/trust.h"
 
 /* --- what a sentinel says */
 

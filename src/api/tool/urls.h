@@ -1,7 +1,7 @@
 /* For the command: parses and compares URLs without opening a factory. */
 #pragma once
 #include "tool.h"
-#include "servers/quorum.h"
+#include "servers/quorum/quorum.h"
 #include "api/settings.h"
 #include "api/open.h"
 

@@ -1,8 +1,8 @@
 /* For the command: what a factory has learned about its sentinels and nodes. */
 #pragma once
 #include "tool.h"
-#include "servers/sentinel.h"
-#include "servers/cluster.h"
+#include "servers/sentinel/sentinel.h"
+#include "servers/cluster/cluster.h"
 
 static bool dlocki_has_answered_all(const dlocki_link *link)
 {

@@ -1,7 +1,7 @@
 /* For the command: tells a failover or a slow server from an outage. */
 #pragma once
 #include "tool.h"
-#include "servers/sentinel.h"
+#include "servers/sentinel/sentinel.h"
 #include "api/handles.h"
 
 /* Until a sentinel that has warned votes again, its failover may be one after a crash. */

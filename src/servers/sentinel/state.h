@@ -18,7 +18,7 @@ enum { DLOCKI_FIELDS_MAX = 2048 };
 
 enum dlocki_absence { DLOCKI_PRESENT, DLOCKI_REFUSES, DLOCKI_SILENT };
 
-/* How writes wait for the first vote on a connection: servers/sentinel_waits.h. */
+/* How writes wait for the first vote on a connection: servers/sentinel/waits.h. */
 typedef struct dlocki_hearing {
     bool has_voted;            /* on the open connection, and writes need no newer vote */
     bool is_awaited;
@@ -32,7 +32,7 @@ typedef struct dlocki_hearing {
 typedef struct dlocki_sentinel {
     bool is_used;              /* false: this is room for another address of a name     */
     int state;
-    bool is_void;              /* its vote does not count: servers/sentinel_trust.h     */
+    bool is_void;              /* its vote does not count: servers/sentinel/trust.h     */
     char id[DLOCKI_ID_LENGTH + 1];   /* on its last confirmed connection; "" = unknown  */
     dlocki_address address;    /* of its last connection                                */
     bool reused;               /* it was asked on a connection that existed before      */
@@ -47,7 +47,7 @@ typedef struct dlocki_sentinel {
     int64_t flags_at;          /* when its reply last said whether it does              */
     int64_t dissents_until;    /* others may second its unconfirmed vote; or 0          */
     dlocki_hearing hearing;
-    int64_t repeat_at;         /* of its last question: servers/sentinel_gaps.h         */
+    int64_t repeat_at;         /* of its last question: servers/sentinel/gaps.h         */
     int repeats_left;
     int64_t asked_at;          /* when we sent the question for                         */
     char fields[DLOCKI_FIELDS_MAX];   /* its last whole reply to SENTINEL MASTER        */

@@ -8,7 +8,7 @@
 #include "base/numbers.h"
 #include "base/scan.h"
 #include "servers/peer.h"
-#include "servers/sentinel_votes.h"
+#include "servers/sentinel/votes.h"
 
 /* Does an unconfirmed sentinel name another master than ours? It may be of another set. Or it may
  * be the first to know of a failover, and then the others soon say the same. */

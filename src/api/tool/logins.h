@@ -1,9 +1,9 @@
 /* For the command: reads and replaces user names and passwords. */
 #pragma once
 #include "tool.h"
-#include "servers/sentinel.h"
+#include "servers/sentinel/sentinel.h"
 #include "run/waits.h"
-#include "api/tool_urls.h"
+#include "api/tool/urls.h"
 
 DLOCK_DEF bool dlocki_tool_secret_at(const dlock_factory *factory, int i,
                                      dlocki_tool_secret *secret)

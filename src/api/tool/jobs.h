@@ -4,7 +4,7 @@
 #include "api/inspect.h"
 #include "api/once.h"
 #include "api/questions.h"
-#include "api/tool_takeover.h"
+#include "api/tool/takeover.h"
 
 /* A query that runs a script on its key's server. */
 static dlocki_query dlocki_job_query(int script, const char *argument, dlocki_tool_buffer reply)

@@ -11,7 +11,7 @@
 #include "factory/state.h"
 #include "factory/resources.h"
 #include "factory/calls.h"
-#include "servers/quorum_parts.h"
+#include "servers/quorum/parts.h"
 
 /* A break succeeds only within this time, and its mark says when that ends. */
 static int64_t dlocki_break_ms(const dlock_factory *factory)

@@ -8,8 +8,8 @@
  * A known id proves nothing: some Helm charts give the sentinels of every namespace the same ids.
  * So an id can only take an unconfirmed sentinel's vote away. */
 #pragma once
-#include "servers/sentinel_votes.h"
-#include "servers/sentinel_pause.h"
+#include "servers/sentinel/votes.h"
+#include "servers/sentinel/pause.h"
 
 /* --- ids */
 

@@ -1,6 +1,6 @@
 /* Reads what a node says about slots: its map, and its redirections. */
 #pragma once
-#include "servers/cluster_routes.h"
+#include "servers/cluster/routes.h"
 
 /* Finds or adds the member for an address in this node's reply. An empty host means the node's own
  * host. NULL: the address is invalid or unknown ("?"), or not `needed` and the table is full. */
