@@ -4,8 +4,8 @@
 #     coverage.sh DIRECTORY TARGET...
 #
 # DIRECTORY/replay_TARGET was built with the flags of `make coverage`. DIRECTORY/seeds/missed gets
-# the lines that no seed reaches. The exit status is 0 if every seed passes, and the seeds reach 90 %
-# of each file of fuzz/parsers.txt, and every line of each file of fuzz/several_replies.txt.
+# the lines that no seed reaches. The exit status is 0 if every seed passes, and the seeds reach 90
+# % of each file of fuzz/parsers.txt, and every line of each file of fuzz/several_replies.txt.
 
 here=$(dirname "$0")
 directory=$1

@@ -1,8 +1,9 @@
 /* Bytes into verdicts, and commands into bytes. The first byte says which: a kind of command whose
  * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
- * dialogue with a whole factory, as fuzz/wire/dialogue.h describes it. After "#=" or "#-" come the lines
- * of fuzz/wire/pieces.h. After "#%", "#*" and "#@" come the dice of fuzz/wire/scenes.h, fuzz/wire/listing_model.h
- * and fuzz/wire/trust_model.h. The input may have repetitions: see fuzz_expand.
+ * dialogue with a whole factory, as fuzz/wire/dialogue.h describes it. After "#=" or "#-" come the
+ * lines of fuzz/wire/pieces.h. After "#%", "#*" and "#@" come the dice of fuzz/wire/scenes.h,
+ * fuzz/wire/listing_model.h and fuzz/wire/trust_model.h. The input may have repetitions: see
+ * fuzz_expand.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by

@@ -1,4 +1,5 @@
-/* The calls of a dialogue, and checks of their results. fuzz/wire/dialogue.h describes the input. */
+/* The calls of a dialogue, and checks of their results. fuzz/wire/dialogue.h describes the
+ * input. */
 #ifndef FUZZ_DIALOGUE_CALLS_H
 #define FUZZ_DIALOGUE_CALLS_H
 

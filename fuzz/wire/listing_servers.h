@@ -1,4 +1,5 @@
-/* The servers of fuzz/wire/listing_model.h. Each has its own copy of some locks, and may have a flaw. */
+/* The servers of fuzz/wire/listing_model.h. Each has its own copy of some locks, and may have a
+ * flaw. */
 #ifndef FUZZ_LISTING_SERVERS_H
 #define FUZZ_LISTING_SERVERS_H
 

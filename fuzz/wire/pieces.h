@@ -2,8 +2,8 @@
  * a larger buffer, where a step too far does no visible harm. Here each piece is a block of its
  * own, and its limit is put right where the input needs it.
  *
- * Each line is a VALUE as in fuzz/wire/dialogue.h. It is read as a reply, and as text. After "#=" the
- * text is also cut short at each byte; after "#-" it is not. */
+ * Each line is a VALUE as in fuzz/wire/dialogue.h. It is read as a reply, and as text. After "#="
+ * the text is also cut short at each byte; after "#-" it is not. */
 #ifndef FUZZ_PIECES_H
 #define FUZZ_PIECES_H
 

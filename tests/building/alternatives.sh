@@ -4,7 +4,8 @@
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
 
-postgresql=$(sh tools/packages/conda.sh postgresql 18.6) && etcd=$(sh tools/packages/conda.sh etcd 3.4.16) || exit 1
+postgresql=$(sh tools/packages/conda.sh postgresql 18.6) &&
+    etcd=$(sh tools/packages/conda.sh etcd 3.4.16) || exit 1
 PATH=${postgresql%/*}:${etcd%/*}:$PATH
 
 sample() { # LANGUAGE

@@ -3,7 +3,8 @@
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
-mkdir "$work/files" && cp .clang-format tools/lint/format.sh "$work/files" && cd "$work/files" || exit 1
+mkdir "$work/files" && cp .clang-format tools/lint/format.sh "$work/files" &&
+    cd "$work/files" || exit 1
 
 for file in a.c a.cc a.h a.sh a.c.txt Makefile; do
     echo 'int  number;' >$file

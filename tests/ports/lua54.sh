@@ -1,5 +1,6 @@
 #!/bin/sh
-# Runs the scripts in Lua 5.4, with each form of scores that tests/harness/model/model.h lists for it.
+# Runs the scripts in Lua 5.4, with each form of scores that tests/harness/model/model.h lists for
+# it.
 #
 #     lua54.sh 'SUITE...'     they and the simulator must have been built in build/lua54
 

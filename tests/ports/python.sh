@@ -7,7 +7,8 @@ export CC="${CC:-cc}" CFLAGS='-O0 -g0' PYTHONDONTWRITEBYTECODE=1 PIP_ROOT_USER_A
 # conda's own command would link its OpenSSL, and not the system's.
 export LDSHARED="$CC -shared"
 
-oldest=$(sh tools/packages/conda.sh python 3.9) && newest=$(sh tools/packages/conda.sh python 3.15) &&
+oldest=$(sh tools/packages/conda.sh python 3.9) &&
+    newest=$(sh tools/packages/conda.sh python 3.15) &&
     threaded=$(sh tools/packages/conda.sh python-freethreading 3.14) || exit 1
 
 # Only the oldest comes with setuptools.

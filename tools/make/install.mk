@@ -43,7 +43,8 @@ GET = if [ "$$(find dlock.h $(2) -newer build/release/$(1) 2>&1)" ]; \
     else cp build/release/$(1) "$$work"; fi
 STRESS_SOURCES := $(filter stress/% tests/harness/%,$(SOURCES))
 # Sets $why, after a failure of the compiler that is logged in $work/log.
-WHY_NOT_BUILT = missing=$$(sh tools/packages/deps.sh missing $(call NEEDS_OF,build/release/dlock)); \
+WHY_NOT_BUILT = \
+    missing=$$(sh tools/packages/deps.sh missing $(call NEEDS_OF,build/release/dlock)); \
     why=$$(grep -m 1 -E 'error|cannot|undefined' "$$work/log" || head -n 1 "$$work/log"); \
     [ -z "$$missing" ] || why="it needs $$missing ($(if $(MAC),Homebrew,Debian)'s package names)"
 

@@ -73,8 +73,8 @@ IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h %/as_msvc.h,$*) \
 # Outside of src/, clang-tidy would spend most of its time in the implementation, which has its own
 # runs, and in the exempt headers of the engine tests. So it gets these without function bodies.
 BODILESS := build/split/bodiless
-DECLARATIONS := $(DECLARED)/dlock.h \
-    $(addprefix $(BODILESS)/,$(wildcard $(filter tests/harness/scripted/%.h tests/engine/%.h,$(EXEMPT))))
+DECLARATIONS := $(DECLARED)/dlock.h $(addprefix $(BODILESS)/, \
+    $(wildcard $(filter tests/harness/scripted/%.h tests/engine/%.h,$(EXEMPT))))
 $(BODILESS)/%: %
 	@mkdir -p $(@D); sed -E -e '/^static [^=]*\(/s/^static (inline )?//' -e '/^\{$$/,/^\}$$/c;' $< >$@
 $(filter-out lint/src/%,$(SOURCES:%=lint/%)): $(DECLARATIONS)

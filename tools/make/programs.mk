@@ -6,9 +6,10 @@
 #     $(call TARGET,target,files and uses)   the target builds these files first
 #
 # `uses` lists parts, libraries and needs, in any order. Every program also uses hiredis. A need is
-# THING=PACKAGE: a header or a command, and the Debian package that has it (see tools/packages/deps.sh).
-# A target installs the packages of what it and its programs use. A later declaration
-# replaces an earlier one, so a folder can declare all its files first, and then the exceptions.
+# THING=PACKAGE: a header or a command, and the Debian package that has it (see
+# tools/packages/deps.sh). A target installs the packages of what it and its programs use. A later
+# declaration replaces an earlier one, so a folder can declare all its files first, and then the
+# exceptions.
 
 PART = $(eval SOURCES_$(1) := $(2))$(eval USES_$(1) := $(3))$(call BELONG_TO,$(1),$(2))
 BELONG_TO = $(foreach file,$(2),$(eval OWNER_$(file) := $(1)))

@@ -18,7 +18,8 @@ model=
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*/test_*.c names sim \
         sentinels sim_shared sim_cluster sim_quorum sim_healing sim_planned \
-        "$here"/tests/live/*/test_*.c cxx lua54 unload kqueue replay mutex compile standards guest; do
+        "$here"/tests/live/*/test_*.c cxx lua54 unload kqueue replay mutex compile \
+        standards guest; do
         suite=${file##*/test_}
         echo "${suite%.c}"
     done
@@ -159,7 +160,8 @@ build() (
     file=$(source_of "$2")
     case $file in
     */kqueue.sh)
-        script "$2" "exec sh $file tests/unit/test_transport.c tests/live/loop/test_live_descriptors.c"
+        script "$2" "exec sh $file tests/unit/test_transport.c \
+            tests/live/loop/test_live_descriptors.c"
         ;;
     tests/cli/*) build_command && script "$2" "exec sh $file out/cli/dlock" ;;
     *.sh) script "$2" "exec sh $file" ;;

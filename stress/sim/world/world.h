@@ -1,10 +1,10 @@
 /* A world in which programs, connections and servers live in virtual time, and break.
  *
  * One life is one seed: a few clients, each a process with the real dlock.h in it, one to five
- * servers that run the library's real scripts (tests/harness/model/model.c), and a random choice of faults
- * at random rates. Then the faults end, everybody is served, and all go home. A judge, who knows
- * the true time and sees every command and every answer, looks on. Nothing depends on an address,
- * on the real time or on anything but the seed, so that a life can be lived again.
+ * servers that run the library's real scripts (tests/harness/model/model.c), and a random choice of
+ * faults at random rates. Then the faults end, everybody is served, and all go home. A judge, who
+ * knows the true time and sees every command and every answer, looks on. Nothing depends on an
+ * address, on the real time or on anything but the seed, so that a life can be lived again.
  *
  * In some lives the server has replicas, and sentinels say where it is. They put a replica in its
  * place, and the old master goes on for a while, for who does not know. Other lives have

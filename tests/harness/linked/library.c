@@ -1,4 +1,5 @@
-/* The one copy of the implementation that most suites are linked with. See tools/header/split.awk. */
+/* The one copy of the implementation that most suites are linked with. See
+ * tools/header/split.awk. */
 #include <stdlib.h>
 
 #define DLOCK_ASSERT(condition) ((condition) ? (void)0 : abort())

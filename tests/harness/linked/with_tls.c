@@ -1,4 +1,5 @@
-/* The copy of the implementation that the suites with TLS are linked with. See tools/header/split.awk. */
+/* The copy of the implementation that the suites with TLS are linked with. See
+ * tools/header/split.awk. */
 #include <stdlib.h>
 
 #define DLOCK_TLS

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Addresses for scripts that need a connection to fail, as tests/harness/servers/closed.h has them for C.
-# Read with ".".
+# Addresses for scripts that need a connection to fail, as tests/harness/servers/closed.h has them
+# for C. Read with ".".
 # shellcheck disable=SC2034 # the scripts use these
 
 missing_socket=/proc/self/no.sock
